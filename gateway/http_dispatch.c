@@ -61,6 +61,7 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_rollback_plan] = key_rollback_start,
     [ROUTE_rollback] = key_rollback_start,
     [ROUTE_release] = release_view_start,
+    [ROUTE_releases] = release_view_list_start,
     [ROUTE_release_diff] = release_view_diff_start,
     [ROUTE_release_abort] = release_view_abort_start,
     [ROUTE_consumers] = consumer_info_start,

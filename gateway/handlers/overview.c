@@ -152,8 +152,27 @@ static void write_unfinished(struct json_out *json, const struct unfinished_list
     for (const struct unfinished *publish = list->at; publish < list->at + list->count; publish++) {
         json_out_begin(json, NULL, '{');
         json_out_string(json, "prefix", publish->prefix);
+        if (!publish->is_large)
+            json_out_string(json, "message", publish->message);
         release_view_write_progress(
             json, publish, publish->is_large ? "writing" : release_state_name(publish->state));
+        json_out_end(json, '}');
+    }
+    json_out_end(json, ']');
+}
+
+static void write_failed(struct json_out *json, const struct unfinished_list *list)
+{
+    json_out_begin(json, "failedReleases", '[');
+    for (uint32_t i = 0; i < list->failed_count; i++) {
+        const struct failed_release *release = &list->failed[i];
+        json_out_begin(json, NULL, '{');
+        json_out_string(json, "prefix", release->prefix);
+        json_out_string(json, "state", release_state_name(RELEASE_ABORTED));
+        json_out_string(json, "id", release->id);
+        json_out_string(json, "message", release->message);
+        json_out_string(json, "reason", release->reason);
+        json_out_number(json, "written", release->written_ns);
         json_out_end(json, '}');
     }
     json_out_end(json, ']');
@@ -190,8 +209,10 @@ static bool write_overview(struct http_request *request, struct reader *reader)
     write_findings(&json, &examination->findings);
     if (facts.settings != NULL)
         write_retention(&json, &facts);
-    if (facts.unfinished != NULL)
+    if (facts.unfinished != NULL) {
         write_unfinished(&json, facts.unfinished);
+        write_failed(&json, facts.unfinished);
+    }
     table_cache_unlock(&gateway->tables);
     json_out_end_line(&json, '}');
     bytes_free(examination);

@@ -1,12 +1,13 @@
 #include "gateway/handlers/release_view.h"
 
+#include "common/clock.h"
 #include "common/text.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/change_encode_json.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
 #include "delivery/release/release.h"
-#include "delivery/format/split_file.h"
+#include "delivery/release/release_log.h"
 
 #include <stdio.h>
 
@@ -44,15 +45,49 @@ static void write_stages(struct json_out *json, const struct release_plan *plan)
     json_out_end(json, ']');
 }
 
+static void write_plan(struct json_out *json, const struct release_plan *plan)
+{
+    json_out_string(json, "id", plan->id);
+    json_out_string(json, "message", plan->message);
+    json_out_string(json, "reason", plan->reason);
+    json_out_number(json, "bakeS", plan->bake_s);
+    json_out_number(json, "approved", plan->approved);
+    if (plan->at_once > 0) {
+        char text[U64_DIGITS_MAX + 2];
+        snprintf(text, sizeof text, "%llu%s", (unsigned long long)plan->at_once,
+                 plan->is_at_once_percent ? "%" : "");
+        json_out_string(json, "atOnce", text);
+    }
+    write_stages(json, plan);
+}
+
+static void write_members(struct json_out *json, const struct release *release)
+{
+    const struct release_plan *plan = &release->plan;
+    struct release_tally tally = release_rules_tally(plan, release->reports, release->report_count);
+    uint64_t later = 0;
+    for (size_t i = 0; i < plan->member_count; i++)
+        later += plan->members[i].role == RELEASE_ROLE_WAITING && plan->members[i].stage > 0 &&
+                 plan->members[i].stage <= plan->stage;
+    json_out_begin(json, "members", '{');
+    json_out_number(json, "total", tally.total);
+    json_out_number(json, "passed", tally.passed);
+    json_out_number(json, "failed", tally.failed);
+    json_out_number(json, "nextRounds", later);
+    json_out_end(json, '}');
+}
+
 static void write_release(struct json_out *json, const struct release *release, uint64_t now_ns)
 {
     struct unfinished publish = {0};
     unfinished_describe(&publish, release, now_ns);
     release_view_write_progress(json, &publish, release_state(release));
-    json_out_string(json, "id", release->plan.id);
-    json_out_string(json, "reason", release->plan.reason);
-    json_out_number(json, "bakeS", release->plan.bake_s);
-    write_stages(json, &release->plan);
+    write_plan(json, &release->plan);
+    if (release_is_open(release))
+        json_out_number(json, "expiresS",
+                        sub_or_zero(release_plan_ttl_s(&release->plan), publish.idle_s));
+    if (release_is_open(release) && release->plan.state == RELEASE_RUNNING)
+        write_members(json, release);
     release_write_machines(release, json);
 }
 
@@ -75,70 +110,105 @@ static bool read_status(struct http_request *request, struct reader *reader)
     return true;
 }
 
+/* ---- the record ------------------------------------------------------------------------------ */
+
+/* As for other changes, only a token that may read everything learns who has written them. */
+static void write_record(struct json_out *json, const struct http_request *request,
+                         const struct release_record *record)
+{
+    json_out_string(json, "prefix", prefix_of(request));
+    json_out_string(json, "state", record->state);
+    json_out_number(json, "stage", record->plan.stage);
+    write_plan(json, &record->plan);
+    if (rights_read_all(request->rights) && record->writer[0] != '\0')
+        json_out_string(json, "writerName", record->writer);
+    json_out_number(json, "began", record->began_ns);
+    json_out_number(json, "written", record->written_ns);
+}
+
+static enum ca_code find_record(const struct http_request *request, struct ca *ca,
+                                struct release_record *record)
+{
+    const char *id = params_string(&request->params, PARAM_RELEASE);
+    return ca != NULL ? release_log_find(ca, prefix_of(request), id, record) : CA_NOMEM;
+}
+
+static bool read_record(struct http_request *request, struct reader *reader)
+{
+    struct json_out json = {.to = &request->reply.body};
+    struct ca *ca = reader_handle(reader);
+    SCOPED(release_record) record = {0};
+    enum ca_code code = find_record(request, ca, &record);
+    if (code == CA_NOT_FOUND) {
+        http_reply_error(&request->reply, HTTP_NOT_FOUND, ERR_NOT_FOUND,
+                         "the log has no such release of this prefix; it may have been trimmed");
+        return true;
+    }
+    if (code != CA_OK)
+        return read_job_fail(request, reader, ca);
+    json_out_begin(&json, NULL, '{');
+    write_record(&json, request, &record);
+    json_out_end_line(&json, '}');
+    return true;
+}
+
+static bool read_records(struct http_request *request, struct reader *reader)
+{
+    struct json_out json = {.to = &request->reply.body};
+    struct ca *ca = reader_handle(reader);
+    SCOPED(release_log)
+    log = {.ca = ca, .prefix = prefix_of(request), .before = request->params.number[PARAM_BEFORE]};
+    SCOPED(release_record) record = {0};
+    uint64_t deadline_us = read_job_deadline_us(reader);
+    uint32_t room = params_limit(&request->params);
+    enum ca_code code = ca != NULL ? CA_OK : CA_NOMEM;
+    json_out_begin(&json, NULL, '{');
+    json_out_begin(&json, "releases", '[');
+    while (code == CA_OK && (code = release_log_next(&log, &record)) == CA_OK) {
+        json_out_begin(&json, NULL, '{');
+        write_record(&json, request, &record);
+        json_out_end(&json, '}');
+        if (--room == 0 || json.to->size > REPLY_BYTES || clock_now_us() >= deadline_us)
+            break;
+    }
+    if (code != CA_OK && code != CA_AGAIN)
+        return read_job_fail(request, reader, ca);
+    json_out_end(&json, ']');
+    json_out_flag(&json, "atEnd", code == CA_AGAIN);
+    json_out_number(&json, "next", code == CA_AGAIN ? 0 : record.first_change);
+    json_out_flag(&json, "trimmed", code == CA_AGAIN && log.is_partial);
+    json_out_end_line(&json, '}');
+    return true;
+}
+
 /* ---- the diff -------------------------------------------------------------------------------- */
 
 struct diff_page {
     const struct params *params;
     struct version_names names;
     struct json_out json;
-    uint64_t matched, next; /* `next` is the offset after the last change that was written */
+    uint64_t matched, next; /* `next` is the offset after the last change that was taken */
     uint32_t room;
-    enum ca_code code;
 };
 
-/* The index of a large file stands for its parts. */
-static bool is_listed(const struct params *params, struct span key)
-{
-    struct span file;
-    return split_file_parse_key(key, &file, NULL) != SPLIT_KEY_PART &&
-           (!params_has(params, PARAM_KEY) || span_equal(key, params->text[PARAM_KEY]));
-}
-
-static struct ca_bytes bytes_of(struct span span)
-{
-    return (struct ca_bytes){span.data, span.size};
-}
-
-static void write_difference(struct diff_page *page, const struct ca_row *current,
-                             const struct change *change)
-{
-    struct ca_bytes tags[TEXTS_MAX];
-    for (uint32_t i = 0; i < change->tags.count; i++)
-        tags[i] = bytes_of(change->tags.at[i]);
-    const struct ca_row candidate = {.type = change->type,
-                                     .has_key = true,
-                                     .data_size = change->data.size,
-                                     .key = bytes_of(change->key),
-                                     .ctype = bytes_of(change->ctype),
-                                     .data = bytes_of(change->data),
-                                     .headers = bytes_of(change->headers),
-                                     .tags = tags,
-                                     .tag_count = change->tags.count};
-    struct difference difference = {
-        .key = change->key, .from = current, .to = change->removes ? NULL : &candidate};
-    if (difference.from != NULL || difference.to != NULL)
-        difference.parts = differences_compare(difference.from, difference.to);
-    bool reveals = page->params->number[PARAM_REVEAL] != 0;
-    version_json_difference(&page->json, &difference, reveals ? HUNKS_ALWAYS : HUNKS_UNLESS_SECRET,
-                            &page->names);
-}
-
-static void visit_change(void *owner, const struct change *change)
+static bool take_key(void *owner, struct span key)
 {
     struct diff_page *page = owner;
-    struct ca_page *found = NULL;
-    char key[RELEASE_KEY_SIZE];
-    if (!is_listed(page->params, change->key) || page->matched++ != page->next || page->room == 0 ||
-        page->json.to->size > REPLY_BYTES || page->code != CA_OK)
-        return;
-    span_to_string(key, sizeof key, change->key);
-    enum ca_code code = ca_get_key(page->names.cache.ca, key, &found);
-    page->code = code == CA_NOT_FOUND ? CA_OK : code;
-    if (page->code == CA_OK)
-        write_difference(page, code == CA_OK ? ca_page_row(found, 0) : NULL, change);
-    ca_page_close(found);
+    if (params_has(page->params, PARAM_KEY) && !span_equal(key, page->params->text[PARAM_KEY]))
+        return false;
+    if (page->matched++ != page->next || page->room == 0 || page->json.to->size > REPLY_BYTES)
+        return false;
     page->next++;
     page->room--;
+    return true;
+}
+
+static void write_difference(void *owner, const struct difference *difference)
+{
+    struct diff_page *page = owner;
+    bool reveals = page->params->number[PARAM_REVEAL] != 0;
+    version_json_difference(&page->json, difference, reveals ? HUNKS_ALWAYS : HUNKS_UNLESS_SECRET,
+                            &page->names);
 }
 
 static bool read_diff(struct http_request *request, struct reader *reader)
@@ -150,23 +220,25 @@ static bool read_diff(struct http_request *request, struct reader *reader)
                              .json.to = &request->reply.body,
                              .next = params->number[PARAM_OFFSET],
                              .room = params_limit(params)};
-    SCOPED(release) release = {0};
-    bool is_complete;
-    if (ca == NULL || release_read(&release, ca, prefix_of(request)) != CA_OK)
-        return read_job_fail(request, reader, ca);
-    if (!release_is_open(&release) || !span_is(params->text[PARAM_RELEASE], release.plan.id))
-        return conflict(request, "this release is not open, so its changes are not stored");
+    SCOPED(release_record) record = {0};
+    enum ca_code code = find_record(request, ca, &record);
+    bool is_available = false;
     json_out_begin(&page.json, NULL, '{');
     json_out_begin(&page.json, "differences", '[');
-    if (release_read_body(ca, prefix_of(request), &release.plan, visit_change, &page,
-                          &is_complete) != CA_OK ||
-        page.code != CA_OK)
+    if (code == CA_OK)
+        code = release_log_diff_some(ca, prefix_of(request), &record, take_key, write_difference,
+                                     &page, &is_available);
+    if (code != CA_OK && code != CA_NOT_FOUND)
         return read_job_fail(request, reader, ca);
-    if (!is_complete)
-        return conflict(request, "the changes of this release are not completely stored");
+    if (!is_available)
+        return conflict(request, record.is_open
+                                     ? "the changes of this release are not completely stored"
+                                     : "the log does not have the changes of this release; they "
+                                       "were trimmed, or never completely stored");
     json_out_end(&page.json, ']');
     json_out_flag(&page.json, "atEnd", page.next >= page.matched);
     json_out_number(&page.json, "next", page.next);
+    json_out_number(&page.json, "total", page.matched);
     json_out_end_line(&page.json, '}');
     return true;
 }
@@ -239,12 +311,22 @@ void release_view_write_progress(struct json_out *json, const struct unfinished 
         return;
     json_out_number(json, "stage", publish->stage);
     json_out_number(json, "stageCount", publish->stage_count);
-    json_out_flag(json, "passed", publish->has_passed);
+    /* A script that promotes what has passed must not skip an approval. */
+    json_out_flag(json, "passed", publish->has_passed && !publish->awaits_approval);
+    json_out_flag(json, "awaitsApproval", publish->awaits_approval);
 }
 
 enum http_next release_view_start(struct http_request *request)
 {
-    return allow(request) ? read_job_submit_linearizable(request, read_status) : HTTP_REPLY;
+    http_job *job = params_has(&request->params, PARAM_RELEASE) ? read_record : read_status;
+    return allow(request) ? read_job_submit_linearizable(request, job) : HTTP_REPLY;
+}
+
+enum http_next release_view_list_start(struct http_request *request)
+{
+    return allow(request) && key_params_read_before(request)
+               ? read_job_submit_linearizable(request, read_records)
+               : HTTP_REPLY;
 }
 
 enum http_next release_view_diff_start(struct http_request *request)

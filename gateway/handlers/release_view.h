@@ -1,4 +1,4 @@
-/* release_view.h - steps that show the staged release of a prefix, and abort it. */
+/* release_view.h - steps that show the staged releases of a prefix, and abort the open one. */
 #ifndef GATEWAY_HANDLERS_RELEASE_VIEW_H
 #define GATEWAY_HANDLERS_RELEASE_VIEW_H
 
@@ -10,6 +10,7 @@ void release_view_write_progress(struct json_out *json, const struct unfinished 
                                  const char *state);
 
 http_step release_view_start;       /* GET /release */
+http_step release_view_list_start;  /* GET /releases */
 http_step release_view_diff_start;  /* GET /release/diff */
 http_step release_view_abort_start; /* POST /release/abort */
 

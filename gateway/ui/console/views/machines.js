@@ -23,7 +23,7 @@ export function stateLinks({ counts }, filter) {
 export const stateMeter = ({ counts, total }, look) => meter(STATES.map(state => [TONES[state], counts[state]]), total, look);
 
 function versionOf({ prefix, version, message, release }) {
-  if (release) return link("release", { prefix }, "release ", h("span.mono", release));
+  if (release) return link("release", { prefix, id: release }, "release ", h("span.mono", release));
   return version > 0 && [link("rollout", { change: version, prefix }, version), message && [" ", h("q.quiet", h("bdi", message))]];
 }
 

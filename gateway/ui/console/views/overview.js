@@ -1,11 +1,11 @@
-// The state of the cluster: verdict, findings, open releases, rollouts, charts, members, disks and retention.
+// The state of the cluster: verdict, findings, failed and open releases, rollouts, charts, members, disks and retention.
 
 import { chart } from "../chart.js";
 import { h, update } from "../dom.js";
 import { capitalized, count, duration, number, rounded, size } from "../format.js";
 import { onHealth } from "../health.js";
 import { badge, card, facts, link, meter, table, time, toneOf } from "../widgets.js";
-import { followRollouts, openReleases } from "./releases.js";
+import { failedReleases, followRollouts, openReleases } from "./releases.js";
 
 const LEVELS = { ok: "OK", warn: "Warning", bad: "Problem" };
 const INDIRECT_MEMBERS = "The gateway has no working address for some members, so their figures are missing. " +
@@ -87,15 +87,16 @@ function details(overview, samples) {
 
 export function showOverview(root, params, signal) {
   const line = h("p.notice.verdict.plain", { id: "verdict", role: "status" }, "Asking the members…");
-  const findings = h("div"), releases = h("div"), rollouts = h("div"), content = h("div.sections");
-  root.append(line, findings, releases, rollouts, content);
+  const findings = h("div"), failed = h("div"), releases = h("div"), rollouts = h("div"), content = h("div.sections");
+  root.append(line, findings, failed, releases, rollouts, content);
   followRollouts(rollouts, signal);
   onHealth(signal, ({ verdict, overview, samples, isStale }) => {
     line.className = `notice verdict ${toneOf(verdict.level)}`;
     update(line, h("strong", verdict.text));
     const problems = overview?.findings.filter(({ level }) => level !== "ok") ?? [];
-    for (const part of [findings, releases, content]) part.classList.toggle("stale", isStale);
+    for (const part of [findings, failed, releases, content]) part.classList.toggle("stale", isStale);
     update(findings, problems.length > 0 && card("Findings", findingList(problems)));
+    update(failed, failedReleases(overview?.failedReleases));
     update(releases, overview?.unfinished?.length > 0 && openReleases(overview.unfinished));
     update(content, overview && details(overview, samples));
   });

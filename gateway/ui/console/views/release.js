@@ -1,48 +1,84 @@
-// The latest staged release of a prefix: its stages, its machines and what it changes, with the button to abort it.
+// A staged release of a prefix: its message, state and changes, its stages and machines, and the other releases.
 
 import { call, get } from "../api.js";
 import { appendDifferences } from "../difference.js";
-import { h, replace } from "../dom.js";
+import { h, replace, update } from "../dom.js";
 import { capitalized, count, duration, number, shownName } from "../format.js";
 import { pager, poll } from "../loading.js";
 import { writes } from "../permissions.js";
 import { releaseKeys } from "../published.js";
-import { badge, card, empty, facts, form, link, meter, notice, table, whileBusy, writeErrorNotice } from "../widgets.js";
+import { badge, card, empty, facts, form, link, meter, notice, table, tableRow, time, whileBusy, writeErrorNotice } from "../widgets.js";
 
-const REFRESH_MS = 1000, MACHINES_SHOWN = 200, PAGE = 100;
+const REFRESH_MS = 1000, MACHINES_SHOWN = 200, KEYS_PAGE = 20, RELEASES_PAGE = 10;
 // In the order in which machines are listed.
-const MACHINE_TONES = { failed: "bad", trying: "warn", silent: "warn", passed: "good", ready: "good", waiting: "plain" };
+const MACHINE_TONES = {
+  failed: "bad", unhealthy: "bad", unknown: "warn", reverting: "warn", trying: "warn", checking: "warn", silent: "warn", left_out: "warn",
+  dropped: "warn", left: "plain", back: "good", passed: "good", ready: "good", waiting: "plain", unaffected: "plain",
+};
 
 const isOpen = ({ state }) => state === "calling" || state === "running";
+const stateName = state => state.replace("_", " ");
+const amountIn = (machines, state) => machines.filter(machine => machine.state === state).length;
 
-// Also for an entry of `unfinished` in the overview.
-export function releaseBadge({ state, stage, stageCount, passed, publisherLost }) {
+// The user pastes the command into a shell, and any client that may publish can choose the prefix.
+const shellWord = word => /^[\w./][\w./:@+-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+
+// Also for the entries of lists, which have fewer fields.
+export function releaseBadge({ state, stage, stageCount, passed, awaitsApproval, publisherLost }) {
   if (publisherLost) return badge("bad", "publisher lost");
-  if (state === "running") return passed ? badge("accent", "awaits promotion") : badge("warn", `stage ${stage} of ${stageCount}`);
-  const looks = { calling: ["warn", "calling machines"], writing: ["warn", "writing"], promoted: ["good", "promoted"], aborted: ["bad", "aborted"] };
-  return badge(...looks[state] ?? ["plain", state]);
+  if (awaitsApproval) return badge("accent", "awaits approval");
+  if (passed) return badge("accent", "awaits promotion");
+  if (state === "running" && stageCount) return badge("warn", `stage ${stage} of ${stageCount}`);
+  const tones = { calling: "warn", running: "warn", writing: "warn", promoted: "good", aborted: "bad", expired: "bad" };
+  return badge(tones[state] ?? "plain", state === "calling" ? "calling machines" : state);
+}
+
+export const messageLink = ({ prefix, id, message }) =>
+  link("release", { prefix, id }, message ? h("bdi", message) : h("span.mono", id));
+
+// The id keeps a command from acting on a later release, which the user has not seen.
+function nextStep(release) {
+  const command = verb => h("code", `changeagent release ${verb} ${shellWord(release.prefix)} --id ${shellWord(release.id)}`);
+  if (release.publisherLost) return notice("warn", "No publisher is running this release.",
+    h("p", "It stays as it is until it expires. Continue it with ", command("resume"), ", or abort it."));
+  if (release.awaitsApproval) return notice("accent", "This release waits for an approval.",
+    h("p", "Review its changes, and then run ", command("approve")));
+  return release.passed && notice("accent", "All stages have passed.", h("p", "Finish the release with ", command("promote")));
 }
 
 function summary(release) {
-  const { prefix, id, reason, bakeS, idleS } = release;
-  const command = verb => h("code", `changeagent release ${verb} ${shownName(prefix)}`);
+  const { prefix, id, message, reason, writerName, began, written, bakeS, atOnce, idleS, expiresS, machines = [] } = release;
+  const states = Object.keys(MACHINE_TONES).filter(state => amountIn(machines, state) > 0);
   return h("section.card.stack",
-    h("div.bar", { role: "status" }, h("h2", "Release of ", h("span.mono", shownName(prefix))), releaseBadge(release)),
-    release.publisherLost && notice("warn", "No publisher is running this release.",
-      h("p", "It stays as it is until it expires. Continue it with ", command("resume"), ", or abort it.")),
-    isOpen(release) && release.passed && h("p", "All stages have passed. Finish the release with ", command("promote"), "."),
-    facts({ "Id": h("span.mono", id), "Reason": reason && capitalized(reason), "Bake time": duration(bakeS), "Last step": `${duration(idleS)} ago` }));
+    h("div.bar", { role: "status" },
+      h("h2", message ? h("bdi", message) : ["Release of ", h("span.mono", shownName(prefix))]), releaseBadge(release)),
+    reason && h("p.failure.toned.bad", capitalized(reason)),
+    nextStep(release),
+    facts({
+      "Prefix": h("span.mono", shownName(prefix)),
+      "Id": h("span.mono", id),
+      "Writer": writerName,
+      "Began": began && [time(began), " UTC"],
+      "Ended": !isOpen(release) && written && [time(written), " UTC"],
+      "Last step": isOpen(release) && `${duration(idleS)} ago`,
+      "Expires": expiresS !== undefined && `in ${duration(expiresS)}, unless it advances`,
+      "Bake time": duration(bakeS),
+      "Rounds": atOnce && `${atOnce} at once`,
+      "Machines": states.length > 0 &&
+        h("span.tags", states.map(state => badge(MACHINE_TONES[state], `${number(amountIn(machines, state))} ${stateName(state)}`))),
+    }));
 }
 
-function stageProgress(release, stage) {
+function stageProgress(release, { rule }, stage) {
+  const done = rule === "approve" ? stage <= release.approved ? badge("good", "approved") : badge("warn", "skipped") : badge("good", "passed");
   if (stage > release.stage && release.state === "promoted") return badge("plain", "skipped");
   if (stage > release.stage) return badge("plain", isOpen(release) ? "waiting" : "not reached");
-  if (stage < release.stage || release.passed || release.state === "promoted") return badge("good", "passed");
+  if (stage < release.stage || release.passed || release.state === "promoted") return done;
   if (!isOpen(release)) return badge("bad", "stopped");
-  const members = release.machines.filter(machine => machine.stage > 0 && machine.stage <= stage);
-  const amount = state => members.filter(machine => machine.state === state).length;
-  return [`${number(amount("passed"))} of ${number(members.length)} passed`,
-    meter(["passed", "failed"].map(state => [MACHINE_TONES[state], amount(state)]), members.length)];
+  if (release.awaitsApproval || release.state === "calling") return releaseBadge(release);
+  const { total, passed, failed, nextRounds } = release.members;
+  return [`${number(passed)} of ${number(total)} passed`, nextRounds > 0 && `, ${number(nextRounds)} in later rounds`,
+    meter([["good", passed], ["bad", failed]], total + nextRounds)];
 }
 
 function stageList(release) {
@@ -50,15 +86,16 @@ function stageList(release) {
     { title: "Stage", look: "tight", isLabeled: true, cell: (stage, at) => at + 1 },
     { title: "Rule", look: "wrap mono", cell: stage => stage.rule },
     { title: "Machines added", look: "number", isLabeled: true, cell: stage => stage.added !== undefined && number(stage.added) },
-    { title: "Progress", look: "whole nowrap disk", cell: (stage, at) => stageProgress(release, at + 1) },
+    { title: "Progress", look: "whole nowrap disk", cell: (stage, at) => stageProgress(release, stage, at + 1) },
   ], release.stages));
 }
 
 const MACHINE_COLUMNS = [
   { title: "Machine", look: "wrap mono", cell: machine => machine.name },
   { title: "Stage", look: "tight", isLabeled: true, cell: ({ stage }) => stage > 0 && stage },
-  { title: "State", look: "tight", cell: ({ state }) => badge(MACHINE_TONES[state] ?? "plain", state.replace("_", " ")) },
-  { title: "Failure", look: "wrap whole failure", cell: ({ failure }) => failure && h("span.toned.bad", failure) },
+  { title: "State", look: "tight", cell: ({ state }) => badge(MACHINE_TONES[state] ?? "plain", stateName(state)) },
+  { title: "Reason", look: "wrap whole failure", cell: ({ state, failure, reason = failure }) =>
+    reason && h(MACHINE_TONES[state] === "bad" ? "span.toned.bad" : "span", reason) },
 ];
 
 function machineList({ machines }) {
@@ -68,16 +105,47 @@ function machineList({ machines }) {
     machines.length > shown.length && h("p.quiet", `${count(machines.length - shown.length, "more machine")} not shown.`));
 }
 
-function changeList({ prefix, id }, signal) {
-  const list = h("div.sections");
+// Calls `onMissing` if the cluster does not have the changes: not yet, or no longer.
+function changeList({ prefix, id }, signal, onMissing) {
+  const title = h("h2", "Changes"), list = h("div.sections");
   const reveal = key => get("release/diff", { prefix, release: id, key, reveal: 1 }, signal);
   let offset;
   async function loadPage() {
-    const { differences, atEnd, next } = await get("release/diff", { prefix, release: id, offset, limit: PAGE }, signal);
-    offset = next;
-    return { count: appendDifferences(list, differences, reveal, signal), atEnd };
+    try {
+      const { differences, atEnd, next, total } = await get("release/diff", { prefix, release: id, offset, limit: KEYS_PAGE }, signal);
+      offset = next;
+      replace(title, `Changes of ${count(total, "key")}`);
+      return { count: appendDifferences(list, differences, reveal, signal), atEnd };
+    } catch (error) {
+      if (error.status !== 409) throw error;
+      onMissing();
+      list.append(h("div.card", empty(`${capitalized(error.message)}.`)));
+      return { count: 1, atEnd: true };
+    }
   }
-  return [h("h2", "Changes"), list, pager({ signal, loadPage, wanted: PAGE, moreLabel: "Show more keys" })];
+  return [title, list, pager({ signal, loadPage, wanted: KEYS_PAGE, moreLabel: "Show more keys" })];
+}
+
+const RELEASE_COLUMNS = [
+  { title: "Began (UTC)", look: "tight", cell: ({ began }) => time(began) },
+  { title: "Release", look: "wrap whole", cell: messageLink },
+  { title: "Writer", look: "wrap", isLabeled: true, cell: ({ writerName }) => writerName },
+  { title: "State", look: "tight", cell: releaseBadge },
+  { title: "Reason", look: "wrap whole failure", cell: ({ reason }) => reason },
+];
+
+function releaseList(prefix, signal) {
+  const list = table("All releases", RELEASE_COLUMNS, []), end = h("div");
+  let before;
+  async function loadPage() {
+    const { releases, atEnd, next, trimmed } = await get("releases", { prefix, before, limit: RELEASES_PAGE }, signal);
+    before = next;
+    list.querySelector("tbody").append(...releases.map(release => tableRow(RELEASE_COLUMNS, release)));
+    replace(end, trimmed && h("p.quiet", "Earlier releases may have been trimmed from the log."));
+    return { count: releases.length, atEnd };
+  }
+  return card(["All releases of ", h("span.mono", shownName(prefix))], list, end,
+    pager({ signal, loadPage, wanted: RELEASES_PAGE, moreLabel: "Show older releases" }));
 }
 
 // The request names the release that the user has seen, so it cannot abort a later one.
@@ -101,20 +169,38 @@ function confirmAbort(parent, { prefix, id }, signal) {
   dialog.showModal();
 }
 
-export function showRelease(root, { prefix = "" }, signal) {
-  const status = h("div.sections"), changes = h("div.sections");
+// Returns a function that reads the release `wantedId`, or else the latest one, and resolves to null if there is none.
+// Only the stored plan can change, so the record in the log is read again only when that does.
+function releaseReader(prefix, wantedId, signal) {
+  let record, version;
+  return async () => {
+    const stored = await get("release", { prefix }, signal), id = wantedId ?? stored.id;
+    if (version !== `${stored.id} ${stored.state}`)
+      record = id ? await get("release", { prefix, release: id }, signal) : (await get("releases", { prefix, limit: 1 }, signal)).releases[0];
+    // A release that has begun between the two requests is shown after the next ones.
+    version = record && isOpen(record) && record.id !== stored.id ? null : `${stored.id} ${stored.state}`;
+    return record && version ? { ...record, ...record.id === stored.id && stored, version } : null;
+  };
+}
+
+export function showRelease(root, { prefix = "", id }, signal) {
+  const status = h("div.sections"), changes = h("div.sections"), progress = h("div.sections"), others = h("div");
   const abortButton = h("button.danger", { hidden: true, onclick: () => confirmAbort(root, release, signal) }, "Abort");
-  let release, listedId = null;
+  const read = releaseReader(prefix, id, signal);
+  let release, listedId;
   root.append(h("div.bar", h("p.grow", "← ", link("history", { prefix }, "History of ", h("span.mono", shownName(prefix)))), abortButton),
-    status, changes);
+    status, changes, progress, others);
   poll(status, signal, REFRESH_MS, async () => {
-    release = await get("release", { prefix }, signal);
-    abortButton.hidden = !isOpen(release) || !writes(releaseKeys(prefix));
-    // The changes are stored only while the release is open, and are complete once a stage has begun.
-    const id = release.state === "running" ? release.id : null;
-    if (id !== listedId) replace(changes, id && changeList(release, signal));
-    listedId = id;
-    return release.state === "none" ? h("div.card", empty("This prefix has no release. Start one with ", h("code", "changeagent publish --stages"), ".")) :
-      [summary(release), stageList(release), machineList(release)];
+    const previous = release;
+    release = await read();
+    abortButton.hidden = !release || !isOpen(release) || !writes(releaseKeys(prefix));
+    update(progress, release && [stageList(release), release.machines && release.state !== "promoted" && machineList(release)]);
+    if (release?.version !== previous?.version) {
+      if (release?.id !== listedId) replace(changes, release && changeList(release, signal, () => listedId = null));
+      listedId = release?.id;
+      replace(others, release && releaseList(prefix, signal));
+    }
+    return release ? summary(release) :
+      h("div.card", empty("This prefix has no release. Start one with ", h("code", "changeagent publish --stages"), "."));
   });
 }

@@ -1,4 +1,4 @@
-// What is being delivered: the open releases, the latest rollouts, and the prefixes that machines watch.
+// What is being delivered: the open and the failed releases, the latest rollouts, and the prefixes that machines watch.
 
 import { get, pause } from "../api.js";
 import { h, update } from "../dom.js";
@@ -10,7 +10,7 @@ import { KEYS_COLUMN, MESSAGE_COLUMN, TIME_COLUMN, WRITER_COLUMN } from "../puts
 import { badge, card, empty, link, meter, table } from "../widgets.js";
 import { RESULTS, TONES } from "./consumers.js";
 import { stateLinks } from "./machines.js";
-import { releaseBadge } from "./release.js";
+import { messageLink, releaseBadge } from "./release.js";
 
 const ROLLOUTS_MS = 3000, PREFIXES_MS = 5000, PREFIXES_SHOWN = 100;
 const PREFIX_COLUMN = { title: "Prefix", look: "wrap mono", cell: ({ prefix }) => prefix ? link("history", { prefix }, shownName(prefix)) : "all keys" };
@@ -40,11 +40,22 @@ const ROLLOUT_COLUMNS = [
 const UNFINISHED_COLUMNS = [
   { title: "Prefix", look: "wrap mono", cell: ({ prefix, state }) => link(state === "writing" ? "history" : "release", { prefix }, shownName(prefix)) },
   { title: "Kind", cell: ({ state }) => state === "writing" ? "large publish" : "staged release" },
+  { title: "Message", look: "wrap whole", cell: ({ message }) => message && h("bdi", message) },
   { title: "State", cell: releaseBadge },
   { title: "Last step", look: "nowrap", isLabeled: true, cell: ({ idleS }) => `${duration(idleS)} ago` },
 ];
 
 export const openReleases = unfinished => card("Open releases", table("Open releases", UNFINISHED_COLUMNS, unfinished));
+
+const FAILED_COLUMNS = [
+  TIME_COLUMN,
+  PREFIX_COLUMN,
+  { title: "Release", look: "wrap whole", cell: messageLink },
+  { title: "Reason", look: "wrap whole failure", cell: ({ reason }) => h("span.toned.bad", reason) },
+];
+
+export const failedReleases = (releases = []) => releases.length > 0 &&
+  card("Failed releases", table("Failed releases", FAILED_COLUMNS, releases.map(release => ({ ...release, _ts: release.written }))));
 
 // The conditions of the machines are those of the present, so they are shown once for each prefix.
 const markNewest = puts => puts.map(put => ({ ...put, isNewest: put === puts.find(({ prefix }) => prefix === put.prefix) }));
@@ -81,11 +92,12 @@ function noOpenRelease(isKnown) {
 }
 
 export function showReleases(root, params, signal) {
-  const open = h("div"), rollouts = h("div");
+  const open = h("div.sections"), rollouts = h("div");
   root.append(open, rollouts);
   onHealth(signal, ({ overview, isStale }) => {
     open.classList.toggle("stale", isStale);
-    update(open, overview?.unfinished?.length > 0 ? openReleases(overview.unfinished) : noOpenRelease(overview?.unfinished !== undefined));
+    update(open, overview?.unfinished?.length > 0 ? openReleases(overview.unfinished) : noOpenRelease(overview?.unfinished !== undefined),
+      failedReleases(overview?.failedReleases));
   });
   followRollouts(rollouts, signal);
   poll(root, signal, PREFIXES_MS, async () => watchedPrefixes(await get("machines", { limit: 1 }, signal)));
