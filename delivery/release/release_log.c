@@ -152,6 +152,7 @@ struct reading {
     const char *prefix;
     const struct release_record *record;
     struct ca_point *base; /* NULL: the present */
+    bool (*wants)(void *owner, struct span key);
     void (*visit)(void *owner, const struct difference *difference);
     void *owner;
 };
@@ -197,6 +198,8 @@ static enum ca_code visit_change(const struct reading *reading, const struct cha
     struct ca_page *page = NULL;
     struct span file;
     if (reading->visit == NULL || split_file_parse_key(change->key, &file, NULL) == SPLIT_KEY_PART)
+        return CA_OK;
+    if (reading->wants != NULL && !reading->wants(reading->owner, change->key))
         return CA_OK;
     span_to_string(key, sizeof key, change->key);
     enum ca_code code = read_key(reading->ca, key, reading->base, &page);
@@ -246,9 +249,18 @@ enum ca_code release_log_diff(struct ca *ca, const char *prefix,
                               void (*visit)(void *owner, const struct difference *difference),
                               void *owner, bool *is_available)
 {
+    return release_log_diff_some(ca, prefix, record, NULL, visit, owner, is_available);
+}
+
+enum ca_code release_log_diff_some(struct ca *ca, const char *prefix,
+                                   const struct release_record *record,
+                                   bool (*wants)(void *owner, struct span key),
+                                   void (*visit)(void *owner, const struct difference *difference),
+                                   void *owner, bool *is_available)
+{
     struct ca_point base = {.id = record->plan.base};
     struct reading reading = {
-        .ca = ca, .prefix = prefix, .record = record, .base = &base, .owner = owner};
+        .ca = ca, .prefix = prefix, .record = record, .base = &base, .wants = wants, .owner = owner};
     enum ca_code code = check_base(&reading);
     if (code == CA_OK)
         code = read_body(&reading);

@@ -49,6 +49,13 @@ enum ca_code release_log_diff(struct ca *ca, const char *prefix,
                               void (*visit)(void *owner, const struct difference *difference),
                               void *owner, bool *is_available);
 
+/* The same, but it reads and visits only the keys for which `wants` returns true. */
+enum ca_code release_log_diff_some(struct ca *ca, const char *prefix,
+                                   const struct release_record *record,
+                                   bool (*wants)(void *owner, struct span key),
+                                   void (*visit)(void *owner, const struct difference *difference),
+                                   void *owner, bool *is_available);
+
 /* Writes id, state, stage, stages, reason, message, writer, change, began, began_time, written and
  * written_time into an object that is open. */
 void release_record_write(const struct release_record *record, struct json_out *json);
