@@ -1,9 +1,11 @@
 #include "delivery/release/unfinished.h"
 
+#include "client/private.h"
 #include "common/clock.h"
 #include "common/string_table.h"
 #include "common/text.h"
 #include "delivery/format/prefix_marker.h"
+#include "protocol/log/key_filter.h"
 
 enum {
     MARKER_PATIENCE_S = 60, /* each put of a large publish rewrites its marker */
@@ -93,6 +95,30 @@ static struct span prefix_of(struct span key)
     return SPAN(key.data + root, has_prefix ? (size_t)(end + 1 - key.data) - root : 0);
 }
 
+/* If the newest change of the prefix cannot be found, the release is left out. */
+static void add_failed(struct search *search, struct span prefix, const struct release_plan *plan,
+                       uint64_t written_ns)
+{
+    struct unfinished_list *list = search->list;
+    struct newest_change newest;
+    uint32_t slot = 0;
+    while (slot < list->failed_count && list->failed[slot].written_ns > written_ns)
+        slot++;
+    if (slot == UNFINISHED_FAILED_MAX ||
+        newest_change_find(search->ca, &(struct key_filter){prefix, true}, NULL, &newest) !=
+            CA_OK ||
+        newest.id > plan->base)
+        return;
+    struct failed_release *failed = &list->failed[slot];
+    list->failed_count += list->failed_count < UNFINISHED_FAILED_MAX;
+    memmove(failed + 1, failed, (list->failed_count - 1 - slot) * sizeof *failed);
+    span_to_string(failed->prefix, sizeof failed->prefix, prefix);
+    memcpy(failed->id, plan->id, sizeof failed->id);
+    memcpy(failed->message, plan->message, sizeof failed->message);
+    memcpy(failed->reason, plan->reason, sizeof failed->reason);
+    failed->written_ns = written_ns;
+}
+
 /* A plan that claims to be open is read again, to learn whether it is from before a restore. */
 static enum ca_code add_plan(struct search *search, const struct ca_row *row)
 {
@@ -100,8 +126,11 @@ static enum ca_code add_plan(struct search *search, const struct ca_row *row)
     struct unfinished publish = {0};
     struct span prefix = release_plan_prefix_of(SPAN(row->key.data, row->key.size));
     if (!is_prefix(prefix) ||
-        !release_plan_decode(&release.plan, SPAN(row->data.data, row->data.size)) ||
-        !release_plan_is_open(&release.plan, release.plan.history))
+        !release_plan_decode(&release.plan, SPAN(row->data.data, row->data.size)))
+        return CA_OK;
+    if (release.plan.state == RELEASE_ABORTED && release.plan.cause != RELEASE_CAUSE_REQUEST)
+        add_failed(search, prefix, &release.plan, row->ts);
+    if (!release_plan_is_open(&release.plan, release.plan.history))
         return CA_OK;
     span_to_string(publish.prefix, sizeof publish.prefix, prefix);
     enum ca_code code = release_read(&release, search->ca, publish.prefix);
@@ -169,6 +198,9 @@ void unfinished_describe(struct unfinished *publish, const struct release *relea
     publish->stage = plan->stage;
     publish->stage_count = release_plan_parse_stages(plan->stages, stages);
     publish->has_passed = plan->has_passed;
+    publish->awaits_approval =
+        release_is_open(release) && plan->has_passed && release_plan_awaits_approval(plan);
+    memcpy(publish->message, plan->message, sizeof publish->message);
 }
 
 enum ca_code unfinished_read(struct unfinished_list *list, struct ca *ca,

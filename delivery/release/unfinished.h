@@ -1,4 +1,4 @@
-/* unfinished.h - finds the open releases and the unfinished large publishes of a cluster.
+/* unfinished.h - finds the open and the failed releases, and the unfinished large publishes.
  *
  * Markers cannot be found without reading all keys, so only some prefixes are examined: those that
  * have a plan or an announcement under RELEASE_ROOT, and those that named consumers watch. */
@@ -7,7 +7,7 @@
 
 #include "delivery/release/release.h"
 
-enum { UNFINISHED_MAX = 100 };
+enum { UNFINISHED_MAX = 100, UNFINISHED_FAILED_MAX = 20 };
 
 struct unfinished {
     char prefix[RELEASE_KEY_SIZE];
@@ -17,13 +17,24 @@ struct unfinished {
     /* Of a release. */
     enum release_state state;
     uint32_t stage, stage_count;
-    bool has_passed;
+    bool has_passed, awaits_approval;
+    char message[RELEASE_MESSAGE_SIZE];
+};
+
+/* The latest release of a prefix, if it was aborted without a request, and the prefix has not
+ * changed since. */
+struct failed_release {
+    char prefix[RELEASE_KEY_SIZE], id[RELEASE_ID_SIZE];
+    char message[RELEASE_MESSAGE_SIZE], reason[RELEASE_REASON_SIZE];
+    uint64_t written_ns;
 };
 
 /* If there are more, those that have lost their publisher are preferred. */
 struct unfinished_list {
     struct unfinished at[UNFINISHED_MAX];
     uint32_t count;
+    struct failed_release failed[UNFINISHED_FAILED_MAX]; /* the newest ones, newest first */
+    uint32_t failed_count;
 };
 
 /* Describes a release that has a plan, except for its prefix. `now_ns` is log time. Pure. */
