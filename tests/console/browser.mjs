@@ -82,6 +82,11 @@ export class Tab {
     assert.ok(excess <= 0, `${this.page.url()} is ${excess} pixels too wide`);
   }
 
+  // Does nothing unless CONSOLE_PICTURES names a directory.
+  async savePicture(name) {
+    if (process.env.CONSOLE_PICTURES) await this.page.screenshot({ path: `${process.env.CONSOLE_PICTURES}/${name}.png`, fullPage: true });
+  }
+
   assertNoFaults() {
     assert.deepEqual(this.#faults.splice(0), []);
   }

@@ -1,6 +1,7 @@
 // With CONSOLE_PICTURES=DIR, the test of the sick fleet also saves pictures of its views.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { DESKTOP, PHONE } from "./browser.mjs";
 import { eventually, MARKUP, World } from "./world.mjs";
@@ -19,11 +20,16 @@ async function checkLooks(tab, name) {
     for (const colorScheme of ["dark", "light"]) {
       await tab.page.emulateMedia({ colorScheme });
       if (name === "machines") await tab.assertAccessible();
-      if (process.env.CONSOLE_PICTURES)
-        await tab.page.screenshot({ path: `${process.env.CONSOLE_PICTURES}/${name}-${width}-${colorScheme}.png`, fullPage: true });
+      await tab.savePicture(`${name}-${width}-${colorScheme}`);
     }
   }
   await tab.page.setViewportSize(DESKTOP);
+}
+
+function writeSource(world, content) {
+  mkdirSync(`${world.dir}/source`);
+  writeFileSync(`${world.dir}/source/nginx.conf`, content);
+  return `${world.dir}/source`;
 }
 
 async function startSickFleet(world, tab) {
@@ -45,9 +51,7 @@ async function startSickFleet(world, tab) {
   writeFileSync(`${world.dir}/edge.fra-9/nginx.conf`, "listen 8443;\n");
   await tab.see("edited", tab.row("edge.fra-9"));
   await tab.see("unhealthy", tab.row("edge.fra-3"));
-  mkdirSync(`${world.dir}/source`);
-  writeFileSync(`${world.dir}/source/nginx.conf`, "listen 443 ssl;\n");
-  world.publish(`${world.dir}/source`, "web/", "--stages", "edge.canary", "--bake", "1h", "--wait", "10s", "--no-promote");
+  world.publish(writeSource(world, "listen 443 ssl;\n"), "web/", "--stages", "edge.canary", "--bake", "1h", "--wait", "10s", "--no-promote");
   await tab.row("edge.syd-2").getByText("silent", { exact: true }).waitFor({ timeout: 90000 });
 }
 
@@ -92,14 +96,19 @@ export const a_sick_fleet_is_not_healthy = ({ tab }) => inOwnWorld(tab, async wo
 
 export const delivery_is_shown_after_the_log_was_trimmed = ({ tab }) => inOwnWorld(tab, async world => {
   const change = await world.put("old/conf", "kept", because(MARKUP)), scope = { prefix: "old/" };
+  await world.put("failed/conf", "good");
+  await once(world.publish(writeSource(world, "bad"), "failed/", "--stages", "1", "--wait", "1s", "--message", "Nobody tries this"), "exit");
+  const last = await world.put("other", "");
   for (let put = 0; put < 4; put++) await world.write(...Array.from({ length: 10 }, () => ({ tags: ["noise"], data: 1 })));
   await world.command("cluster", "config", "set", "retention.min_records=20");
-  await eventually(async () => assert.ok((await (await fetch(`${world.url}overview`)).json()).firstId > change + 1));
+  await eventually(async () => assert.ok((await (await fetch(`${world.url}overview`)).json()).firstId > last + 1));
   world.sync("old.1", "old/");
   const views = [
     ["machines", {}, "1 ok"], ["machines", {}, MARKUP], ["releases", {}, "Latest release"], ["overview", {}, "The cluster is healthy"],
     ["consumers", scope, "up to date: 1"], ["rollout", { ...scope, change }, `1 of 1 has change ${change}`],
     ["release", scope, "This prefix has no release"], ["keys", { key: "old/conf" }, "kept"], ["history", scope, "have been trimmed"],
+    ["overview", {}, "Nobody tries this"],
+    ...["Nobody tries this", "they were trimmed", "Earlier releases may have"].map(text => ["release", { prefix: "failed/" }, text]),
   ];
   for (const [view, params, text] of views) {
     await tab.visit(view, params, world.url);

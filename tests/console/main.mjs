@@ -20,6 +20,7 @@ const QUICK = [
   "the_data_of_a_change_is_not_parsed",
   "a_rollout_fails_and_is_repaired",
   "a_release_is_shown_and_aborted",
+  "delivery_is_shown_after_the_log_was_trimmed",
   "a_rollback_writes_only_what_its_preview_showed",
   "a_private_value_is_shown_only_on_request",
   "an_edit_keeps_the_metadata",

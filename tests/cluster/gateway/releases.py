@@ -1,13 +1,17 @@
 """The gateway shows and aborts releases, and it and `doctor` report those that have lost their publisher."""
 import json
+import os
 import re
 
+from kit.changes import write
 from kit.clocks import set_clock, start_with_clock
-from kit.commands import run_cli
+from kit.commands import CHANGEAGENT, endpoints_of, execute, run_cli
 from kit.consumers import report
+from kit.files import write_files
 from kit.gateway import Gateway, call, new_token, node_and_gateway, open_release, put_keys, token_flags
 from kit.harness import check, wait_for, wait_leader
 from kit.nodes import wait_level
+from kit.retention import trim_with_noise
 
 
 def lost_publishers(gateway):
@@ -20,6 +24,14 @@ def problems(node):
     rows = map(json.loads, run_cli([node], "doctor", "-o", "ndjson")[1].splitlines())
     return {row["subject"]: row["level"] for row in rows
             if row["level"] != "ok" and row["subject"].endswith(("/", "consumers"))}
+
+
+def run(node, *words, code=0):
+    return execute(CHANGEAGENT, *words, "--endpoints", endpoints_of([node]), code=code).stdout
+
+
+def failed_releases(gateway):
+    return [(row["prefix"], row["message"]) for row in call(gateway, "GET", "/overview").get("failedReleases", [])]
 
 
 def test_lost_publishers_are_reported_until_their_work_has_ended(sandbox):
@@ -80,7 +92,7 @@ def test_gateway_shows_and_aborts_a_release_within_the_permissions_of_a_token(sa
     check("+hunter2" in revealed["diff"], "%r" % revealed)
 
     for token in (files, plans):
-        for path in ("/release?prefix=web/", diff):
+        for path in ("/release?prefix=web/", "/releases?prefix=web/", "/release?prefix=web/&release=" + release, diff):
             call(guarded, "GET", path, None, token, 403)
     call(guarded, "POST", abort, None, reader, 403)
     call(guarded, "POST", "/release/abort?prefix=web/&release=" + "0" * 16, None, owner, 409)
@@ -90,7 +102,60 @@ def test_gateway_shows_and_aborts_a_release_within_the_permissions_of_a_token(sa
     check(publisher.wait(60) == 1, "the exit code of the publisher")
     check("token owner" in call(gateway, "GET", "/release?prefix=web/")["reason"], "the reason")
     check(not call(gateway, "GET", "/keys?prefix=.release/web//body/&linearizable=1")["changes"], "the body remains")
-    call(guarded, "GET", diff, None, reader, 409)
+    after = call(guarded, "GET", diff, None, reader)
+    check(after["differences"] == list(found.values()) and after["total"] == 3, "after the end: %r" % after)
+    call(guarded, "GET", "/release/diff?prefix=web/&release=" + "0" * 16, None, reader, 409)
+    call(guarded, "GET", "/release?prefix=web/&release=" + "0" * 16, None, reader, 404)
+
+
+def test_a_release_that_waits_for_an_approval_is_not_abandoned(sandbox):
+    node, = sandbox.cluster(1, start=False).nodes
+    start_with_clock(node, 0)
+    gateway = Gateway(sandbox, [wait_level(wait_leader([node], 60), 9)])
+    put_keys(gateway, {"web/a": 1})
+    sandbox.run([CHANGEAGENT, "sync", "web/", "live", "--consumer", "edge.1", "--health", "true", "--health-interval",
+                 "1s", "--endpoints", endpoints_of([node])], cwd=sandbox.dir, stderr=os.path.join(sandbox.dir, "sync"))
+    for prefix in ("web/", "unused/"):
+        run(node, "release", "policy", prefix, "--stages", "1,approve,100%", "--bake", "0s")
+    run(node, "publish", write_files(os.path.join(sandbox.dir, "source"), {"a": b"2"}), "web/", "--message", "two")
+    set_clock(node, 900)
+    put_keys(gateway, {"unrelated": 1})
+    gateway = Gateway(sandbox, [node], name="later")
+    rows = wait_for("the overview", 30, lambda: call(gateway, "GET", "/overview").get("unfinished"))
+    check([(row["message"], row["awaitsApproval"], row["passed"], row["publisherLost"], row["idleS"] > 800)
+           for row in rows] == [("two", True, False, False, True)], rows)
+    check(lost_publishers(gateway) == {("web/", "release"): False}, lost_publishers(gateway))
+    check("release_abandoned" not in run_cli([node], "doctor", "-o", "ndjson")[1], "doctor")
+
+
+def test_gateway_lists_failed_releases_until_they_are_superseded(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    source = write_files(os.path.join(sandbox.dir, "source"), {"a": b"new\n"})
+    put_keys(gateway, {"web/a": 1, "db/a": 1})
+    for prefix, message in ("web/", "first"), ("db/", "second"), ("web/", "third"):
+        run(node, "publish", source, prefix, "--stages", "1", "--wait", "1s", "--message", message, code=4)
+    both = [("web/", "third"), ("db/", "second")]
+    wait_for("two failures", 30, lambda: failed_releases(gateway) == both)
+    page = call(gateway, "GET", "/releases?prefix=web/&limit=1")
+    rest = call(gateway, "GET", "/releases?prefix=web/&before=%d" % page["next"])
+    new, old = page["releases"] + rest["releases"]
+    check((new["message"], old["message"], rest["atEnd"], rest["trimmed"]) == ("third", "first", True, False), rest)
+    check(call(gateway, "GET", "/release?prefix=web/&release=" + old["id"]) == old and "too few" in old["reason"], old)
+
+    put_keys(gateway, {"db/a": None})
+    wait_for("one failure", 30, lambda: failed_releases(gateway) == both[:1])
+    trim_with_noise(node, write(node, {"data": "later"}))
+    page = call(gateway, "GET", "/releases?prefix=web/")
+    check([row["id"] for row in page["releases"]] == [new["id"]] and page["trimmed"], page)
+    call(gateway, "GET", "/release/diff?prefix=web/&release=" + new["id"], status=409)
+    gateway = Gateway(sandbox, [node], name="later")
+    wait_for("the failure after the trim", 30, lambda: failed_releases(gateway) == both[:1])
+
+    publisher, release = open_release(sandbox, node, gateway, "web/", {"a": b"newer"})
+    wait_for("no failure", 30, lambda: failed_releases(gateway) == [])
+    call(gateway, "POST", "/release/abort?prefix=web/&release=" + release)
+    wait_for("no open release", 30, lambda: call(gateway, "GET", "/overview")["unfinished"] == [])
+    check(failed_releases(gateway) == [], "an abort on request is no failure")
 
 
 def test_gateway_rollback_never_ends_inside_a_large_publish(sandbox):
