@@ -35,7 +35,9 @@ static void write_stages(struct json_out *json, const struct release_plan *plan)
     for (uint32_t i = 0; i < count; i++) {
         uint64_t added = 0;
         for (size_t slot = 0; slot < plan->member_count; slot++)
-            added += plan->members[slot].stage == i + 1;
+            added += plan->members[slot].stage == i + 1 &&
+                     (plan->members[slot].role == RELEASE_ROLE_WAITING ||
+                      plan->members[slot].role == RELEASE_ROLE_ADMITTED);
         json_out_begin(json, NULL, '{');
         json_out_text(json, "rule", stages[i].text);
         if (plan->member_count > 0)
@@ -67,14 +69,67 @@ static void write_members(struct json_out *json, const struct release *release)
     struct release_tally tally = release_rules_tally(plan, release->reports, release->report_count);
     uint64_t later = 0;
     for (size_t i = 0; i < plan->member_count; i++)
-        later += plan->members[i].role == RELEASE_ROLE_WAITING && plan->members[i].stage > 0 &&
-                 plan->members[i].stage <= plan->stage;
+        later += release_plan_is_due(plan, &plan->members[i]);
     json_out_begin(json, "members", '{');
     json_out_number(json, "total", tally.total);
     json_out_number(json, "passed", tally.passed);
     json_out_number(json, "failed", tally.failed);
     json_out_number(json, "nextRounds", later);
     json_out_end(json, '}');
+}
+
+static void write_return(struct json_out *json, const struct release_plan *plan,
+                         const struct release_report *report)
+{
+    static const char *const names[] = {[RELEASE_RETURN_PENDING] = "not_back",
+                                        [RELEASE_RETURN_HEALTHY] = "back",
+                                        [RELEASE_RETURN_UNHEALTHY] = "unhealthy",
+                                        [RELEASE_RETURN_UNKNOWN] = "unknown"};
+    enum release_return where = release_rules_return(plan, report->name, report);
+    if (where != RELEASE_RETURN_NEEDLESS)
+        json_out_string(json, "revert", names[where]);
+    if (where == RELEASE_RETURN_UNHEALTHY && report->detail != NULL)
+        json_out_string(json, "reason", report->detail);
+}
+
+static void write_machine(struct json_out *json, const struct release *release,
+                          const struct release_report *report)
+{
+    const struct release_plan *plan = &release->plan;
+    enum release_standing standing = release_rules_standing(plan, report->name, report);
+    json_out_begin(json, NULL, '{');
+    json_out_string(json, "name", report->name);
+    json_out_string(json, "state", release_machine_state(release, report));
+    json_out_number(json, "stage", release_plan_stage_of(plan, report->name));
+    if (report->failure != NULL)
+        json_out_string(json, "failure", report->failure);
+    if (plan->state == RELEASE_ABORTED)
+        write_return(json, plan, report);
+    else if (release_is_open(release) && standing == RELEASE_MACHINE_DROPPED)
+        json_out_string(json, "reason", "it went away before it switched");
+    else if (release_is_open(release) && standing == RELEASE_MACHINE_LEFT_OUT &&
+             report->failure == NULL)
+        json_out_string(json, "reason", "it was not ready at the call");
+    json_out_end(json, '}');
+}
+
+/* The plan also names machines whose consumers have been removed since the call. */
+static void write_machines(struct json_out *json, const struct release *release)
+{
+    const struct release_plan *plan = &release->plan;
+    const struct release_report **reports =
+        release_rules_match(plan, release->reports, release->report_count);
+    json_out_begin(json, "machines", '[');
+    for (size_t i = 0; i < release->report_count; i++)
+        write_machine(json, release, &release->reports[i]);
+    for (size_t i = 0; i < plan->member_count; i++) {
+        struct release_report absent = {.state = ROLLOUT_BEHIND, .is_silent = true};
+        memcpy(absent.name, plan->members[i].name, sizeof absent.name);
+        if (reports[i] == NULL)
+            write_machine(json, release, &absent);
+    }
+    json_out_end(json, ']');
+    bytes_free(reports);
 }
 
 static void write_release(struct json_out *json, const struct release *release, uint64_t now_ns)
@@ -88,7 +143,7 @@ static void write_release(struct json_out *json, const struct release *release, 
                         sub_or_zero(release_plan_ttl_s(&release->plan), publish.idle_s));
     if (release_is_open(release) && release->plan.state == RELEASE_RUNNING)
         write_members(json, release);
-    release_write_machines(release, json);
+    write_machines(json, release);
 }
 
 static bool read_status(struct http_request *request, struct reader *reader)

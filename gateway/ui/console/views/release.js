@@ -12,12 +12,13 @@ import { badge, card, empty, facts, form, link, meter, notice, table, tableRow, 
 const REFRESH_MS = 1000, MACHINES_SHOWN = 200, KEYS_PAGE = 20, RELEASES_PAGE = 10;
 // In the order in which machines are listed.
 const MACHINE_TONES = {
-  failed: "bad", unhealthy: "bad", unknown: "warn", reverting: "warn", trying: "warn", checking: "warn", silent: "warn", left_out: "warn",
-  dropped: "warn", left: "plain", back: "good", passed: "good", ready: "good", waiting: "plain", unaffected: "plain",
+  failed: "bad", unhealthy: "bad", unknown: "warn", not_back: "warn", trying: "warn", checking: "warn", silent: "warn", left_out: "warn",
+  left: "plain", back: "good", passed: "good", ready: "good", waiting: "plain", unaffected: "plain",
 };
 
 const isOpen = ({ state }) => state === "calling" || state === "running";
 const stateName = state => state.replace("_", " ");
+const machinesOf = ({ machines = [] }) => machines.map(machine => ({ ...machine, state: machine.revert ?? machine.state }));
 const amountIn = (machines, state) => machines.filter(machine => machine.state === state).length;
 
 // The user pastes the command into a shell, and any client that may publish can choose the prefix.
@@ -47,8 +48,8 @@ function nextStep(release) {
 }
 
 function summary(release) {
-  const { prefix, id, message, reason, writerName, began, written, bakeS, atOnce, idleS, expiresS, machines = [] } = release;
-  const states = Object.keys(MACHINE_TONES).filter(state => amountIn(machines, state) > 0);
+  const { prefix, id, message, reason, writerName, began, written, bakeS, atOnce, idleS, expiresS } = release;
+  const machines = machinesOf(release), states = Object.keys(MACHINE_TONES).filter(state => amountIn(machines, state) > 0);
   return h("section.card.stack",
     h("div.bar", { role: "status" },
       h("h2", message ? h("bdi", message) : ["Release of ", h("span.mono", shownName(prefix))]), releaseBadge(release)),
@@ -98,7 +99,8 @@ const MACHINE_COLUMNS = [
     reason && h(MACHINE_TONES[state] === "bad" ? "span.toned.bad" : "span", reason) },
 ];
 
-function machineList({ machines }) {
+function machineList(release) {
+  const machines = machinesOf(release);
   const states = Object.keys(MACHINE_TONES), rank = ({ state }) => states.includes(state) ? states.indexOf(state) : states.length;
   const shown = [...machines].sort((a, b) => rank(a) - rank(b) || a.stage - b.stage).slice(0, MACHINES_SHOWN);
   return card("Machines", machines.length === 0 ? empty("No machine has answered.") : table("Machines", MACHINE_COLUMNS, shown),
