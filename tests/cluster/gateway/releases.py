@@ -133,7 +133,7 @@ def test_gateway_lists_failed_releases_until_they_are_superseded(sandbox):
     source = write_files(os.path.join(sandbox.dir, "source"), {"a": b"new\n"})
     put_keys(gateway, {"web/a": 1, "db/a": 1})
     for prefix, message in ("web/", "first"), ("db/", "second"), ("web/", "third"):
-        run(node, "publish", source, prefix, "--stages", "1", "--wait", "1s", "--message", message, code=4)
+        run(node, "publish", source, prefix, "--stages", "1", "--wait", "1s", "--message", message, code=3)
     both = [("web/", "third"), ("db/", "second")]
     wait_for("two failures", 30, lambda: failed_releases(gateway) == both)
     page = call(gateway, "GET", "/releases?prefix=web/&limit=1")
