@@ -48,14 +48,14 @@ static void note_beginning(struct release_log *log, const struct ca_row *row,
 {
     record->first_change = row->id;
     record->began_ns = row->ts;
-    record->writer[0] = '\0';
+    span_to_string(record->writer, sizeof record->writer, SPAN_TEXT(plan->writer));
     /* Any later plan may be the work of someone who has only resumed or aborted the release. */
-    if (plan->state != RELEASE_CALLING || row->writer.size == 0)
+    if (plan->state != RELEASE_CALLING || plan->stage > 0 || row->writer.size == 0)
         return;
     struct span name = writer_name(&log->writers, row->writer);
     if (name.size > 0)
         span_to_string(record->writer, sizeof record->writer, name);
-    else
+    else if (record->writer[0] == '\0')
         writer_key_id(row->writer, record->writer);
 }
 
@@ -69,7 +69,8 @@ static enum ca_code find_beginning(struct release_log *log, const char *key,
     while (query.since + 1 < record->first_change) {
         struct ca_page *page;
         struct ca_page_info info;
-        enum ca_code code = ca_list_keys(log->ca, &query, &(struct ca_key_filter){.key = key}, &page);
+        enum ca_code code =
+            ca_list_keys(log->ca, &query, &(struct ca_key_filter){.key = key}, &page);
         if (code == CA_TRUNCATED && ca_last_error(log->ca)->first_id > query.since + 1) {
             query.since = ca_last_error(log->ca)->first_id - 1;
             continue;
@@ -206,7 +207,8 @@ static enum ca_code visit_change(const struct reading *reading, const struct cha
     return code == CA_NOT_FOUND ? CA_OK : code;
 }
 
-/* The slices are deleted only after the last plan. Returns CA_NOT_FOUND unless they are the body. */
+/* The slices are deleted only after the last plan. Returns CA_NOT_FOUND unless they are the body.
+ */
 static enum ca_code read_body(const struct reading *reading)
 {
     const struct release_record *record = reading->record;
@@ -264,7 +266,6 @@ void release_record_write(const struct release_record *record, struct json_out *
     json_out_string(json, "id", record->plan.id);
     json_out_string(json, "state", record->state);
     json_out_number(json, "stage", record->plan.stage);
-    json_out_string(json, "stages", record->plan.stages);
     json_out_string(json, "reason", record->plan.reason);
     json_out_string(json, "message", record->plan.message);
     json_out_string(json, "writer", record->writer);

@@ -11,10 +11,10 @@
 
 /* A zeroed record is empty. */
 struct release_record {
-    struct release_plan plan;        /* as it was written last; it has the message and the reason */
-    const char *state;               /* calling, running, promoted, aborted, expired or void */
+    struct release_plan plan; /* as it was written last; it has the message and the reason */
+    const char *state;        /* calling, running, promoted, aborted, expired or void */
     bool is_open;
-    uint64_t first_change, began_ns; /* of the oldest plan that is still in the log */
+    uint64_t first_change, began_ns;       /* of the oldest plan that is still in the log */
     uint64_t last_change, written_ns;      /* of the last plan, or of its expiry */
     char writer[CA_WRITER_FULL_NAME_SIZE]; /* who began it: a name, a key id, or empty */
 };
@@ -41,15 +41,16 @@ enum ca_code release_log_find(struct ca *ca, const char *prefix, const char *id,
                               struct release_record *record);
 
 /* Calls `visit` for each key that the release changes, in the order of its changes, also after its
- * end. The difference is borrowed during the call. The parts of a large file are left out. Do not show the data of one that
- * difference_is_secret. `*is_available` is false, and nothing is visited, if the log no longer has
- * the change or the state before it, or if the publisher never stored all of it. */
+ * end. The difference is borrowed during the call. The parts of a large file are left out. Do not
+ * show the data of one that difference_is_secret. `*is_available` is false, and nothing is visited,
+ * if the log no longer has the change or the state before it, or if the publisher never stored all
+ * of it. */
 enum ca_code release_log_diff(struct ca *ca, const char *prefix,
                               const struct release_record *record,
                               void (*visit)(void *owner, const struct difference *difference),
                               void *owner, bool *is_available);
 
-/* Writes id, state, stage, stages, reason, message, writer, change, began, began_time, written and
+/* Writes id, state, stage, reason, message, writer, change, began, began_time, written and
  * written_time into an object that is open. */
 void release_record_write(const struct release_record *record, struct json_out *json);
 void release_record_close(struct release_record *record);

@@ -1,8 +1,7 @@
 #include "cmd/changeagent/publish/print_release.h"
 
-#include "cmd/changeagent/grid.h"
 #include "client/program/print_text.h"
-#include "common/time_text.h"
+#include "cmd/changeagent/verb_table.h"
 
 #include <inttypes.h>
 
@@ -10,28 +9,73 @@ static const int cause_exit_codes[] = {
     [RELEASE_CAUSE_NONE] = EXIT_REFUSED,       [RELEASE_CAUSE_REQUEST] = EXIT_REFUSED,
     [RELEASE_CAUSE_FAILED] = EXIT_REFUSED,     [RELEASE_CAUSE_SILENT] = EXIT_TIMEOUT,
     [RELEASE_CAUSE_TOO_FEW] = EXIT_NOT_FOUND,  [RELEASE_CAUSE_CHANGED] = EXIT_CONFLICT,
-    [RELEASE_CAUSE_INCOMPLETE] = EXIT_REFUSED, [RELEASE_CAUSE_REJECTED] = EXIT_REFUSED};
+    [RELEASE_CAUSE_INCOMPLETE] = EXIT_REFUSED, [RELEASE_CAUSE_REJECTED] = EXIT_REFUSED,
+    [RELEASE_CAUSE_SHRUNK] = EXIT_TIMEOUT,     [RELEASE_CAUSE_UNTESTED] = EXIT_NOT_FOUND};
 
-/* ---- the result ------------------------------------------------------------------------------ */
-
-static void print_json_result(const struct publication *target, const struct release_plan *plan)
+static void print_json_result(const struct publication *target, const struct release_plan *plan,
+                              const struct release_findings *findings)
 {
     struct json_out json = {0};
     json_out_begin(&json, NULL, '{');
     json_out_string(&json, "release", plan->id);
     json_out_string(&json, "state", release_state_name(plan->state));
-    if (plan->state == RELEASE_ABORTED)
+    if (plan->state == RELEASE_ABORTED) {
         json_out_string(&json, "reason", plan->reason);
-    if (plan->state == RELEASE_PROMOTED) {
+        release_notes_write(&findings->reverts, "reverts", &json);
+    } else if (plan->state == RELEASE_PROMOTED) {
         json_out_number(&json, "last_id", target->id);
         json_out_number(&json, "puts", target->put_count);
         json_out_string(&json, "cursor", target->cursor);
+    } else {
+        json_out_string(&json, "waits_for",
+                        release_plan_awaits_approval(plan) ? "approve" : "promote");
+        json_out_number(&json, "expires_in_s", release_plan_ttl_s(plan));
     }
+    if (findings->tried + findings->untried > 0) {
+        json_out_number(&json, "tried", findings->tried);
+        json_out_number(&json, "untried", findings->untried);
+    }
+    release_notes_write(&findings->machines, "machines", &json);
     json_out_end(&json, '}');
     json_out_print(&json);
 }
 
-static int print_end(const struct prefix_command *command, const struct release_plan *plan)
+static void advise_on_call(const char *prefix, const struct release_plan *plan,
+                           const struct release_notes *machines)
+{
+    if (!plan->include_unhealthy &&
+        release_notes_count(machines, RELEASE_NOTE_LEFT_OUT, "health") > 0)
+        print_stderr("release: to try a correction on machines that are already unhealthy, give "
+                     "--include-unhealthy");
+    else if (release_notes_count(machines, RELEASE_NOTE_LEFT_OUT, "") == 0)
+        print_stderr(
+            "release: a machine takes part if it runs sync %s with --health and --consumer",
+            prefix);
+}
+
+static void print_promotion(const struct release_plan *plan,
+                            const struct release_findings *findings)
+{
+    release_notes_print_names(&findings->machines, RELEASE_NOTE_FAILED,
+                              "warning: these machines have failed, and now get this version");
+    if (findings->untried > 0)
+        print_stderr("release: %" PRIu64 " %s not tried this version, and now %s it",
+                     findings->untried, findings->untried == 1 ? "machine has" : "machines have",
+                     findings->untried == 1 ? "gets" : "get");
+    print_stderr("release: %s is promoted", plan->id);
+}
+
+static void print_pause(const char *prefix, const struct release_plan *plan)
+{
+    bool needs_approval = release_plan_awaits_approval(plan);
+    print_stderr("release: %s; within %" PRIu64 " s, run: changeagent release %s %s --id %s",
+                 needs_approval ? "it waits for an approval" : "all stages have passed",
+                 release_plan_ttl_s(plan), needs_approval ? "approve" : "promote", prefix,
+                 plan->id);
+}
+
+static int print_end(const struct prefix_command *command, const struct release_plan *plan,
+                     const struct release_findings *findings)
 {
     const struct publication *target = command->target;
     char reason[RELEASE_REASON_SIZE];
@@ -40,17 +84,13 @@ static int print_end(const struct prefix_command *command, const struct release_
     if (plan->state == RELEASE_ABORTED)
         print_stderr("release: %s was aborted: %s", plan->id, reason);
     else if (plan->state == RELEASE_PROMOTED)
-        print_stderr("release: %s is promoted", plan->id);
+        print_promotion(plan, findings);
     else
-        print_stderr("release: all stages have passed; within %" PRIu64
-                     " s, run: changeagent release promote %s --id %s",
-                     release_plan_ttl_s(plan), target->prefix, plan->id);
+        print_pause(target->prefix, plan);
     if (plan->cause == RELEASE_CAUSE_TOO_FEW)
-        print_stderr(
-            "release: a machine takes part if it runs sync %s with --health and --consumer",
-            target->prefix);
+        advise_on_call(target->prefix, plan, &findings->machines);
     if (command->args->output != OUTPUT_TABLE)
-        print_json_result(target, plan);
+        print_json_result(target, plan, findings);
     else if (plan->state == RELEASE_PROMOTED)
         printf("%" PRIu64 "\n", target->id);
     else if (plan->state != RELEASE_ABORTED)
@@ -59,14 +99,18 @@ static int print_end(const struct prefix_command *command, const struct release_
 }
 
 int print_release_result(const struct prefix_command *command, enum release_outcome outcome,
-                         const struct release_plan *plan)
+                         const struct release_plan *plan, const struct release_findings *findings)
 {
+    static const struct release_findings nothing;
     const char *prefix = command->target->prefix;
     switch (outcome) {
     case RELEASE_IS_PROMOTED:
     case RELEASE_HAS_PASSED:
+    case RELEASE_AWAITS_APPROVAL:
     case RELEASE_IS_ABORTED:
-        return print_end(command, plan);
+        return print_end(command, plan, findings != NULL ? findings : &nothing);
+    case RELEASE_IS_NEEDLESS:
+        return EXIT_OK;
     case RELEASE_HAS_EXPIRED:
         print_stderr("release: %s has expired, and its machines revert; publish it again, with a "
                      "longer --expire",
@@ -80,8 +124,21 @@ int print_release_result(const struct prefix_command *command, enum release_outc
                      plan->id);
         break;
     case RELEASE_IS_OTHER:
-        print_stderr("release: %s has another release, %s; see: changeagent release status %s",
-                     prefix, plan->id, prefix);
+        print_stderr("release: %s has another release, %s; see: changeagent release status %s%s",
+                     prefix, plan->id, prefix,
+                     strcmp(command->args->verb->name, "publish") == 0 ? "; --supersede replaces it"
+                                                                       : "");
+        break;
+    case RELEASE_NEEDS_NO_APPROVAL:
+        print_stderr(
+            "release: %s does not wait for an approval; see: changeagent release status %s",
+            plan->id, prefix);
+        break;
+    case RELEASE_HAS_OTHER_STAGES:
+        print_stderr(
+            "release: %s is open with the stages '%s'; new ones must begin with those that "
+            "have passed, and keep each approve. To start again, run release abort first",
+            plan->id, plan->stages);
         break;
     case RELEASE_IS_OUTDATED:
         print_stderr("release: nothing was written, because a key under %s changed after the diff "
@@ -92,57 +149,13 @@ int print_release_result(const struct prefix_command *command, enum release_outc
     return EXIT_CONFLICT;
 }
 
-/* ---- the status ------------------------------------------------------------------------------ */
-
-static void print_summary(const struct release *release)
+const char *print_release_duration(uint64_t seconds, char text[RELEASE_DURATION_SIZE])
 {
-    const struct release_plan *plan = &release->plan;
-    struct release_stage stages[RELEASE_STAGES_MAX];
-    char written[TIME_TEXT_SIZE];
-    time_text(release->written_ns, written);
-    printf("release %s is %s since %.19sZ", plan->id, release_state(release), written);
-    if (plan->has_passed && release_is_open(release))
-        fputs("; all stages have passed, and it waits for release promote", stdout);
-    else if (plan->stage > 0 && plan->state != RELEASE_PROMOTED)
-        printf(", in stage %u of %u (%s)", plan->stage,
-               release_plan_parse_stages(plan->stages, stages), plan->stages);
-    if (plan->reason[0] != '\0') {
-        fputs(": ", stdout);
-        print_escaped(stdout, SPAN_TEXT(plan->reason));
-    }
-    putchar('\n');
-}
-
-static void print_machines(const struct release *release)
-{
-    struct grid table = {0};
-    grid_heading(&table, "MACHINE\tSTAGE\tSTATE\tFAILURE");
-    for (size_t i = 0; i < release->report_count; i++) {
-        const struct release_report *report = &release->reports[i];
-        uint32_t stage = release_plan_stage_of(&release->plan, report->name);
-        grid_text(&table, report->name);
-        if (stage > 0)
-            grid_number(&table, stage);
-        else
-            grid_text(&table, "-");
-        grid_text(&table, release_machine_state(release, report));
-        grid_text(&table, report->failure != NULL ? report->failure : "-");
-        grid_end_row(&table);
-    }
-    grid_flush(&table);
-}
-
-void print_release_status(const struct release *release, enum output output)
-{
-    struct json_out json = {.indented = output == OUTPUT_JSON};
-    if (output == OUTPUT_TABLE) {
-        print_summary(release);
-        if (release_is_open(release) && release->report_count > 0)
-            print_machines(release);
-        return;
-    }
-    json_out_begin(&json, NULL, '{');
-    release_write_status(release, &json);
-    json_out_end(&json, '}');
-    json_out_print(&json);
+    const uint64_t parts[] = {seconds / 3600, seconds / 60 % 60, seconds % 60};
+    size_t size = 0;
+    for (size_t i = 0; i < COUNT_OF(parts); i++)
+        if (parts[i] > 0 || (i == 2 && size == 0))
+            size += (size_t)snprintf(text + size, RELEASE_DURATION_SIZE - size, "%" PRIu64 "%c",
+                                     parts[i], "hms"[i]);
+    return text;
 }

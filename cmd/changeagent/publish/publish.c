@@ -9,6 +9,7 @@
 #include "delivery/source/large_files.h"
 #include "delivery/source/path_pattern.h"
 #include "cmd/changeagent/publish/prefix_command.h"
+#include "cmd/changeagent/publish/release_flags.h"
 #include "cmd/changeagent/publish/release_start.h"
 #include "delivery/source/renewal_check.h"
 #include "cmd/changeagent/verbs.h"
@@ -522,8 +523,10 @@ static void print_result(const struct publish *publish)
 
 static int run(struct publish *publish)
 {
-    bool has_stages = publish->flags->stages.list != NULL, is_needless = false;
     int exit = prefix_command_open(&publish->command);
+    if (exit == EXIT_OK)
+        exit = release_flags_resolve(&publish->command, &publish->release);
+    bool has_stages = publish->release.stages[0] != '\0', is_needless = false;
     if (exit == EXIT_OK && has_stages && !publish->flags->dry_run)
         exit = release_start_remove_claim(&publish->target);
     if (exit == EXIT_OK)
@@ -614,7 +617,7 @@ int verb_publish(const struct args *args)
                            .rollout = &publish.rollout,
                            .target = &publish.target}};
     if (check_arguments(args) != EXIT_OK || !read_base(&publish) ||
-        release_start_read_flags(args, &publish.release, &publish.rollout) != EXIT_OK ||
+        release_flags_check(args, &publish.rollout) != EXIT_OK ||
         prefix_command_read_flags(&publish.command) != EXIT_OK)
         return EXIT_USAGE;
     if (!read_tree(&publish))

@@ -1,26 +1,13 @@
-/* release.c - the command release: shows, continues or ends the staged release of a prefix. */
+/* release.c - the command release: shows, continues or ends the staged release of a prefix, and
+ * sets its policy. */
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/publish/print_release.h"
+#include "cmd/changeagent/publish/release_flags.h"
 #include "cmd/changeagent/publish/release_monitor.h"
+#include "cmd/changeagent/publish/release_status.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/text.h"
-
-static int show_status(const struct prefix_command *command, const char *id)
-{
-    const struct publication *target = command->target;
-    SCOPED(release) release = {0};
-    if (release_read(&release, target->ca, target->prefix) != CA_OK)
-        return args_fail(ca_last_error(target->ca));
-    if (!release.has_plan)
-        return print_release_result(command, RELEASE_IS_MISSING, &release.plan);
-    if (id != NULL && strcmp(id, release.plan.id) != 0)
-        return print_release_result(command, RELEASE_IS_OTHER, &release.plan);
-    if (release_read_reports(&release, target->ca, target->prefix, release.change) != CA_OK)
-        return args_fail(ca_last_error(target->ca));
-    print_release_status(&release, command->args->output);
-    return EXIT_OK;
-}
 
 static int abort_release(const struct prefix_command *command, const char *id)
 {
@@ -36,7 +23,7 @@ static int abort_release(const struct prefix_command *command, const char *id)
         return EXIT_CONFLICT;
     }
     if (request.outcome != RELEASE_IS_ABORTED)
-        return print_release_result(command, request.outcome, &found);
+        return print_release_result(command, request.outcome, &found, NULL);
     print_stderr("release: %s is aborted", found.id);
     return EXIT_OK;
 }
@@ -44,13 +31,18 @@ static int abort_release(const struct prefix_command *command, const char *id)
 static int run_action(struct prefix_command *command, const char *action, const char *id)
 {
     if (strcmp(action, "status") == 0)
-        return show_status(command, id);
+        return release_status_show(command);
+    if (strcmp(action, "list") == 0)
+        return release_status_list(command);
+    if (strcmp(action, "policy") == 0)
+        return release_flags_run_policy(command);
     if (strcmp(action, "abort") == 0)
         return abort_release(command, id);
-    struct release_run run = {.intent = strcmp(action, "promote") == 0 ? RELEASE_INTENT_PROMOTE
-                                                                       : RELEASE_INTENT_RESUME};
+    struct release_run run = {.intent = strcmp(action, "promote") == 0   ? RELEASE_INTENT_PROMOTE
+                                        : strcmp(action, "approve") == 0 ? RELEASE_INTENT_APPROVE
+                                                                         : RELEASE_INTENT_RESUME};
     span_to_string(run.plan.id, sizeof run.plan.id, SPAN_TEXT(id != NULL ? id : ""));
-    int exit = release_monitor_run(command, &run);
+    int exit = release_monitor_run(command, &run, &(bool){false});
     release_plan_close(&run.plan);
     return exit;
 }
@@ -68,6 +60,9 @@ int verb_release(const struct args *args)
                           RELEASE_PREFIX_MAX);
     if (flags->id != NULL && strlen(flags->id) >= RELEASE_ID_SIZE)
         return args_usage(args, "--id takes the 16 digits of a release, not '%s'", flags->id);
+    if (flags->id != NULL &&
+        (strcmp(args->action->name, "list") == 0 || strcmp(args->action->name, "policy") == 0))
+        return args_usage(args, "release %s takes no --id", args->action->name);
     int exit = prefix_command_read_flags(&command);
     if (exit == EXIT_OK)
         exit = prefix_command_open(&command);

@@ -7,6 +7,7 @@
 #include "delivery/release/release_drive.h"
 #include "common/clock.h"
 #include "common/progress.h"
+#include "common/text.h"
 
 #include <inttypes.h>
 
@@ -15,80 +16,201 @@ enum { EXPLAIN_AFTER_MS = RELEASE_QUIET_MS + 1000 }; /* a call that succeeds has
 struct monitor {
     struct release_driver driver;
     struct progress step, changes;
+    struct release_findings findings;
+    uint64_t tenths_shown; /* of the current stage, by the last line about a round */
     bool has_explained_call;
 };
 
 static void monitor_close(struct monitor *monitor)
 {
     progress_wipe(&monitor->step);
+    release_notes_close(&monitor->findings.machines);
+    release_notes_close(&monitor->findings.reverts);
     release_driver_close(&monitor->driver);
+}
+
+/* ---- machines -------------------------------------------------------------------------------- */
+
+/* The reports are not in the order of these names, because their consumers have a suffix. */
+struct roster {
+    struct string_table names; /* of the reports, and then of the members that have none */
+    const struct release *answers;
+};
+
+static void roster_open(struct roster *roster, const struct release_plan *plan,
+                        const struct release *answers)
+{
+    roster->answers = answers;
+    random_fill(roster->names.key, sizeof roster->names.key);
+    for (size_t i = 0; i < answers->report_count; i++)
+        string_table_add(&roster->names, SPAN_TEXT(answers->reports[i].name));
+    for (size_t i = 0; i < plan->member_count; i++)
+        string_table_add(&roster->names, SPAN_TEXT(plan->members[i].name));
+}
+
+static const struct release_report *roster_at(const struct roster *roster, uint32_t number,
+                                              char name[RELEASE_NAME_SIZE])
+{
+    span_to_string(name, RELEASE_NAME_SIZE, string_table_text(&roster->names, number));
+    return number < roster->answers->report_count ? &roster->answers->reports[number] : NULL;
+}
+
+static void roster_close(struct roster *roster)
+{
+    string_table_close(&roster->names);
+}
+
+/* The next plan has the publisher's verdict on those that go away or are not affected. */
+static enum release_standing standing_of(const struct release_plan *previous,
+                                         const struct release_plan *next, const char *name,
+                                         const struct release_report *report)
+{
+    const struct release_member *member = release_plan_find(next, name);
+    bool is_settled = member != NULL && member->role != RELEASE_ROLE_WAITING &&
+                      member->role != RELEASE_ROLE_ADMITTED;
+    return release_rules_standing(is_settled && next->state != RELEASE_CALLING ? next : previous,
+                                  name, report);
+}
+
+/* Members that are still baking when a release is cut short are not at fault. */
+static bool gives_up_on_silent(const struct release_plan *previous, const struct release_plan *next)
+{
+    if (next->state == RELEASE_ABORTED)
+        return next->cause == RELEASE_CAUSE_SILENT;
+    return next->state == RELEASE_PROMOTED || next->stage > previous->stage || next->has_passed;
+}
+
+static void note_machines(struct release_findings *findings, const struct release_plan *previous,
+                          const struct release_plan *next, const struct release *answers)
+{
+    static const enum release_note kinds[] = {[RELEASE_MACHINE_CHECKING] = RELEASE_NOTE_LEFT_OUT,
+                                              [RELEASE_MACHINE_SILENT] = RELEASE_NOTE_LEFT_OUT,
+                                              [RELEASE_MACHINE_LEFT_OUT] = RELEASE_NOTE_LEFT_OUT,
+                                              [RELEASE_MACHINE_TRYING] = RELEASE_NOTE_SILENT,
+                                              [RELEASE_MACHINE_FAILED] = RELEASE_NOTE_FAILED,
+                                              [RELEASE_MACHINE_LEFT] = RELEASE_NOTE_LEFT,
+                                              [RELEASE_MACHINE_UNAFFECTED] =
+                                                  RELEASE_NOTE_UNAFFECTED,
+                                              [RELEASE_MACHINE_DROPPED] = RELEASE_NOTE_DROPPED};
+    SCOPED(roster) roster = {0};
+    roster_open(&roster, previous, answers);
+    for (uint32_t i = 0; i < roster.names.count; i++) {
+        char name[RELEASE_NAME_SIZE];
+        const struct release_report *report = roster_at(&roster, i, name);
+        enum release_standing standing = standing_of(previous, next, name, report);
+        enum release_note kind = kinds[standing];
+        if (next->state == RELEASE_PROMOTED) {
+            bool is_untried = standing == RELEASE_MACHINE_WAITING ||
+                              kind == RELEASE_NOTE_LEFT_OUT || kind == RELEASE_NOTE_DROPPED;
+            findings->tried += release_plan_is_member(previous, name);
+            findings->untried += is_untried && report != NULL && !report->is_silent;
+        }
+        /* Only the call knows why a machine is left out. */
+        if ((kind == RELEASE_NOTE_LEFT_OUT && previous->state != RELEASE_CALLING) ||
+            (kind == RELEASE_NOTE_SILENT && !gives_up_on_silent(previous, next)))
+            continue;
+        bool has_reason = kind != RELEASE_NOTE_NONE && kind != RELEASE_NOTE_LEFT &&
+                          kind != RELEASE_NOTE_UNAFFECTED;
+        release_notes_set(&findings->machines, name, kind,
+                          has_reason ? release_rules_reason(report) : NULL);
+    }
+}
+
+static void note_reverts(struct release_notes *reverts, const struct release_plan *aborted,
+                         const struct release *answers)
+{
+    SCOPED(roster) roster = {0};
+    roster_open(&roster, aborted, answers);
+    for (uint32_t i = 0; i < roster.names.count; i++) {
+        char name[RELEASE_NAME_SIZE];
+        const struct release_report *report = roster_at(&roster, i, name);
+        enum release_return state = release_rules_return(aborted, name, report);
+        if (state == RELEASE_RETURN_HEALTHY)
+            release_notes_set(reverts, name, RELEASE_NOTE_HEALTHY, NULL);
+        else if (state == RELEASE_RETURN_UNHEALTHY)
+            release_notes_set(reverts, name, RELEASE_NOTE_UNHEALTHY, report->detail);
+        else if (state == RELEASE_RETURN_PENDING)
+            release_notes_set(reverts, name, RELEASE_NOTE_UNCONFIRMED, "no answer within --wait");
+        else if (state == RELEASE_RETURN_UNKNOWN)
+            release_notes_set(reverts, name, RELEASE_NOTE_UNCONFIRMED,
+                              "it has stopped, is silent, or cannot report that");
+    }
+}
+
+static void show_reverts(struct monitor *monitor)
+{
+    const struct release_driver *driver = &monitor->driver;
+    struct release_notes *reverts = &monitor->findings.reverts;
+    note_reverts(reverts, &driver->aborted, &driver->seen);
+    release_notes_print_names(reverts, RELEASE_NOTE_HEALTHY, "reverted and healthy");
+    release_notes_print(reverts, true);
+    if (strcmp(driver->aborted.id, driver->run->plan.id) != 0)
+        release_notes_close(reverts);
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-static void print_machines_not_passed(const struct release_plan *plan,
-                                      const struct release *answers, bool names_silent)
+/* Counts the machines that the current stage has, once all its rounds have begun. */
+static uint64_t count_members(const struct release_plan *plan, uint32_t first_stage)
 {
-    for (size_t i = 0; i < answers->report_count; i++) {
-        const struct release_report *report = &answers->reports[i];
-        SCOPED(bytes) reason = {0};
-        if (report->state == ROLLOUT_HAS || (report->state == ROLLOUT_BEHIND && !names_silent) ||
-            (plan->stage > 0 && !release_plan_is_member(plan, report->name)))
-            continue;
-        print_escaped_append(&reason,
-                             SPAN_TEXT(report->failure != NULL ? report->failure : "no answer"));
-        print_stderr("release: %s %s: %.*s", report->name,
-                     plan->stage == 0                  ? "is left out"
-                     : report->state == ROLLOUT_FAILED ? "failed"
-                                                       : "is silent",
-                     (int)reason.size, (const char *)reason.data);
-    }
-}
-
-static void print_members_gone(const struct release_plan *plan, const struct release *answers)
-{
-    for (size_t i = 0; i < plan->member_count; i++) {
-        const struct release_member *member = &plan->members[i];
-        bool is_gone = member->stage <= plan->stage;
-        for (size_t slot = 0; is_gone && slot < answers->report_count; slot++)
-            is_gone = strcmp(answers->reports[slot].name, member->name) != 0;
-        if (is_gone)
-            print_stderr("release: %s is silent: its consumer no longer exists", member->name);
-    }
-}
-
-static bool adds_members(const struct release_plan *plan)
-{
-    for (size_t i = 0; i < plan->member_count; i++)
-        if (plan->members[i].stage == plan->stage)
-            return true;
-    return false;
+    uint64_t count = 0;
+    for (const struct release_member *member = plan->members;
+         member < plan->members + plan->member_count; member++)
+        count += member->stage >= first_stage && member->stage <= plan->stage &&
+                 (member->role == RELEASE_ROLE_ADMITTED || member->role == RELEASE_ROLE_WAITING);
+    return count;
 }
 
 static void print_stage(const struct release_plan *plan)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
     uint32_t count = release_plan_parse_stages(plan->stages, stages);
-    struct span text = stages[plan->stage - 1].text;
-    uint64_t members = release_rules_tally(plan, NULL, 0).total;
-    print_stderr("release: stage %u of %u (%.*s): %" PRIu64 " %s, with a bake of %" PRIu64 " s%s",
-                 plan->stage, count, (int)text.size, (const char *)text.data, members,
-                 members == 1 ? "machine" : "machines", release_plan_bake_s(plan),
-                 adds_members(plan) ? "" : "; this stage adds no machine");
+    struct release_stage stage = stages[plan->stage - 1];
+    uint64_t members = count_members(plan, 1);
+    bool adds_none = stage.kind != RELEASE_STAGE_APPROVE && count_members(plan, plan->stage) == 0;
+    print_stderr("release: stage %u of %u (%.*s): %" PRIu64 " %s%s, with a bake of %" PRIu64 " s%s",
+                 plan->stage, count, (int)stage.text.size, (const char *)stage.text.data, members,
+                 members == 1 ? "machine" : "machines",
+                 release_plan_has_next_round(plan) ? " in rounds" : "",
+                 plan->is_hurried || stage.kind == RELEASE_STAGE_APPROVE ? 0 : plan->bake_s,
+                 adds_none ? "; this stage adds no machine" : "");
 }
 
-/* Machines that are still baking when a release is cut short are not at fault. */
-static void print_step(const struct release_plan *previous, const struct release_plan *next,
-                       const struct release *answers)
+/* A stage has at most ten such lines, however many rounds it has. */
+static void print_round(struct monitor *monitor, const struct release_plan *plan)
 {
+    uint64_t admitted = release_plan_count(plan, RELEASE_ROLE_ADMITTED);
+    uint64_t members = count_members(plan, 1), tenths = admitted * 10 / max_u64(members, 1);
+    if (plan->at_once == 0 || tenths <= monitor->tenths_shown)
+        return;
+    monitor->tenths_shown = tenths;
+    print_stderr("release: the rounds of stage %u have reached %" PRIu64 " of %" PRIu64 " machines",
+                 plan->stage, admitted, members);
+}
+
+/* `previous` is NULL for the first plan that this publisher writes. */
+static void print_step(struct monitor *monitor, const struct release_plan *previous,
+                       const struct release_plan *next)
+{
+    bool is_new_stage = previous == NULL || previous->state != next->state ||
+                        previous->stage != next->stage || previous->survey != next->survey ||
+                        previous->has_passed != next->has_passed;
     if (previous != NULL && next->cause != RELEASE_CAUSE_CHANGED &&
         next->cause != RELEASE_CAUSE_REJECTED)
-        print_machines_not_passed(previous, answers, next->cause != RELEASE_CAUSE_FAILED);
-    if (previous != NULL && next->cause == RELEASE_CAUSE_SILENT)
-        print_members_gone(previous, answers);
+        note_machines(&monitor->findings, previous, next, &monitor->driver.seen);
+    release_notes_print(&monitor->findings.machines, is_new_stage);
+    if (is_new_stage)
+        monitor->tenths_shown = 0;
     if (next->state == RELEASE_CALLING)
         print_stderr("release: %s is calling the machines", next->id);
-    else if (next->state == RELEASE_RUNNING && next->stage > 0 && !next->has_passed)
+    if (next->state != RELEASE_RUNNING || next->stage == 0 || next->has_passed)
+        return;
+    if (!is_new_stage)
+        print_round(monitor, next);
+    else if (next->survey == RELEASE_SURVEY_OPEN)
+        print_stderr("release: no machine has tried the change; asking the others whether it "
+                     "affects them");
+    else
         print_stage(next);
 }
 
@@ -106,19 +228,21 @@ static void show_wait(struct monitor *monitor)
         clock_now_ms() >= run->since_ms + EXPLAIN_AFTER_MS) {
         progress_wipe(&monitor->step);
         print_stderr("release: waiting up to %" PRIu64 " s for machines that run sync --health and "
-                     "fit the stages; ready so far: %" PRIu64 ", expected: %" PRIu64,
-                     plan->wait_s, tally.passed, max_u64(plan->expect, 1));
+                     "fit the stages; ready so far: %" PRIu64 ", still checking: %" PRIu64
+                     ", expected: %" PRIu64,
+                     plan->wait_s, tally.passed, tally.checking, max_u64(plan->expect, 1));
         monitor->has_explained_call = true;
     }
-    if (plan->stage > 0)
+    if (plan->state == RELEASE_RUNNING)
         snprintf(what, sizeof what, "machines have passed stage %u of %u", plan->stage,
                  release_plan_parse_stages(plan->stages, stages));
     progress_show(&monitor->step, tally.passed, tally.total, what);
 }
 
 /* The release outlives its publisher, so that a CI job can be repeated. */
-static void show_new_plan(const struct release_driver *driver)
+static void show_new_plan(struct monitor *monitor)
 {
+    const struct release_driver *driver = &monitor->driver;
     const struct release_plan *plan = &driver->action.plan;
     const char *prefix = driver->promotion.target->prefix;
     char text[STOP_SIGNAL_MESSAGE_SIZE];
@@ -127,7 +251,10 @@ static void show_new_plan(const struct release_driver *driver)
              "changeagent release resume %s or changeagent release abort %s\n",
              plan->id, prefix, prefix);
     stop_signal_set_message(release_plan_is_open(plan, plan->history) ? text : "");
-    print_step(driver->run->change != 0 ? &driver->run->plan : NULL, plan, &driver->seen);
+    if (driver->action.step == RELEASE_SUPERSEDE)
+        print_stderr("publish: the open release %s is aborted", plan->id);
+    else
+        print_step(monitor, driver->run->change != 0 ? &driver->run->plan : NULL, plan);
 }
 
 static void show_event(void *owner, const struct release_event *event)
@@ -140,11 +267,18 @@ static void show_event(void *owner, const struct release_event *event)
     case RELEASE_EVENT_STEP:
         progress_wipe(&monitor->step);
         if (monitor->driver.action.step != RELEASE_WRITE_BODY)
-            show_new_plan(&monitor->driver);
+            show_new_plan(monitor);
         break;
     case RELEASE_EVENT_STOP:
         stop_signal_set_message("");
         progress_wipe(&monitor->step);
+        break;
+    case RELEASE_EVENT_REVERTING:
+        progress_show(&monitor->step, event->done, event->total, "machines have reverted");
+        break;
+    case RELEASE_EVENT_REVERTED:
+        progress_wipe(&monitor->step);
+        show_reverts(monitor);
         break;
     case RELEASE_EVENT_SLICES:
         progress_show(&monitor->step, event->done, event->total, "slices");
@@ -194,7 +328,7 @@ static int report_failure(const struct release_driver *driver, enum release_driv
     return exit == EXIT_USAGE ? EXIT_REFUSED : exit;
 }
 
-int release_monitor_run(struct prefix_command *command, struct release_run *run)
+int release_monitor_run(struct prefix_command *command, struct release_run *run, bool *is_needless)
 {
     SCOPED(monitor)
     monitor = {
@@ -206,7 +340,10 @@ int release_monitor_run(struct prefix_command *command, struct release_run *run)
     int exit = end == RELEASE_DRIVE_CONCLUDED ? EXIT_OK : report_failure(&monitor.driver, end);
     if (exit != EXIT_OK)
         return exit;
+    bool is_stored = outcome == RELEASE_IS_OTHER || outcome == RELEASE_HAS_OTHER_STAGES ||
+                     outcome == RELEASE_NEEDS_NO_APPROVAL;
+    *is_needless = outcome == RELEASE_IS_NEEDLESS;
     exit = print_release_result(
-        command, outcome, outcome == RELEASE_IS_OTHER ? &monitor.driver.seen.plan : &run->plan);
+        command, outcome, is_stored ? &monitor.driver.seen.plan : &run->plan, &monitor.findings);
     return outcome == RELEASE_IS_PROMOTED ? prefix_command_wait(command) : exit;
 }

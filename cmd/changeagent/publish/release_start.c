@@ -1,91 +1,14 @@
 #include "cmd/changeagent/publish/release_start.h"
 
+#include "client/private.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/publish/release_monitor.h"
 #include "common/clock.h"
 #include "common/text.h"
-#include "common/time_parse.h"
 #include "delivery/release/release.h"
-#include "protocol/log/ttl.h"
+#include "protocol/tables/settings.h"
 
 #include <inttypes.h>
-
-enum { BAKE_DEFAULT_S = 300, WAIT_DEFAULT_S = 120, EXPIRE_DEFAULT_S = 3600 };
-
-/* ---- flags ----------------------------------------------------------------------------------- */
-
-static bool read_duration(const struct args *args, const char *flag, const char *text,
-                          uint64_t *seconds)
-{
-    if (text == NULL || (duration_parse(text, seconds) && *seconds <= TTL_MAX_S))
-        return true;
-    return ARGS_REJECT(args, "%s takes a duration such as 30s, 2m or 1d, not '%s'", flag, text);
-}
-
-static bool read_bake(const struct args *args, const char *text, uint64_t *seconds)
-{
-    bool is_zero = text != NULL && (strcmp(text, "0") == 0 || strcmp(text, "0s") == 0);
-    *seconds = is_zero ? 0 : BAKE_DEFAULT_S;
-    return is_zero || read_duration(args, "--bake", text, seconds);
-}
-
-static bool read_tolerance(const struct args *args, const char *text, uint64_t *percent)
-{
-    if (text == NULL || (span_ends_with(SPAN_TEXT(text), SPAN_TEXT("%")) &&
-                         parse_u64(SPAN(text, strlen(text) - 1), percent) && *percent < 100))
-        return true;
-    return ARGS_REJECT(args, "--tolerate takes a percentage from 0%% to 99%%, not '%s'", text);
-}
-
-static bool check_stages(const struct args *args)
-{
-    struct release_stage stages[RELEASE_STAGES_MAX];
-    const char *text = args->publish.stages.list, *prefix = args->words[1];
-    if (release_plan_parse_stages(text, stages) == 0)
-        return ARGS_REJECT(args,
-                           "--stages takes up to %d patterns, numbers or percentages with commas "
-                           "between them, such as 'edge.canary-*,10%%,100%%', not '%s'",
-                           RELEASE_STAGES_MAX, text);
-    if (args->publish.plan.in_parts)
-        return ARGS_REJECT(args, "--stages cannot be combined with --in-parts; use --large");
-    if (strlen(prefix) > RELEASE_PREFIX_MAX || string_starts_with(prefix, RELEASE_ROOT))
-        return ARGS_REJECT(args,
-                           "with --stages, the prefix must have at most %d bytes, and must not "
-                           "begin with " RELEASE_ROOT,
-                           RELEASE_PREFIX_MAX);
-    return true;
-}
-
-int release_start_read_flags(const struct args *args, struct release_plan *plan,
-                             struct rollout_args *rollout)
-{
-    const struct stages_args *flags = &args->publish.stages;
-    *rollout = args->publish.rollout;
-    if (flags->list == NULL)
-        return flags->bake == NULL && flags->tolerate == NULL && flags->expire == NULL &&
-                       !flags->no_promote
-                   ? EXIT_OK
-                   : args_usage(args,
-                                "--bake, --tolerate, --expire and --no-promote need --stages");
-    if (flags->no_promote && rollout->consumers != NULL)
-        return args_usage(args, "with --no-promote, give --wait-for to release promote instead");
-    *plan = (struct release_plan){.wait_s = WAIT_DEFAULT_S,
-                                  .expire_s = EXPIRE_DEFAULT_S,
-                                  .expect = max_u64(rollout->expect, 1),
-                                  .no_promote = flags->no_promote,
-                                  .is_large = args->publish.plan.is_large};
-    span_to_string(plan->stages, sizeof plan->stages, SPAN_TEXT(flags->list));
-    if (!check_stages(args) || !read_bake(args, flags->bake, &plan->bake_s) ||
-        !read_duration(args, "--wait", rollout->wait, &plan->wait_s) ||
-        !read_duration(args, "--expire", flags->expire, &plan->expire_s) ||
-        !read_tolerance(args, flags->tolerate, &plan->tolerate_percent))
-        return EXIT_USAGE;
-    if (rollout->consumers == NULL) {
-        rollout->wait = NULL;
-        rollout->expect = 0;
-    }
-    return EXIT_OK;
-}
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
@@ -159,6 +82,18 @@ static int complete_plan(struct publication *target, const struct source_tree *t
     return EXIT_OK;
 }
 
+static void sign_plan(const struct prefix_command *command, struct release_plan *plan)
+{
+    const char *message = command->flags->message, *writer = credentials_name(command->target->ca);
+    span_to_string(plan->message, sizeof plan->message, SPAN_TEXT(message != NULL ? message : ""));
+    span_to_string(plan->writer, sizeof plan->writer, SPAN_TEXT(writer != NULL ? writer : ""));
+    plan->asks = command->target->batch.limits.feature_level >= SETTINGS_LEVEL_STATUS;
+    if (!plan->asks)
+        print_stderr("publish: warning: until all servers are upgraded, a machine that the change "
+                     "does not affect counts as a pass, one that goes away fails the release, and "
+                     "reverts are not confirmed");
+}
+
 /* Behind a marker, a release can only be continued. */
 static int choose_intent(const struct publication *target, const struct release *stored,
                          struct release_run *run)
@@ -200,20 +135,24 @@ int release_start_run(struct prefix_command *command, const struct source_tree *
 {
     struct publication *target = command->target;
     SCOPED(release) stored = {0};
-    struct release_run run = {.intent = RELEASE_INTENT_START, .plan = *draft};
+    struct release_run run = {.intent = RELEASE_INTENT_START,
+                              .supersedes = command->args->publish.stages.supersedes,
+                              .is_empty = !publication_has_work(target),
+                              .plan = *draft};
     int exit = read_stored(target, &stored);
     if (exit == EXIT_OK)
         exit = abort_outdated(target, draft, &stored);
     if (exit != EXIT_OK)
         return exit;
-    *is_needless = !publication_has_work(target) && !release_is_open(&stored);
+    *is_needless = run.is_empty && !release_is_open(&stored);
     if (*is_needless)
         return EXIT_OK;
+    sign_plan(command, &run.plan);
     exit = complete_plan(target, tree, command->args->publish.deletes_missing, &run.plan);
     if (exit == EXIT_OK)
         exit = choose_intent(target, &stored, &run);
     if (exit == EXIT_OK)
-        exit = release_monitor_run(command, &run);
+        exit = release_monitor_run(command, &run, is_needless);
     release_plan_close(&run.plan);
     return exit;
 }

@@ -9,18 +9,13 @@
 #include "delivery/source/source_tree.h"
 #include "delivery/format/release_plan.h"
 
-/* Checks --stages and the flags that depend on it, and stores them in a zeroed plan. `rollout` gets
- * the flags that apply to --wait-for. */
-int release_start_read_flags(const struct args *args, struct release_plan *plan,
-                             struct rollout_args *rollout);
-
 /* Deletes a claim that no open release needs, because it would keep machines from becoming ready.
  * Call it before the prefix is read: it moves the id of `target`. */
 int release_start_remove_claim(struct publication *target);
 
 /* Releases the changes of the target in stages, or resumes the release of the same tree, and prints
  * the result. `draft` has the flags, and the fingerprint of the prefix at the target's id. If there
- * is nothing to write and no release is open, it only sets `*is_needless`. */
+ * is nothing to write, it aborts an open release, and sets `*is_needless`. */
 int release_start_run(struct prefix_command *command, const struct source_tree *tree,
                       const struct release_plan *draft, bool *is_needless);
 

@@ -1,0 +1,54 @@
+/* release_notes.h - what the publisher of a release has to say about individual machines.
+ *
+ * The output stays short for a fleet of any size: the first machines of each kind get a line of
+ * their own, and the others are counted by reason. JSON has all of them. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_NOTES_H
+#define CMD_CHANGEAGENT_PUBLISH_RELEASE_NOTES_H
+
+#include "common/json_out.h"
+#include "common/string_table.h"
+
+enum release_note {
+    RELEASE_NOTE_NONE,
+    RELEASE_NOTE_LEFT_OUT,
+    RELEASE_NOTE_UNAFFECTED,
+    RELEASE_NOTE_DROPPED,
+    RELEASE_NOTE_LEFT,
+    RELEASE_NOTE_FAILED,
+    RELEASE_NOTE_SILENT,
+    /* After an abort. */
+    RELEASE_NOTE_HEALTHY,
+    RELEASE_NOTE_UNHEALTHY,
+    RELEASE_NOTE_UNCONFIRMED,
+    RELEASE_NOTE_KINDS,
+};
+
+/* A zeroed set is empty. */
+struct release_notes {
+    struct string_table names, reasons;
+    struct bytes notes;                 /* by the number of the name */
+    uint32_t lines[RELEASE_NOTE_KINDS]; /* that were printed for single machines */
+};
+
+/* Replaces the note on a machine. `reason` may be NULL, and is copied. */
+void release_notes_set(struct release_notes *notes, const char *name, enum release_note kind,
+                       const char *reason);
+
+/* Counts the notes of a kind whose reason begins with `reason`. */
+uint64_t release_notes_count(const struct release_notes *notes, enum release_note kind,
+                             const char *reason);
+
+/* Prints the new notes on stderr. Those that get no line of their own are kept for a call with
+ * `summarizes`. */
+void release_notes_print(struct release_notes *notes, bool summarizes);
+
+/* Prints the names of the machines of a kind after a text, unless there are none. */
+void release_notes_print_names(const struct release_notes *notes, enum release_note kind,
+                               const char *text);
+
+/* Writes an array of objects with `name`, `state` and `reason`. */
+void release_notes_write(const struct release_notes *notes, const char *name,
+                         struct json_out *json);
+void release_notes_close(struct release_notes *notes);
+
+#endif
