@@ -261,8 +261,12 @@ enum ca_code release_log_diff_some(struct ca *ca, const char *prefix,
                                    void *owner, bool *is_available)
 {
     struct ca_point base = {.id = record->plan.base};
-    struct reading reading = {
-        .ca = ca, .prefix = prefix, .record = record, .base = &base, .wants = wants, .owner = owner};
+    struct reading reading = {.ca = ca,
+                              .prefix = prefix,
+                              .record = record,
+                              .base = &base,
+                              .wants = wants,
+                              .owner = owner};
     enum ca_code code = check_base(&reading);
     if (code == CA_OK)
         code = read_body(&reading);
