@@ -1,6 +1,6 @@
 #include "delivery/release/trial_rules.h"
 
-#include "common/bytes.h"
+#include "common/text.h"
 
 #include <string.h>
 
@@ -322,6 +322,33 @@ static void finish_trial(struct trial_rules *rules, const struct trial_outcome *
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
+
+struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_t change,
+                                        const char *name)
+{
+    static const enum trial_plan_state states[] = {[RELEASE_CALLING] = TRIAL_PLAN_CALLING,
+                                                   [RELEASE_RUNNING] = TRIAL_PLAN_RUNNING,
+                                                   [RELEASE_PROMOTED] = TRIAL_PLAN_PROMOTED,
+                                                   [RELEASE_ABORTED] = TRIAL_PLAN_ABORTED};
+    const struct release_member *own = release_plan_find(plan, name);
+    struct trial_plan summary = {
+        .state = states[plan->state],
+        .change = change,
+        .history = plan->history,
+        .fingerprint = {plan->fingerprint.keys, plan->fingerprint.highest_id},
+        .bake_ms = 1000 * min_u64(release_plan_bake_s(plan), UINT32_MAX),
+        .is_member = own != NULL && own->role == RELEASE_ROLE_ADMITTED,
+        .asks = plan->asks,
+        .needs_connection = plan->is_ordered,
+        .includes_unhealthy = plan->include_unhealthy,
+        .is_listed = own != NULL && plan->is_ordered,
+        .was_admitted =
+            own != NULL && own->role != RELEASE_ROLE_WAITING && own->role != RELEASE_ROLE_DROPPED,
+        .is_surveyed = own != NULL && own->role == RELEASE_ROLE_WAITING &&
+                       plan->survey == RELEASE_SURVEY_OPEN};
+    span_to_string(summary.release, sizeof summary.release, SPAN_TEXT(plan->id));
+    return summary;
+}
 
 void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_good)
 {

@@ -7,10 +7,7 @@
 #ifndef DELIVERY_RELEASE_TRIAL_RULES_H
 #define DELIVERY_RELEASE_TRIAL_RULES_H
 
-#include "delivery/format/release_answer.h"
-
-#include <stdbool.h>
-#include <stdint.h>
+#include "delivery/format/release_plan.h"
 
 enum { TRIAL_SILENCE_MS = 30000, TRIAL_RETRY_MS = 1000, TRIAL_RELEASE_MAX = 64 };
 
@@ -137,6 +134,10 @@ struct trial_rules {
     uint64_t promoted_id, promoted_history; /* the change that promoted a tried release, or 0 */
     uint64_t due_ms;                        /* after TRIAL_WAIT; UINT64_MAX: never */
 };
+
+/* `change` has written the plan, and `name` is this machine. */
+struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_t change,
+                                        const char *name);
 
 /* `has_good` says that an earlier process has left a trial unfinished. */
 void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_good);

@@ -76,30 +76,9 @@ static void report_busy(const struct trial *trial)
 static struct trial_plan summarize(const struct trial *trial, const struct release_plan *plan,
                                    uint64_t change, bool is_readable)
 {
-    static const enum trial_plan_state states[] = {[RELEASE_CALLING] = TRIAL_PLAN_CALLING,
-                                                   [RELEASE_RUNNING] = TRIAL_PLAN_RUNNING,
-                                                   [RELEASE_PROMOTED] = TRIAL_PLAN_PROMOTED,
-                                                   [RELEASE_ABORTED] = TRIAL_PLAN_ABORTED};
     if (change == 0 || !is_readable)
         return (struct trial_plan){.state = change == 0 ? TRIAL_PLAN_NONE : TRIAL_PLAN_UNREADABLE};
-    const struct release_member *own = release_plan_find(plan, trial->options.watch->consumer);
-    struct trial_plan summary = {
-        .state = states[plan->state],
-        .change = change,
-        .history = plan->history,
-        .fingerprint = {plan->fingerprint.keys, plan->fingerprint.highest_id},
-        .bake_ms = 1000 * min_u64(release_plan_bake_s(plan), UINT32_MAX),
-        .is_member = own != NULL && own->role == RELEASE_ROLE_ADMITTED,
-        .asks = plan->asks,
-        .needs_connection = plan->is_ordered,
-        .includes_unhealthy = plan->include_unhealthy,
-        .is_listed = own != NULL && plan->is_ordered,
-        .was_admitted =
-            own != NULL && own->role != RELEASE_ROLE_WAITING && own->role != RELEASE_ROLE_DROPPED,
-        .is_surveyed = own != NULL && own->role == RELEASE_ROLE_WAITING &&
-                       plan->survey == RELEASE_SURVEY_OPEN};
-    span_to_string(summary.release, sizeof summary.release, SPAN_TEXT(plan->id));
-    return summary;
+    return trial_rules_summarize(plan, change, trial->options.watch->consumer);
 }
 
 static void on_change(struct trial *trial, const struct ca_row *row)

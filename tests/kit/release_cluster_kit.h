@@ -27,7 +27,9 @@ static const char *const machine_names[MACHINES] = {"edge.a", "edge.b", "edge.c"
     X(abort_on_silence) X(abort_on_change) X(abort_on_body) X(lost_race) X(expiry) X(restore) \
     X(trial) X(discard) X(revert_on_health) X(revert_on_silence) X(revert_at_start) \
     X(revert_on_restore) X(plan_before_prefix) X(prefix_before_plan) X(large_publish) \
-    X(takeover) X(withdrawal) X(stop_behind_marker)
+    X(takeover) X(withdrawal) X(stop_behind_marker) X(next_round) X(survey) X(approval) \
+    X(other_stages) X(supersession) X(replacement) X(late_switch) X(departure) X(abort_on_loss) \
+    X(abort_untested) X(interruption) X(back) X(earlier_trial)
 /* clang-format on */
 #define SIGHT_MEMBER(name) uint64_t name;
 static struct {
@@ -45,11 +47,24 @@ struct tree {
     bool deletes;
 };
 
+/* What a change does to the machines that switch to it. */
+enum harm {
+    HARM_NONE,
+    HARM_HEALTH,
+    HARM_HANG,
+    HARM_SHUTDOWN,
+    HARM_REBOOT,
+    HARM_NETWORK,
+    HARM_FIREWALL
+};
+
 struct release {
     struct tree tree;
     struct files base, result;
-    bool is_bad;
-    size_t promoted_state; /* 0: never */
+    enum harm harm;
+    size_t promoted_state;            /* 0: never */
+    unsigned unaffected, tried, left; /* a bit for each machine */
+    unsigned approved_stage;
 };
 
 struct state {
@@ -74,6 +89,8 @@ struct state {
 struct report {
     bool exists, has_failure;
     uint64_t history, position, failure_history, failed_at;
+    uint64_t flags;
+    unsigned release;     /* that the flags are about */
     uint64_t plan_change; /* of the acknowledged state; only the checks read it */
 };
 
@@ -83,7 +100,9 @@ static struct {
     bool is_traced, has_inner_writer;
     struct state states[STATES_MAX];
     struct release_plan plans[STATES_MAX];
+    struct release_plan earlier_plans[STATES_MAX]; /* see as_earlier */
     struct release releases[RELEASES_MAX];
+    unsigned earlier, unheard; /* a bit for each machine: it runs an earlier `sync`; it is silent */
     struct report reports[MACHINES];
     size_t state_count, plan_count, history_begin;
     unsigned release_count, tree_count;
@@ -264,6 +283,28 @@ static inline unsigned release_of(const struct release_plan *plan)
     return (unsigned)strtoul(plan->id, NULL, 16);
 }
 
+static inline bool has_bit(uint64_t bits, unsigned number)
+{
+    return (bits >> number & 1) != 0;
+}
+
+/* What an earlier program reads from a stored plan. */
+static inline const struct release_plan *as_earlier(const struct release_plan *plan)
+{
+    if (plan == NULL)
+        return NULL;
+    struct release_plan *earlier = &world.earlier_plans[plan - world.plans];
+    if (earlier->id[0] != '\0')
+        return earlier;
+    SCOPED(bytes) json = {0};
+    release_plan_encode(plan, &json);
+    uint8_t *extension = memmem(json.data, json.size, "\"extension\"", strlen("\"extension\""));
+    if (extension != NULL)
+        extension[1] = '_';
+    CHECK(release_plan_decode(earlier, bytes_span(&json)));
+    return earlier;
+}
+
 static inline void put_plan(struct state *state, const struct release_plan *plan)
 {
     uint64_t ttl_s = release_plan_ttl_s(plan);
@@ -314,8 +355,11 @@ static inline void cluster_restore(void)
 
 static inline void cluster_open(uint64_t seed)
 {
-    while (world.plan_count > 0)
+    while (world.plan_count > 0) {
         release_plan_close(&world.plans[--world.plan_count]);
+        release_plan_close(&world.earlier_plans[world.plan_count]);
+    }
+    world.earlier = world.unheard = 0;
     memset(world.reports, 0, sizeof world.reports);
     world.seed = seed;
     world.random = hash_short(SPAN(&seed, sizeof seed));

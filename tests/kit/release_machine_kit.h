@@ -13,13 +13,14 @@ enum { WATCH_PREFIX, WATCH_PLAN, WATCHES };
 /* What the checks know about a trial of the running process. */
 struct trial_record {
     unsigned release; /* 0: there is no trial */
-    uint64_t history, reloaded_ms, passed_ms;
+    uint64_t history, reloaded_ms, passed_ms, connected_ms;
     uint64_t synced_ms, open_ms; /* the last current event, and the last that showed it open */
-    bool is_unhealthy, was_overwritten, has_followed, has_seen_promotion;
+    bool was_healthy, is_unhealthy, was_overwritten, has_followed, has_seen_promotion;
 };
 
 struct process {
-    bool is_running, is_stopping, is_live;
+    bool is_running, is_stopping, signs_off, is_live;
+    uint64_t settled_ms; /* the end of the health run after a revert */
     struct trial_rules rules;
     struct trial_outcome step; /* in progress until its end_ms */
     const struct state *event; /* of the watch on the plan */
@@ -38,14 +39,28 @@ struct machine {
     uint64_t paused_ms, cut_ms, stale_ms, late_ms[WATCHES]; /* until when */
     const struct state *copy;
     struct files live, good;
-    bool has_good;
-    uint64_t tried; /* a bit for each release */
+    bool has_good, is_sick;
+    uint64_t health_ms; /* how long its health command takes */
+    uint64_t tried;     /* a bit for each release */
     struct process process;
 };
 
 static inline bool is_connected(const struct machine *machine)
 {
     return world.now_ms >= machine->cut_ms;
+}
+
+static inline bool is_earlier(const struct machine *machine)
+{
+    return has_bit(world.earlier, machine->number);
+}
+
+static inline enum harm harm_on(const struct machine *machine)
+{
+    unsigned release = machine->process.trial.release;
+    return release == 0 || has_bit(world.releases[release].unaffected, machine->number)
+               ? HARM_NONE
+               : world.releases[release].harm;
 }
 
 static inline void go_live(struct machine *machine, const struct files *files)
@@ -56,21 +71,12 @@ static inline void go_live(struct machine *machine, const struct files *files)
 
 static inline struct trial_plan plan_for(const struct machine *machine, const struct state *state)
 {
-    static const enum trial_plan_state states[] = {[RELEASE_CALLING] = TRIAL_PLAN_CALLING,
-                                                   [RELEASE_RUNNING] = TRIAL_PLAN_RUNNING,
-                                                   [RELEASE_PROMOTED] = TRIAL_PLAN_PROMOTED,
-                                                   [RELEASE_ABORTED] = TRIAL_PLAN_ABORTED};
-    const struct release_plan *plan = state->plan;
+    const struct release_plan *plan = is_earlier(machine) ? as_earlier(state->plan) : state->plan;
     if (plan == NULL)
         return (struct trial_plan){0};
-    struct trial_plan result = {
-        .state = states[plan->state],
-        .change = state->plan_change,
-        .history = plan->history,
-        .fingerprint = {plan->fingerprint.keys, plan->fingerprint.highest_id},
-        .bake_ms = release_plan_bake_s(plan) * 1000,
-        .is_member = release_plan_is_member(plan, machine_names[machine->number])};
-    memcpy(result.release, plan->id, sizeof plan->id);
+    struct trial_plan result =
+        trial_rules_summarize(plan, state->plan_change, machine_names[machine->number]);
+    result.was_admitted &= !is_earlier(machine);
     return result;
 }
 
@@ -82,13 +88,14 @@ static inline struct trial_facts facts_of(const struct machine *machine)
                                 .id = machine->copy->id,
                                 .fingerprint = {fingerprint.keys, fingerprint.highest_id},
                                 .is_live = machine->process.is_live,
-                                .is_stopping = machine->process.is_stopping};
+                                .is_stopping = machine->process.is_stopping,
+                                .signs_off = machine->process.signs_off,
+                                .is_reverting = world.now_ms < machine->process.settled_ms};
 }
 
 static inline bool is_listed(const struct release_plan *plan, unsigned machine)
 {
-    uint32_t stage = release_plan_stage_of(plan, machine_names[machine]);
-    return stage != 0 && stage <= plan->stage;
+    return release_plan_is_member(plan, machine_names[machine]);
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */
@@ -101,10 +108,16 @@ static inline void check_acknowledgement(const struct machine *machine)
     if (!has_open_plan(event))
         return;
     if (event->plan->state == RELEASE_CALLING) {
-        require(process->healthy_release == event->release, "2: ready without a health command");
+        require(process->healthy_release == event->release || event->plan->include_unhealthy,
+                "2: ready without a health command");
         require(process->called_release == event->release, "3: ready without a confirmed call");
     } else if (is_listed(event->plan, machine->number)) {
-        uint64_t bake_ms = event->plan->is_hurried ? 0 : event->plan->bake_s * 1000;
+        bool is_brief = event->plan->is_hurried || release_plan_has_next_round(event->plan) ||
+                        release_plan_current_stage(event->plan).kind == RELEASE_STAGE_APPROVE;
+        uint64_t bake_ms = is_brief ? 0 : event->plan->bake_s * 1000;
+        require(is_earlier(machine) || !event->plan->is_ordered ||
+                    trial->connected_ms >= process->arrived_ms + bake_ms,
+                "6: a pass without a new connection after the bake");
         require(trial->release == event->release, "2: a pass without a trial");
         require(!trial->is_unhealthy, "2: a pass after a failure");
         require(trial->passed_ms >= trial->reloaded_ms + bake_ms, "2: no bake after the reload");
@@ -112,11 +125,33 @@ static inline void check_acknowledgement(const struct machine *machine)
     }
 }
 
+static inline void check_flags(const struct machine *machine)
+{
+    const struct report *report = &machine->process.report;
+    const struct release *release = &world.releases[report->release];
+    require((report->flags & RELEASE_ANSWER_UNSWITCHED) == 0 ||
+                !has_bit(release->tried, machine->number),
+            "7: a machine denies that it has switched");
+    require((report->flags & RELEASE_ANSWER_LEFT) == 0 || has_bit(release->left, machine->number),
+            "7: a machine has left without signing off in good health");
+    require((report->flags & RELEASE_ANSWER_BACK) == 0 ||
+                (!machine->has_good && world.now_ms >= machine->process.settled_ms),
+            "9: a machine is back before its revert and its health run");
+    sights.back += (report->flags & RELEASE_ANSWER_BACK) != 0;
+}
+
 static inline void answer(struct machine *machine)
 {
     struct process *process = &machine->process;
     enum trial_answer answer = trial_rules_answer(&process->rules);
-    if (answer == TRIAL_SILENT)
+    uint64_t flags = trial_rules_flags(&process->rules);
+    if (answer == TRIAL_SILENT && flags == 0)
+        return;
+    process->report.flags = flags;
+    process->report.release = (unsigned)strtoul(process->rules.joined.release, NULL, 16);
+    check_flags(machine);
+    if (answer == TRIAL_SILENT &&
+        (process->report.exists || (flags & RELEASE_ANSWER_CHECKING) == 0))
         return;
     require(process->event != NULL, "2: a report before the first event");
     process->report.exists = true;
@@ -186,7 +221,9 @@ static inline bool run_health(struct machine *machine)
 {
     struct process *process = &machine->process;
     struct trial_record *trial = &process->trial;
-    bool is_ok = !fault(5) && !(world.releases[trial->release].is_bad && !fault(200));
+    bool is_ok = !fault(5) && !(harm_on(machine) == HARM_HEALTH && !fault(200)) &&
+                 !(machine->is_sick && trial->release == 0);
+    process->step.end_ms += harm_on(machine) == HARM_HANG ? 60000 : machine->health_ms;
     if (trial->release != 0 && is_ok)
         trial->passed_ms = process->step.begin_ms;
     else if (trial->release != 0)
@@ -194,6 +231,33 @@ static inline bool run_health(struct machine *machine)
     else if (is_ok && files_equal(&machine->live, &world.releases[process->event->release].base))
         process->healthy_release = process->event->release;
     return is_ok;
+}
+
+static inline bool connect_again(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    bool is_blocked =
+        harm_on(machine) == HARM_FIREWALL || machine->cut_ms > world.now_ms + SILENCE_MS;
+    process->step.end_ms =
+        is_blocked ? world.now_ms + SILENCE_MS : max_u64(process->step.end_ms, machine->cut_ms);
+    process->trial.connected_ms = is_blocked ? 0 : world.now_ms;
+    process->trial.is_unhealthy |= is_blocked;
+    return !is_blocked;
+}
+
+static inline bool send_report(struct machine *machine)
+{
+    if (machine->process.report.exists && is_connected(machine))
+        world.reports[machine->number] = machine->process.report;
+    return is_connected(machine);
+}
+
+static inline bool recall(struct machine *machine)
+{
+    const struct report *row = &world.reports[machine->number];
+    if (is_connected(machine) && row->exists && row->release == machine->process.event->release)
+        machine->process.step.answers = row->flags;
+    return is_connected(machine);
 }
 
 static inline bool confirm(struct machine *machine)
@@ -204,7 +268,8 @@ static inline bool confirm(struct machine *machine)
     process->step.plan = plan_for(machine, head());
     if (head()->plan != NULL && head()->plan->state == RELEASE_CALLING)
         process->called_release = head()->release;
-    if (head()->plan != NULL && head()->plan->state <= RELEASE_RUNNING)
+    if (head()->plan != NULL && head()->plan->state <= RELEASE_RUNNING &&
+        is_listed(head()->plan, machine->number))
         process->confirmed_release = head()->release;
     return true;
 }
@@ -215,7 +280,9 @@ static inline bool build(struct machine *machine)
     const struct state *event = process->event;
     const struct release *release = &world.releases[event->release];
     require(has_open_plan(event), "3: a trial of a plan that is not open");
-    require(is_listed(event->plan, machine->number), "3: a trial outside the stage");
+    require(is_listed(event->plan, machine->number) || event->plan->survey == RELEASE_SURVEY_OPEN,
+            "3: a trial outside the stage");
+    process->step.is_unchanged = has_bit(release->unaffected, machine->number);
     require(files_equal(&machine->copy->files, &release->base), "3: a trial on another base");
     process->built = release->result;
     process->built_release = event->release;
@@ -229,7 +296,15 @@ static inline bool switch_to_candidate(struct machine *machine)
     unsigned release = process->built_release;
     require(release != 0 && process->confirmed_release == release,
             "3: a trial without a read after the check that shows the release open");
-    require((machine->tried >> release & 1) == 0, "3: a second trial of one release");
+    const struct report *row = &world.reports[machine->number];
+    /* An earlier `sync` that was restarted takes a later call for the first. */
+    require(!has_bit(machine->tried, release) || is_earlier(machine),
+            "3: a second trial of one release");
+    require(row->release != release || (row->flags & RELEASE_ANSWER_UNSWITCHED) == 0,
+            "7: a switch before the cluster knows of it");
+    world.releases[release].tried |= 1U << machine->number;
+    sights.earlier_trial += is_earlier(machine);
+    sights.late_switch += head()->release == release && !is_listed(head()->plan, machine->number);
     require(!machine->has_good, "4: a trial within a trial");
     machine->tried |= UINT64_C(1) << release;
     machine->good = machine->live;
@@ -243,6 +318,8 @@ static inline bool switch_to_candidate(struct machine *machine)
                                            .open_ms = end_ms,
                                            .is_unhealthy = fault(10)};
     sights.trial++;
+    if (harm_on(machine) == HARM_NETWORK)
+        machine->cut_ms = world.now_ms + SILENCE_MS + 5000;
     return !process->trial.is_unhealthy;
 }
 
@@ -301,6 +378,9 @@ static inline void revert(struct machine *machine)
         require(world.releases[trial->release].promoted_state == 0 ||
                     may_have_missed_promotion(machine),
                 "4: the promotion causes a second reload");
+    if (process->signs_off && trial->was_healthy)
+        world.releases[trial->release].left |= 1U << machine->number;
+    machine->process.settled_ms = world.now_ms + HEALTH_INTERVAL_MS;
     go_live(machine, &machine->good);
     end_trial(machine);
 }
@@ -312,6 +392,12 @@ static inline bool perform(struct machine *machine, enum trial_step step)
         return run_health(machine);
     case TRIAL_CONFIRM:
         return confirm(machine);
+    case TRIAL_RECALL:
+        return recall(machine);
+    case TRIAL_ANNOUNCE:
+        return send_report(machine);
+    case TRIAL_CONNECT:
+        return connect_again(machine);
     case TRIAL_BUILD:
         return build(machine);
     case TRIAL_SWITCH:
@@ -369,6 +455,17 @@ static inline void update(struct machine *machine, const struct trial_facts *fac
     process->is_live = true;
 }
 
+static inline void exit_process(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    process->is_running = false;
+    if (!process->signs_off)
+        return;
+    if (send_report(machine) && trial_rules_answer(&process->rules) < TRIAL_STEP_FAILED)
+        world.reports[machine->number] = process->report = (struct report){0};
+    machine->paused_ms = world.now_ms + (world.fault_rate > 0 ? below(20000) : 1000000);
+}
+
 /* A step takes effect when it begins, and the core learns of it when it ends. Returns false if
  * there is none. */
 static inline bool begin_step(struct machine *machine)
@@ -384,7 +481,8 @@ static inline bool begin_step(struct machine *machine)
                 "4: a trial sleeps without a deadline");
         answer(machine);
         update(machine, &facts);
-        process->is_running = !process->is_stopping;
+        if (process->is_stopping)
+            exit_process(machine);
         return false;
     }
     uint64_t duration_ms = fault(100) ? below(4000) : 0;
@@ -405,15 +503,62 @@ static inline void machine_start(struct machine *machine)
     trial_rules_open(&machine->process.rules, HEALTH_INTERVAL_MS, machine->has_good);
 }
 
+static inline void sign_off(struct machine *machine)
+{
+    machine->process.is_stopping = machine->process.signs_off = true;
+}
+
+/* A reboot may also lose the disk, as that of a container does. */
+static inline void suffer(struct machine *machine)
+{
+    if (harm_on(machine) == HARM_SHUTDOWN && machine->process.trial.was_healthy)
+        sign_off(machine);
+    if (harm_on(machine) != HARM_REBOOT)
+        return;
+    machine->process.is_running = false;
+    if (chance(50)) {
+        machine->live = machine->good;
+        machine->has_good = false;
+    }
+}
+
+static inline void poll_command(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    if (world.now_ms >= process->step.end_ms || is_earlier(machine) || !is_connected(machine) ||
+        (process->step.step != TRIAL_HEALTH && process->step.step != TRIAL_CONNECT) ||
+        world.now_ms < max_u64(machine->late_ms[WATCH_PLAN], machine->stale_ms))
+        return;
+    struct trial_plan plan = plan_for(machine, head());
+    if (!trial_rules_interrupts(&process->rules, &plan))
+        return;
+    process->step.end_ms = world.now_ms;
+    process->step.is_interrupted = true;
+    process->trial.is_unhealthy = false;
+    trial_rules_finish(&process->rules, &process->step);
+    process->step.step = TRIAL_WAIT;
+    unsigned fault_rate = world.fault_rate;
+    world.fault_rate = 0; /* it has received the newest event */
+    watch_plan(machine);
+    world.fault_rate = fault_rate;
+    sights.interruption++;
+}
+
 static inline void machine_turn(struct machine *machine)
 {
     struct process *process = &machine->process;
+    bool is_unheard = world.now_ms < machine->paused_ms || !is_connected(machine);
+    world.unheard &= ~(1U << machine->number);
+    world.unheard |= (unsigned)(is_unheard && !is_earlier(machine)) << machine->number;
     if (world.now_ms < machine->paused_ms)
         return;
     if (!process->is_running)
         machine_start(machine);
+    poll_command(machine);
     for (unsigned i = 0; i < 8 && world.now_ms >= process->step.end_ms; i++) {
         if (process->step.step != TRIAL_WAIT) {
+            if (process->step.step == TRIAL_HEALTH && process->trial.release != 0)
+                process->trial.was_healthy = process->step.is_ok;
             trial_rules_finish(&process->rules, &process->step);
             process->step.step = TRIAL_WAIT;
             answer(machine);
@@ -426,8 +571,9 @@ static inline void machine_turn(struct machine *machine)
         if (!begin_step(machine))
             break;
     }
-    if (process->report.exists && is_connected(machine) && !fault(100))
-        world.reports[machine->number] = process->report;
+    if (!fault(100))
+        send_report(machine);
+    suffer(machine);
 }
 
 /* Faults are more likely during a trial, which is short. */
@@ -436,7 +582,7 @@ static inline void machine_disturb(struct machine *machine)
     if (!fault(machine->has_good ? 40 : 10))
         return;
     uint64_t end_ms = world.now_ms + below(chance(70) ? 8000 : 45000);
-    unsigned kind = below(9);
+    unsigned kind = below(11);
     TRACE("%s: fault %u until %" PRIu64, machine_names[machine->number], kind, end_ms);
     if (kind < 2)
         machine->process.is_running = false;
@@ -446,6 +592,8 @@ static inline void machine_disturb(struct machine *machine)
         machine->paused_ms = end_ms;
     else if (kind == 4)
         machine->cut_ms = end_ms;
+    else if (kind > 8)
+        sign_off(machine);
     else if (kind == 8)
         machine->stale_ms = end_ms;
     else

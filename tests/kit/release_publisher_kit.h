@@ -10,6 +10,7 @@ enum { SLICES = 2 };
 
 struct publisher {
     bool is_running;
+    bool is_earlier; /* it reads only what an earlier publisher knows of a plan */
     uint64_t paused_ms;
     enum { READS_REPORTS, READS_FACTS, ACTS, WRITES_LARGE } phase;
     struct release_run run;
@@ -22,6 +23,7 @@ struct publisher {
     /* Only the checks read these. */
     uint64_t acknowledged[MACHINES]; /* the plan that each machine had accepted in `reports` */
     uint64_t written_change, written_ms;
+    char stages[RELEASE_STAGES_SIZE]; /* that it was started with */
 };
 
 static inline void publisher_close(struct publisher *publisher)
@@ -39,11 +41,14 @@ static inline void publisher_open(struct publisher *publisher, enum release_inte
 
 /* Returns the plan, whose flags the caller may change. */
 static inline struct release_plan *publisher_start(struct publisher *publisher,
-                                                   const struct tree *tree, bool is_bad)
+                                                   const struct tree *tree, enum harm harm)
 {
     CHECK(++world.release_count < RELEASES_MAX);
     world.releases[world.release_count] =
-        (struct release){*tree, head()->files, apply_tree(tree, head()->files), is_bad, 0};
+        (struct release){.tree = *tree,
+                         .base = head()->files,
+                         .result = apply_tree(tree, head()->files),
+                         .harm = harm};
     publisher_open(publisher, RELEASE_INTENT_START);
     struct release_plan *plan = &publisher->run.plan;
     *plan = (struct release_plan){.stages = "edge.canary*,50%,100%",
@@ -88,18 +93,26 @@ static inline void read_reports(struct publisher *publisher)
         snprintf(report->name, sizeof report->name, "%s", machine_names[i]);
         report->state = state;
         report->failure = row->has_failure ? "failed" : NULL;
+        report->answers = row->release == release_of(&publisher->run.plan) && !publisher->is_earlier
+                              ? row->flags
+                              : 0;
+        report->is_silent = has_bit(world.unheard, i);
     }
 }
 
 static inline void read_facts(struct publisher *publisher)
 {
     const struct state *state = head();
+    const struct release_plan *stored =
+        publisher->is_earlier ? as_earlier(state->plan) : state->plan;
     const struct release_plan *subject =
-        release_rules_subject(&publisher->run, state->plan, state->history);
+        release_rules_subject(&publisher->run, stored, state->history);
+    if (!publisher->run.has_joined && publisher->run.intent == RELEASE_INTENT_START)
+        memcpy(publisher->stages, publisher->run.plan.stages, sizeof publisher->stages);
     struct release_facts *facts = &publisher->facts;
     facts->now_ms = world.now_ms;
     facts->history = state->history;
-    facts->plan = state->plan;
+    facts->plan = stored;
     facts->plan_change = state->plan_change;
     facts->has_prefix_changed = subject != NULL && state->last_changes[0] > subject->base;
     facts->is_body_complete = subject != NULL && state->body_release == release_of(subject) &&
@@ -114,20 +127,120 @@ static inline uint32_t count_stages(const struct release_plan *plan)
     return release_plan_parse_stages(plan->stages, stages);
 }
 
+static inline bool is_late(const struct publisher *publisher)
+{
+    return publisher->facts.now_ms >= publisher->written_ms + head()->plan->wait_s * 1000;
+}
+
+static inline bool has_said(const struct publisher *publisher, unsigned machine, uint64_t answer)
+{
+    const struct release_member *member =
+        release_plan_find(&publisher->run.plan, machine_names[machine]);
+    if (member != NULL && member->role == (answer == RELEASE_ANSWER_LEFT ? RELEASE_ROLE_LEFT
+                                                                         : RELEASE_ROLE_UNAFFECTED))
+        return true;
+    for (size_t i = 0; i < publisher->facts.report_count; i++)
+        if (strcmp(publisher->reports[i].name, machine_names[machine]) == 0)
+            return (publisher->reports[i].answers & answer) != 0;
+    return false;
+}
+
+struct evidence {
+    uint64_t members, passed, left, unknown;
+};
+
+/* Whoever has switched is a member, whatever the plan says. */
+static inline struct evidence weigh(const struct publisher *publisher)
+{
+    const struct release_plan *plan = head()->plan;
+    const struct release *release = &world.releases[head()->release];
+    struct evidence evidence = {0};
+    for (unsigned i = 0; i < MACHINES; i++) {
+        bool has_left = has_bit(release->left, i) && has_said(publisher, i, RELEASE_ANSWER_LEFT);
+        bool is_unaffected =
+            has_bit(release->unaffected, i) && has_said(publisher, i, RELEASE_ANSWER_UNAFFECTED);
+        bool is_member =
+            (release_plan_is_member(plan, machine_names[i]) || has_bit(release->tried, i)) &&
+            !has_left && !is_unaffected;
+        bool has_passed = is_member && publisher->acknowledged[i] == head()->plan_change;
+        require(!has_passed || !has_bit(release->unaffected, i) || has_bit(world.earlier, i),
+                "6: a machine passes a change that does not affect it");
+        evidence.members += is_member;
+        evidence.passed += has_passed;
+        evidence.left += has_left;
+    }
+    for (size_t i = 0; i < publisher->facts.report_count; i++)
+        for (unsigned machine = 0; machine < MACHINES; machine++)
+            evidence.unknown += strcmp(publisher->reports[i].name, machine_names[machine]) == 0 &&
+                                !has_bit(release->unaffected, machine);
+    return evidence;
+}
+
+static inline struct evidence check_round_has_passed(const struct publisher *publisher)
+{
+    const struct release_plan *plan = head()->plan;
+    struct evidence evidence = weigh(publisher);
+    require(publisher->written_change == head()->plan_change,
+            "2: a stage passes on answers to an earlier publisher");
+    require(evidence.passed >= evidence.members - evidence.members * plan->tolerate_percent / 100,
+            "2: a stage passes without enough answers to its latest plan");
+    require(evidence.left <= 1 && (evidence.left == 0 || evidence.members > 0),
+            "7: a release continues although its members leave");
+    return evidence;
+}
+
 static inline void check_stage_has_passed(const struct publisher *publisher)
 {
     const struct release_plan *plan = head()->plan;
-    uint64_t members = 0, passed = 0;
+    struct evidence evidence = check_round_has_passed(publisher);
+    bool is_approval = release_plan_current_stage(plan).kind == RELEASE_STAGE_APPROVE;
+    require(evidence.passed > 0 || evidence.unknown == 0 || is_approval,
+            "6: a stage passes without a trial");
+    require(plan->is_hurried || !release_plan_has_next_round(plan), "8: a round is skipped");
+    require(plan->is_hurried || !is_approval || publisher->action.plan.has_passed ||
+                world.releases[head()->release].approved_stage >= plan->stage,
+            "8: an approval is skipped");
+}
+
+/* Returns the number of machines that the plan of the action admits for the first time. */
+static inline uint64_t count_admissions(const struct publisher *publisher)
+{
+    uint64_t count = 0;
     for (unsigned i = 0; i < MACHINES; i++) {
-        uint32_t stage = release_plan_stage_of(plan, machine_names[i]);
-        bool is_member = stage != 0 && stage <= plan->stage;
-        members += is_member;
-        passed += is_member && publisher->acknowledged[i] == head()->plan_change;
+        const struct release_member *old = release_plan_find(head()->plan, machine_names[i]);
+        count += release_plan_is_member(&publisher->action.plan, machine_names[i]) &&
+                 (old == NULL || old->role == RELEASE_ROLE_WAITING);
     }
-    require(publisher->written_change == head()->plan_change,
-            "2: a stage passes on answers to an earlier publisher");
-    require(members > 0 && passed >= members - members * plan->tolerate_percent / 100,
-            "2: a stage passes without enough answers to its latest plan");
+    return count;
+}
+
+/* A publisher has taken the release over, or has begun a round. */
+static inline void check_same_stage(const struct publisher *publisher)
+{
+    const struct release_plan *old = head()->plan, *new = &publisher->action.plan;
+    bool is_first_write = publisher->written_change == 0;
+    if (count_admissions(publisher) > 0 && old->survey != RELEASE_SURVEY_OPEN) {
+        check_round_has_passed(publisher);
+        sights.next_round++;
+    }
+    if (is_first_write && publisher->run.intent == RELEASE_INTENT_START)
+        require(strcmp(new->stages, publisher->stages) == 0, "8: the given stages are ignored");
+    if (is_first_write && publisher->run.intent == RELEASE_INTENT_APPROVE &&
+        release_plan_current_stage(old).kind == RELEASE_STAGE_APPROVE) {
+        require(new->state == RELEASE_CALLING || !release_plan_awaits_approval(old),
+                "8: an approval without a call");
+        world.releases[head()->release].approved_stage = old->stage;
+        sights.approval++;
+    }
+    require(strstr(old->stages, "approve") == NULL || strstr(new->stages, "approve") != NULL,
+            "8: an approval is removed");
+    require(old->stage < 2 || strncmp(old->stages, new->stages, strcspn(old->stages, ",")) == 0,
+            "8: a stage that has passed is replaced");
+    sights.other_stages += strcmp(old->stages, new->stages) != 0;
+    sights.survey += new->survey > old->survey;
+    sights.replacement += release_plan_count(new, RELEASE_ROLE_WITHDRAWN) >
+                          release_plan_count(old, RELEASE_ROLE_WITHDRAWN);
+    sights.repeated_stage += new->stage > 0;
 }
 
 static inline void check_call_has_ended(const struct publisher *publisher)
@@ -136,9 +249,16 @@ static inline void check_call_has_ended(const struct publisher *publisher)
     uint64_t ready = 0;
     for (unsigned i = 0; i < MACHINES; i++) {
         bool is_ready = publisher->acknowledged[i] == head()->plan_change;
-        require(is_ready || release_plan_stage_of(plan, machine_names[i]) == 0,
+        bool is_kept = !release_rules_is_called(head()->plan, machine_names[i]);
+        require(is_ready || is_kept || release_plan_find(plan, machine_names[i]) == NULL,
                 "2: a member was not ready");
-        ready += is_ready;
+        ready += is_ready || is_kept;
+    }
+    for (size_t i = 0; i < publisher->facts.report_count && !is_late(publisher); i++) {
+        const struct release_report *report = &publisher->reports[i];
+        require((report->answers & RELEASE_ANSWER_CHECKING) == 0 || report->is_silent ||
+                    !release_rules_is_called(head()->plan, report->name),
+                "6: the call ends while a machine is checking");
     }
     require(ready >= plan->expect, "2: fewer machines are ready than expected");
     /* A put that was on its way during a restore can still rewrite the void plan. */
@@ -153,6 +273,8 @@ static inline void count_abort(const struct release_plan *plan)
     sights.abort_on_silence += plan->cause == RELEASE_CAUSE_SILENT;
     sights.abort_on_change += plan->cause == RELEASE_CAUSE_CHANGED;
     sights.abort_on_body += plan->cause == RELEASE_CAUSE_INCOMPLETE;
+    sights.abort_on_loss += plan->cause == RELEASE_CAUSE_SHRUNK;
+    sights.abort_untested += plan->cause == RELEASE_CAUSE_UNTESTED;
 }
 
 /* The plan of the action is about to replace the stored one. */
@@ -166,30 +288,36 @@ static inline void check_plan(const struct publisher *publisher)
         return;
     }
     require(old->state <= RELEASE_RUNNING, "1: a release that has ended is written again");
+    require(new->at_once == 0 || count_admissions(publisher) <= new->at_once,
+            "8: a round is too large");
+    sights.supersession += publisher->action.step == RELEASE_SUPERSEDE;
+    sights.departure += release_plan_count(new, RELEASE_ROLE_LEFT) > 0;
     if (new->state == RELEASE_ABORTED) {
         count_abort(new);
-    } else if (new->state == RELEASE_PROMOTED || (new->has_passed && !old->has_passed)) {
-        require(old->is_hurried || old->stage == count_stages(old), "2: a stage is skipped");
-        check_stage_has_passed(publisher);
-    } else if (new->stage == old->stage) {
-        sights.repeated_stage += new->stage > 0;
-    } else {
+    } else if (old->state == RELEASE_CALLING && new->state == RELEASE_RUNNING) {
+        require(new->stage == max_u64(old->stage, 1), "2: a stage is skipped");
+        check_call_has_ended(publisher);
+    } else if (new->stage > old->stage) {
         require(new->stage == old->stage + 1, "2: a stage is skipped");
-        (old->stage == 0 ? check_call_has_ended : check_stage_has_passed)(publisher);
-        sights.later_stage += old->stage > 0;
+        check_stage_has_passed(publisher);
+        sights.later_stage++;
+    } else if (new->state == RELEASE_PROMOTED || (new->has_passed && !old->has_passed)) {
+        require(old->is_hurried || old->stage == count_stages(old) ||
+                    (new->has_passed &&release_plan_awaits_approval(new)),
+                "2: a stage is skipped");
+        check_stage_has_passed(publisher);
+    } else {
+        check_same_stage(publisher);
     }
 }
 
-static inline bool has_too_many_failures(const struct release_facts *facts)
+static inline bool has_too_many_failures(const struct publisher *publisher)
 {
-    const struct release_plan *plan = facts->plan;
-    uint64_t members = 0, count = 0;
-    for (size_t i = 0; i < plan->member_count; i++)
-        members += plan->members[i].stage <= plan->stage;
-    for (size_t i = 0; i < facts->report_count && facts->reports_change == facts->plan_change; i++)
-        count += facts->reports[i].state == ROLLOUT_FAILED &&
-                 release_plan_is_member(plan, facts->reports[i].name);
-    return count > members * plan->tolerate_percent / 100;
+    const struct release_facts *facts = &publisher->facts;
+    const struct release_plan *plan = &publisher->run.plan;
+    struct release_tally tally = release_rules_tally(plan, facts->reports, facts->report_count);
+    uint64_t percent = plan->survey == RELEASE_SURVEY_OPEN ? 0 : plan->tolerate_percent;
+    return plan->state == RELEASE_RUNNING && tally.failed > tally.total * percent / 100;
 }
 
 static inline void check_wait(const struct publisher *publisher)
@@ -199,7 +327,9 @@ static inline void check_wait(const struct publisher *publisher)
     if (!has_open_plan(head()) || facts->plan_change != publisher->written_change)
         return;
     require(!facts->has_prefix_changed, "4: a release continues after a write of the prefix");
-    require(!has_too_many_failures(facts), "4: a release continues after too many failures");
+    if (facts->reports_change != facts->plan_change)
+        return;
+    require(!has_too_many_failures(publisher), "4: a release continues after too many failures");
     require(world.now_ms <= publisher->written_ms + (plan->bake_s + plan->wait_s) * 1000,
             "4: a publisher waits for silent machines without a limit");
 }
@@ -216,13 +346,15 @@ static inline void check_decision(const struct publisher *publisher)
                     world.releases[release].promoted_state != 0,
                 "1: a false success");
         require(action->outcome != RELEASE_IS_ABORTED || !is_promoted, "1: a false abort");
+        require(action->outcome != RELEASE_IS_NEEDLESS || !has_open_plan(head()),
+                "8: a release outlives a later intent");
     } else if (action->step != RELEASE_WRITE_BODY) {
         require(action->plan.history == head()->history || action->plan.state == RELEASE_ABORTED,
                 "1: a plan survives a restore");
         require(action->plan.cause != RELEASE_CAUSE_FAILED || !publisher->facts.has_prefix_changed,
                 "4: machines are blamed for a write of the prefix");
-        require(action->plan.cause != RELEASE_CAUSE_FAILED ||
-                    has_too_many_failures(&publisher->facts),
+        require(action->plan.cause != RELEASE_CAUSE_FAILED || has_too_many_failures(publisher) ||
+                    head()->plan->state == RELEASE_CALLING,
                 "2: a stage fails although its members have not");
         require(action->step != RELEASE_PROMOTE || !head()->plan->no_promote,
                 "2: a promotion in spite of --no-promote");
@@ -234,6 +366,8 @@ static inline void check_decision(const struct publisher *publisher)
 static inline void finish_action(struct publisher *publisher)
 {
     release_rules_done(&publisher->run, &publisher->action, head()->plan_change, world.now_ms);
+    if (publisher->action.step == RELEASE_SUPERSEDE)
+        return;
     publisher->written_change = head()->plan_change;
     publisher->written_ms = world.now_ms;
 }
@@ -254,7 +388,8 @@ static inline void write_plan(const struct publisher *publisher)
 {
     const struct release_plan *plan = &publisher->action.plan;
     const struct release *release = &world.releases[release_of(plan)];
-    check_plan(publisher);
+    if (!publisher->is_earlier)
+        check_plan(publisher);
     struct state *state = put_begin();
     put_plan(state, plan);
     if (publisher->action.step == RELEASE_PROMOTE) {

@@ -56,6 +56,33 @@ TEST(a_plan_survives_json)
     CHECK(release_plan_ttl_s(&plan) == 3900);
 }
 
+TEST(rounds_and_roles_survive_json)
+{
+    SCOPED(bytes) text = {0};
+    SCOPED(release_plan) plan = {0};
+    SCOPED(release_plan) read = {0};
+    encode_sample(&text);
+    CHECK(release_plan_decode(&plan, bytes_span(&text)) && release_plan_parse_at_once(&plan, "5%"));
+    strcpy(plan.stages, "c*,100%,Approve");
+    strcpy(plan.message, "why");
+    plan.is_ordered = plan.asks = plan.include_unhealthy = true;
+    plan.tolerate_percent = 10;
+    plan.survey = RELEASE_SURVEY_DONE;
+    for (enum release_role role = 0; role <= RELEASE_ROLE_LEFT; role++)
+        release_plan_add_member(&plan, SPAN(&"mnopqr"[role], 1), 1)->role = role;
+    bytes_clear(&text);
+    release_plan_encode(&plan, &text);
+    CHECK(release_plan_decode(&read, bytes_span(&text)) && read.member_count == plan.member_count);
+    for (size_t i = 0; i < plan.member_count; i++)
+        CHECK(read.members[i].role == plan.members[i].role &&
+              read.members[i].stage == plan.members[i].stage);
+    CHECK(read.at_once == 5 && read.is_at_once_percent && read.asks && read.include_unhealthy);
+    CHECK(read.bake_s == 300 && read.tolerate_percent == 10 && !read.no_promote &&
+          read.tree[0] == 0);
+    CHECK(release_plan_last_approval(&read) == 3 && strcmp(read.message, "why") == 0);
+    CHECK(read.survey == RELEASE_SURVEY_DONE && release_plan_bake_s(&read) == 0);
+}
+
 TEST(a_damaged_plan_is_rejected_or_stays_within_its_stages)
 {
     SCOPED(bytes) text = {0};

@@ -12,6 +12,11 @@
  *      causes no second reload.
  *   5. A directory without a marker holds no part of an unfinished publish, and `base` is its last
  *      complete state.
+ *   6. A pass is evidence: the change affects the machine, which can still reach the cluster, and
+ *      the call has waited for the machines at work.
+ *   7. Only a machine that has not switched is replaced, and only one that says so has left.
+ *   8. Rounds, approvals, the given stages and the newer intent are never bypassed.
+ *   9. A machine is back only after its revert and the health run that follows.
  *
  * SEED=n in the environment runs and traces one seed. The requests, the files and the holding back
  * behind a marker are part of the model, so only the tests with real processes cover their code. */
@@ -81,12 +86,19 @@ static const struct tree *choose_tree(void)
 
 static void start_release(struct publisher *publisher)
 {
-    static const char *const stages[] = {"edge.canary*,50%,100%", "1,100%", "2", "100%"};
+    static const char *const stages[] = {"edge.canary*,50%,100%", "1,100%",       "2", "100%", "1",
+                                         "1,approve,100%",        "1,50%,approve"};
     const struct tree *tree = choose_tree();
     struct files result = apply_tree(tree, head()->files);
-    if (has_marker(head()) || files_equal(&result, &head()->files))
+    if (has_marker(head()))
         return;
-    struct release_plan *plan = publisher_start(publisher, tree, chance(15));
+    struct release_plan *plan =
+        publisher_start(publisher, tree, chance(20) ? 1 + below(HARM_FIREWALL) : HARM_NONE);
+    world.releases[world.release_count].unaffected = chance(25) ? below(1 << MACHINES) : 0;
+    publisher->run.is_empty = files_equal(&result, &head()->files);
+    publisher->run.supersedes = chance(15);
+    plan->at_once = chance(25) ? 1 + below(2) : 0;
+    plan->include_unhealthy = chance(10);
     snprintf(plan->stages, sizeof plan->stages, "%s", stages[below(COUNT_OF(stages))]);
     plan->bake_s = below(4);
     plan->expect = 1 + below(3);
@@ -97,8 +109,9 @@ static void start_release(struct publisher *publisher)
 
 static void start_command(void)
 {
-    static const enum release_intent intents[] = {RELEASE_INTENT_RESUME, RELEASE_INTENT_RESUME,
-                                                  RELEASE_INTENT_PROMOTE, RELEASE_INTENT_ABORT};
+    static const enum release_intent intents[] = {RELEASE_INTENT_RESUME,  RELEASE_INTENT_RESUME,
+                                                  RELEASE_INTENT_PROMOTE, RELEASE_INTENT_ABORT,
+                                                  RELEASE_INTENT_APPROVE, RELEASE_INTENT_APPROVE};
     struct publisher *publisher = &publishers[below(PUBLISHERS)];
     if (publisher->is_running || !chance(has_open_plan(head()) ? 12 : 60))
         return;
@@ -135,7 +148,7 @@ static void check_that_trials_end(void)
         machines[i].cut_ms = chance(30) ? UINT64_MAX : 0;
         machines[i].stale_ms = chance(30) ? UINT64_MAX : 0;
     }
-    run_rounds(7, 11000);
+    run_rounds(12, 11000);
     for (unsigned i = 0; i < MACHINES; i++)
         require(!machines[i].has_good, "4: a trial does not end");
     require(!has_open_plan(head()), "4: a release without a publisher does not expire");
@@ -146,7 +159,7 @@ static void check_that_a_fix_arrives(void)
     struct tree tree = new_tree();
     tree.deletes = true;
     for (unsigned i = 0; i < MACHINES; i++)
-        machines[i].cut_ms = machines[i].stale_ms = 0;
+        machines[i].cut_ms = machines[i].stale_ms = machines[i].paused_ms = 0;
     writer_open(&writers[0], &tree, 0, head());
     run_rounds(2, 1000);
     require(!has_marker(head()), "5: a marker cannot be removed");
@@ -158,6 +171,8 @@ static void run_seed(uint64_t seed)
 {
     open_world(seed);
     world.fault_rate = 1 + below(3);
+    world.earlier = chance(20) ? below(1 << MACHINES) : 0;
+    machines[0].health_ms = chance(10) ? 7000 : 0;
     unsigned writer_percent = chance(25) ? 60 : 1;
     unsigned inner_percent = chance(50) ? 40 : 0;
     for (unsigned round = 0; round < ROUNDS; round++) {
@@ -181,7 +196,8 @@ static void run_calm_release(uint64_t seed, bool is_bad)
 {
     open_world(seed);
     run_round(1000);
-    publisher_start(&publishers[0], &last_tree, is_bad)->is_large = chance(50);
+    publisher_start(&publishers[0], &last_tree, is_bad ? HARM_HEALTH : HARM_NONE)->is_large =
+        chance(50);
     run_rounds(40, 500);
     CHECK(!publishers[0].is_running);
 }
@@ -207,6 +223,176 @@ TEST(without_faults_a_bad_release_reaches_only_the_canary)
             CHECK(files_equal(&machines[i].live, &world.releases[1].base));
             CHECK(machines[i].reloads == (i == MACHINES - 1 ? 2 : 0));
         }
+    }
+}
+
+enum { CANARY = MACHINES - 1, EVERYONE = (1 << MACHINES) - 1 };
+
+static struct release_plan *begin(uint64_t seed, const char *stages, enum harm harm)
+{
+    kill_commands();
+    open_world(seed);
+    run_round(1000);
+    struct release_plan *plan = publisher_start(&publishers[0], &last_tree, harm);
+    snprintf(plan->stages, sizeof plan->stages, "%s", stages);
+    return plan;
+}
+
+static void run_until_running(void)
+{
+    while (head()->plan == NULL || head()->plan->state == RELEASE_CALLING)
+        run_round(100);
+}
+
+static enum release_outcome run_to_end(struct publisher *publisher)
+{
+    for (unsigned i = 0; i < 1000 && publisher->is_running; i++)
+        run_round(250);
+    CHECK(!publisher->is_running);
+    return publisher->action.outcome;
+}
+
+static int count_tried(void)
+{
+    return __builtin_popcount(world.releases[1].tried);
+}
+
+TEST(a_change_that_does_not_affect_the_canary_is_tried_on_one_machine_that_it_affects)
+{
+    for (uint64_t seed = 1; seed <= CALM_SEEDS; seed++) {
+        begin(seed, "edge.canary*,100%", HARM_HEALTH);
+        world.releases[1].unaffected = 1 << CANARY | 1;
+        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED && count_tried() == 1);
+    }
+}
+
+TEST(a_change_is_promoted_without_a_trial_only_if_it_affects_no_known_machine)
+{
+    for (unsigned earlier = 0; earlier <= 1; earlier++) {
+        begin(1, "edge.canary*,100%", HARM_NONE);
+        world.earlier = earlier;
+        world.releases[1].unaffected = EVERYONE;
+        CHECK(run_to_end(&publishers[0]) == (earlier ? RELEASE_IS_ABORTED : RELEASE_IS_PROMOTED));
+        CHECK(count_tried() == 0 && (!earlier || head()->plan->cause == RELEASE_CAUSE_UNTESTED));
+    }
+}
+
+TEST(the_call_waits_for_a_slow_health_command)
+{
+    begin(1, "100%", HARM_NONE)->wait_s = 30;
+    machines[0].health_ms = machines[1].health_ms = 7000;
+    CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED && count_tried() == MACHINES);
+}
+
+TEST(a_machine_that_goes_away_before_it_switches_is_replaced)
+{
+    for (uint64_t seed = 1; seed <= CALM_SEEDS; seed++) {
+        begin(seed, "edge.canary*,3", HARM_NONE);
+        run_until_running();
+        run_rounds(below(5), 250);
+        struct machine *machine = &machines[below(CANARY)];
+        if (seed % 3 == 0)
+            sign_off(machine);
+        else
+            machine->process.is_running = false;
+        machine->paused_ms = seed % 3 == 1 ? UINT64_MAX : 0;
+        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED && count_tried() == 3);
+    }
+}
+
+TEST(a_stage_does_not_shrink_to_nothing)
+{
+    static const char *const stages[] = {"edge.canary*,100%", "edge.canary*,edge.a,100%"};
+    for (unsigned i = 0; i < COUNT_OF(stages); i++) {
+        begin(1, stages[i], HARM_NONE);
+        run_until_running();
+        for (unsigned machine = 0; machine < (i == 0 ? CANARY : 1); machine++)
+            sign_off(&machines[machine]);
+        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED);
+        CHECK(head()->plan->cause == RELEASE_CAUSE_SHRUNK);
+    }
+}
+
+TEST(a_change_that_takes_its_machines_away_does_not_walk_through_the_fleet)
+{
+    for (uint64_t seed = 1; seed <= CALM_SEEDS; seed++)
+        for (enum harm harm = HARM_HEALTH; harm <= HARM_FIREWALL; harm++) {
+            begin(seed, "100%", harm)->at_once = 1;
+            CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED);
+            /* The second machine may pass its round just before it signs off. */
+            CHECK(count_tried() <= (harm == HARM_SHUTDOWN ? 3 : 1));
+        }
+}
+
+TEST(a_member_may_sign_off_but_not_crash)
+{
+    for (int signs_off = 0; signs_off <= 1; signs_off++) {
+        begin(1, "100%", HARM_NONE)->bake_s = 10;
+        run_until_running();
+        run_rounds(10, 300);
+        machines[0].process.is_stopping = true;
+        machines[0].process.signs_off = signs_off;
+        CHECK(run_to_end(&publishers[0]) == (signs_off ? RELEASE_IS_PROMOTED : RELEASE_IS_ABORTED));
+    }
+}
+
+TEST(unhealthy_machines_take_part_only_on_request)
+{
+    for (int includes = 0; includes <= 1; includes++) {
+        begin(1, "1,100%", HARM_NONE)->include_unhealthy = includes;
+        for (unsigned i = 0; i < MACHINES; i++)
+            machines[i].is_sick = true;
+        CHECK(run_to_end(&publishers[0]) == (includes ? RELEASE_IS_PROMOTED : RELEASE_IS_ABORTED));
+    }
+}
+
+TEST(an_abort_ends_a_health_command_that_hangs)
+{
+    begin(1, "edge.canary*,100%", HARM_HANG);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED);
+    run_rounds(3, 1000);
+    CHECK(!machines[CANARY].has_good && (world.reports[CANARY].flags & RELEASE_ANSWER_BACK) != 0);
+}
+
+TEST(an_approval_includes_machines_that_were_restarted_while_it_was_awaited)
+{
+    begin(1, "edge.canary*,approve,100%", HARM_NONE);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_AWAITS_APPROVAL);
+    publisher_open(&publishers[0], RELEASE_INTENT_RESUME);
+    for (unsigned i = 0; i < CANARY; i++)
+        machines[i].process.is_running = false;
+    CHECK(run_to_end(&publishers[0]) == RELEASE_AWAITS_APPROVAL && count_tried() == 1);
+    publisher_open(&publishers[0], RELEASE_INTENT_APPROVE);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED && count_tried() == MACHINES);
+}
+
+TEST(an_earlier_publisher_gets_around_neither_an_approval_nor_rounds)
+{
+    for (uint64_t seed = 0; seed < 4 * 24; seed++) {
+        begin(seed, seed % 2 ? "edge.canary*,approve,100%" : "100%", HARM_NONE)->at_once =
+            seed % 2 == 0;
+        run_rounds(1 + (unsigned)seed / 4, 200);
+        size_t admitted = release_plan_count(head()->plan, RELEASE_ROLE_ADMITTED);
+        publisher_close(&publishers[0]);
+        publisher_open(&publishers[0],
+                       seed % 4 < 2 ? RELEASE_INTENT_RESUME : RELEASE_INTENT_PROMOTE);
+        publishers[0].is_earlier = true;
+        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED &&
+              (size_t)count_tried() <= admitted);
+    }
+}
+
+TEST(a_publish_with_nothing_to_write_or_with_supersede_ends_an_open_release)
+{
+    for (int is_empty = 0; is_empty <= 1; is_empty++) {
+        begin(1, "1,100%", HARM_NONE)->bake_s = 20;
+        run_until_running();
+        const struct tree tree = new_tree();
+        publisher_start(&publishers[1], &tree, HARM_NONE);
+        publishers[1].run.is_empty = is_empty;
+        publishers[1].run.supersedes = !is_empty;
+        CHECK(run_to_end(&publishers[1]) == (is_empty ? RELEASE_IS_NEEDLESS : RELEASE_IS_PROMOTED));
+        CHECK(run_to_end(&publishers[0]) != RELEASE_IS_PROMOTED);
     }
 }
 

@@ -25,8 +25,11 @@ static bool take(struct machine *machine, enum trial_step step, bool is_ok)
     uint64_t now_ms = machine->facts.now_ms;
     if (trial_rules_next(&machine->rules, &machine->facts) != step)
         return false;
-    trial_rules_finish(&machine->rules,
-                       &(struct trial_outcome){step, is_ok, now_ms, now_ms, machine->plan});
+    trial_rules_finish(&machine->rules, &(struct trial_outcome){.step = step,
+                                                                .is_ok = is_ok,
+                                                                .begin_ms = now_ms,
+                                                                .end_ms = now_ms,
+                                                                .plan = machine->plan});
     return true;
 }
 
@@ -39,7 +42,12 @@ static void call(struct machine *machine)
 {
     *machine = (struct machine){
         .facts = {.history = HISTORY, .id = 9, .fingerprint = {2, 9}, .is_live = true},
-        .plan = {TRIAL_PLAN_NONE, "one", 9, HISTORY, {2, 9}, BAKE_MS, true}};
+        .plan = {.release = "one",
+                 .change = 9,
+                 .history = HISTORY,
+                 .fingerprint = {2, 9},
+                 .bake_ms = BAKE_MS,
+                 .is_member = true}};
     trial_rules_open(&machine->rules, INTERVAL_MS, false);
     see(machine, TRIAL_PLAN_CALLING);
 }
@@ -107,7 +115,8 @@ TEST(a_promotion_that_the_watch_has_skipped_causes_no_revert)
 {
     struct machine machine;
     CHECK(begin_trial(&machine));
-    machine.plan = (struct trial_plan){TRIAL_PLAN_NONE, "two", 20, HISTORY, {2, 15}, 0, false};
+    machine.plan = (struct trial_plan){
+        .release = "two", .change = 20, .history = HISTORY, .fingerprint = {2, 15}};
     see(&machine, TRIAL_PLAN_CALLING);
     CHECK(take(&machine, TRIAL_WAIT, true) && answers(&machine, TRIAL_SILENT));
     machine.facts.fingerprint = machine.plan.fingerprint;
