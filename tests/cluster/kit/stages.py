@@ -48,15 +48,16 @@ class Machine:
         self.fleet, self.name, self.home = fleet, name, home or fleet.home / name
         self.connection, self.has_health, self.after_reload = fleet.machine_connection, True, ""
         self.process: Optional[subprocess.Popen[bytes]] = None
-        self.program = CHANGEAGENT
+        self.program, self.before_health = CHANGEAGENT, ""
         self.home.mkdir(parents=True, exist_ok=True)
 
-    def start(self) -> "Machine":
+    def start(self, *flags: str) -> "Machine":
         fleet, log = self.fleet, self.fleet.home / (self.name + ".log")
-        health = ["--health", HOOK % "health", "--health-interval", fleet.interval] if self.has_health else []
+        command = self.before_health + HOOK % "health"
+        health = ["--health", command, "--health-interval", fleet.interval] if self.has_health else []
         self.process = fleet.sandbox.run(
             [self.program, "sync", fleet.prefix, "live", "--consumer", self.name, "--check", HOOK % "check",
-             "--reload", HOOK % "reload" + self.after_reload, *health, *self.connection],
+             "--reload", HOOK % "reload" + self.after_reload, *health, *self.connection, *flags],
             cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             env={"PATH": "/usr/bin:/bin", "MACHINE": self.name, "EVENTS": str(fleet.home / "events")})
         return self
