@@ -326,6 +326,7 @@ static size_t decode_name(struct span value, const char *const *names, size_t co
     return slot;
 }
 
+/* If an earlier publisher has dropped the extension, the guard stays, and no stage can pass. */
 static bool decode_members(struct release_plan *plan, struct span stages)
 {
     struct span names, value;
@@ -338,7 +339,7 @@ static bool decode_members(struct release_plan *plan, struct span stages)
         while (json_next_item(&names, &value)) {
             if (!decode_string(value, name, sizeof name))
                 return false;
-            if (!plan->is_ordered || strcmp(name, GUARD_NAME) != 0)
+            if (strcmp(name, GUARD_NAME) != 0 || (!plan->is_ordered && is_unfinished(plan)))
                 release_plan_add_member(plan, SPAN_TEXT(name), stage);
         }
     }

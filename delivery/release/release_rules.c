@@ -158,18 +158,6 @@ static struct span find_unmet_pattern(const struct view *view)
     return SPAN("", 0);
 }
 
-static const char *advice_for_call(const struct view *view)
-{
-    for (size_t i = 0; i < view->facts->report_count && !view->plan->include_unhealthy; i++) {
-        const struct release_report *report = &view->facts->reports[i];
-        if (report->state == ROLLOUT_FAILED && report->failure != NULL &&
-            string_starts_with(report->failure, "health:"))
-            return "; to try the change on machines that fail their health command, use "
-                   "--include-unhealthy";
-    }
-    return "";
-}
-
 /* An earlier `sync` that has passed a stage is ready again only after a restart. */
 static const char *find_restarted_member(const struct view *view)
 {
@@ -231,11 +219,11 @@ static void call(struct release_run *run, const struct view *view, struct releas
             end_call(view, action);
     } else if (view->is_late && ready < expected) {
         write_abort(action, plan, RELEASE_CAUSE_TOO_FEW,
-                    "too few machines are ready: %" PRIu64 " of the %" PRIu64 " expected%s", ready,
-                    expected, advice_for_call(view));
+                    "too few machines are ready: %" PRIu64 " of the %" PRIu64 " expected", ready,
+                    expected);
     } else if (view->is_late) {
-        write_abort(action, plan, RELEASE_CAUSE_TOO_FEW, "no ready machine matches %.*s%s",
-                    (int)unmet.size, (const char *)unmet.data, advice_for_call(view));
+        write_abort(action, plan, RELEASE_CAUSE_TOO_FEW, "no ready machine matches %.*s",
+                    (int)unmet.size, (const char *)unmet.data);
     }
 }
 

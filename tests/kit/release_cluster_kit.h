@@ -28,7 +28,7 @@ static const char *const machine_names[MACHINES] = {"edge.a", "edge.b", "edge.c"
     X(trial) X(discard) X(revert_on_health) X(revert_on_silence) X(revert_at_start) \
     X(revert_on_restore) X(plan_before_prefix) X(prefix_before_plan) X(large_publish) \
     X(takeover) X(withdrawal) X(stop_behind_marker) X(next_round) X(survey) X(approval) \
-    X(other_stages) X(supersession) X(replacement) X(late_switch) X(departure) X(abort_on_loss) \
+    X(other_stages) X(supersession) X(replacement) X(departure) X(abort_on_loss) \
     X(abort_untested) X(interruption) X(back) X(earlier_trial)
 /* clang-format on */
 #define SIGHT_MEMBER(name) uint64_t name;

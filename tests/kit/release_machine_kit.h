@@ -304,7 +304,7 @@ static inline bool switch_to_candidate(struct machine *machine)
             "7: a switch before the cluster knows of it");
     world.releases[release].tried |= 1U << machine->number;
     sights.earlier_trial += is_earlier(machine);
-    sights.late_switch += head()->release == release && !is_listed(head()->plan, machine->number);
+
     require(!machine->has_good, "4: a trial within a trial");
     machine->tried |= UINT64_C(1) << release;
     machine->good = machine->live;

@@ -300,6 +300,25 @@ TEST(a_machine_that_goes_away_before_it_switches_is_replaced)
     }
 }
 
+/* The publisher takes the member for silent, and its write arrives only after the switch. */
+TEST(a_member_that_switches_while_it_is_withdrawn_still_counts)
+{
+    struct publisher *publisher = &publishers[0];
+    begin(1, "1", HARM_HEALTH);
+    while (head()->plan == NULL || head()->plan->state == RELEASE_CALLING) {
+        for (unsigned i = 0; i < MACHINES; i++)
+            machine_turn(&machines[i]);
+        publisher_turn(publisher);
+    }
+    for (unsigned i = 0; i < MACHINES; i++)
+        world.unheard |= (unsigned)is_listed(head()->plan, i) << i;
+    CHECK(publisher_step(publisher) && publisher_step(publisher) && publisher->phase == ACTS);
+    for (unsigned i = 0; i < MACHINES; i++)
+        machine_turn(&machines[i]);
+    CHECK(count_tried() == 1);
+    CHECK(run_to_end(publisher) == RELEASE_IS_ABORTED && count_tried() == 1);
+}
+
 TEST(a_stage_does_not_shrink_to_nothing)
 {
     static const char *const stages[] = {"edge.canary*,100%", "edge.canary*,edge.a,100%"};

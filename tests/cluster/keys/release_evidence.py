@@ -1,0 +1,161 @@
+"""A stage passes only on evidence, and ordinary events in the fleet do not abort a good release."""
+import os
+import signal
+
+from kit.commands import CHANGEAGENT
+from kit.harness import Sandbox, check, wait_for
+from kit.releases import LEVEL7, older_programs
+from kit.stages import Fleet, staged, start_fleet, version
+
+V1, V2 = version("v1"), version("v2")
+# A machine gets only the files of the region in its name.
+RENDER = 'name=${MACHINE#*.}; cp "$CHANGEAGENT_SOURCE/${name%-*}"/* "$CHANGEAGENT_DIR"'
+
+
+def tried(fleet: Fleet, name: str) -> list[str]:
+    return [machine.name for machine in fleet.machines if name in machine.noted("reload")]
+
+
+def wait_known(fleet: Fleet) -> None:
+    wait_for("the machines to watch the plan", 60, lambda: all(
+        machine.name + ".release" in fleet.run("consumer", "list").stdout for machine in fleet.machines))
+
+
+def regions(top: str, **trees: dict[str, bytes]) -> dict[str, bytes]:
+    return version(top) | {region + "/" + name: data for region, tree in trees.items() for name, data in tree.items()}
+
+
+def test_a_change_that_does_not_affect_the_canary_is_tried_where_it_does(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, [])
+    fleet.publish(regions("r1", fra=V1, syd=V1))
+    for name in "edge.fra-canary", "edge.fra-b", "edge.syd-a", "edge.syd-b", "edge.syd-c":
+        fleet.add(name).start("--render", RENDER).check_reloads("v1")
+    flags = ["--stages", "*-canary,100%", "--expect", "5", "--bake", "0s"]
+    fleet.publish(regions("r2", fra=V1, syd=version("bad", "fails-health")), *flags, code=1)
+    check(len(tried(fleet, "bad")) == 1, "%s have tried it" % tried(fleet, "bad"))
+    check("syd" in fleet.publish(regions("r3", fra=V1), *flags, code=1).stderr, "the failed render is not named")
+    fleet.publish(regions("r4", fra=V1, syd=V2), *flags)
+    check(tried(fleet, "v2") == ["edge.syd-a", "edge.syd-b", "edge.syd-c"], tried(fleet, "v2"))
+
+    fleet.publish(regions("r5", fra=V1, syd=V2), *flags)
+    (fleet.machines[2].home / "fails-health-v2").touch()
+    fleet.publish(regions("r6", fra=V1, syd=V2), *flags[:2], "--bake", "0s", code=3)
+    fleet.check_published("v1", "r1", "r4", "r5")
+
+
+def test_the_call_waits_for_a_slow_health_command(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    slow = fleet.add("edge.slow")
+    slow.before_health = "[ ! -e slow ] || { rm slow; sleep 7; }; "
+    slow.start("--audit-interval", "0").wait_event("healthy", "v1")
+    wait_known(fleet)
+    (slow.home / "fails-health-v2").touch()
+    (slow.home / "slow").touch()
+    check("edge.slow" in fleet.publish(V2, *staged(1), code=1).stderr, "the slow machine is not named")
+    fleet.check_published("v1")
+
+
+def test_machines_of_a_later_stage_may_restart_or_be_removed(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary", "edge.restarted", "edge.b", "edge.c"])
+    canary, restarted = fleet.machines[:2]
+    removed = fleet.add("edge.removed").start("--expire", "1m")
+    removed.check_reloads("v1")
+    (hold := canary.home / "holds-health-v2").touch()
+    publisher = fleet.start_publisher(V2, "--stages", "*.canary,3", "--expect", "5", "--bake", "0s")
+    canary.wait_event("holds-health", "v2")
+    removed.end(signal.SIGTERM)
+    restarted.end(signal.SIGKILL)
+    restarted.start()
+    hold.unlink()
+    fleet.finish(publisher, 0)
+    for machine in fleet.machines[:4]:
+        machine.check_reloads("v1", "v2")
+    fleet.check_published("v1", "v2")
+
+
+def test_a_change_that_reboots_its_machines_stops_at_the_first(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.a", "edge.b", "edge.c"])
+    for machine in fleet.machines:
+        (machine.home / "holds-health-v2").touch()
+    publisher = fleet.start_publisher(V2, "--stages", "100%", "--at-once", "1", "--expect", "3", "--bake", "0s")
+    wait_for("a trial", 60, lambda: tried(fleet, "v2"))
+    first = next(machine for machine in fleet.machines if machine.name in tried(fleet, "v2"))
+    publisher.send_signal(signal.SIGSTOP)
+    for _ in range(2):
+        first.end(signal.SIGTERM)
+        first.start()
+        wait_for("its report", 60, lambda: "was restarted" in fleet.release("status").stdout)
+    publisher.send_signal(signal.SIGCONT)
+    fleet.finish(publisher, 1)
+    check(tried(fleet, "v2") == [first.name], "%s have tried it" % tried(fleet, "v2"))
+
+
+def test_a_fix_can_be_staged_on_machines_that_are_all_unhealthy(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox)
+    wait_known(fleet)
+    for machine in fleet.machines:
+        (machine.home / "fails-health-v1").touch()
+    said = fleet.publish(V2, *staged(), "--wait", "3s", code=3).stderr
+    check("--include-unhealthy" in said, said)
+    fleet.publish(version("bad", "fails-health"), *staged(), "--include-unhealthy", code=1)
+    check(tried(fleet, "bad") == ["edge.canary"], "%s have tried it" % tried(fleet, "bad"))
+    fleet.publish(V2, *staged(), "--include-unhealthy")
+    fleet.check_published("v1", "v2")
+
+
+def test_a_resume_with_more_stages_runs_them(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox)
+    for machine in fleet.machines[1:]:
+        (machine.home / "fails-health-v2").touch()
+    fleet.publish(V2, "--stages", "*.canary", "--expect", "3", "--bake", "0s", "--no-promote")
+    fleet.publish(V2, "--stages", "100%", code=10)
+    fleet.publish(V2, "--stages", "*.canary,2,100%", code=1)
+    check(len(tried(fleet, "v2")) == 2, "%s have tried it" % tried(fleet, "v2"))
+    fleet.check_published("v1")
+
+
+def test_a_revert_in_git_ends_the_release_and_its_health_command(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    canary = fleet.machines[0]
+    (canary.home / "holds-health-v2").touch()
+    publisher = fleet.start_publisher(V2, *staged(1))
+    canary.wait_event("holds-health", "v2")
+    fleet.publish(V1, *staged(1))
+    check(canary.noted("reload") == ["v1", "v2", "v1"], "publish has not waited for the revert")
+    fleet.finish(publisher, 1)
+    check("v2" not in canary.noted("healthy"), "the health command was not ended")
+    fleet.check_published("v1")
+
+
+def test_an_earlier_publisher_gets_around_neither_an_approval_nor_rounds(sandbox: Sandbox) -> None:
+    """The machines are of that release too, so only the plan can stop it."""
+    earlier = os.path.join(older_programs(LEVEL7), "changeagent")
+    fleet = start_fleet(sandbox, [])
+    for name in "old.canary", "old.b", "old.c":
+        machine = fleet.add(name)
+        machine.program = earlier
+        machine.start().check_reloads("v1")
+    flags = ["--expect", "3", "--bake", "0s", "--wait", "5s"]
+    for action in "resume", "promote":
+        fleet.publish(version(action), "--stages", "*.canary,approve,100%", *flags)
+        fleet.program = earlier
+        fleet.publish(version(action), "--stages", "100%", code=10)
+        said = fleet.release(action, code=4).stderr
+        fleet.program = CHANGEAGENT
+        check("needs a newer changeagent" in said and tried(fleet, action) == ["old.canary"], said)
+    fleet.publish(V2, "--stages", "*.canary,approve,100%", "--at-once", "1", *flags)
+    fleet.release("approve")
+    check(len(tried(fleet, "v2")) == 3, "%s have tried it" % tried(fleet, "v2"))
+    fleet.check_published("v1", "v2")
+
+
+def test_the_plan_of_an_earlier_publisher_is_continued(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox)
+    fleet.program = os.path.join(older_programs(LEVEL7), "changeagent")
+    fleet.publish(V2, "--stages", "*.canary", "--expect", "3", "--bake", "0s", "--no-promote")
+    fleet.program = CHANGEAGENT
+    fleet.publish(V2, "--stages", "*.canary,100%,approve")
+    check(len(tried(fleet, "v2")) == 3, "%s have tried it" % tried(fleet, "v2"))
+    fleet.check_published("v1")
+    fleet.release("approve")
+    fleet.check_published("v1", "v2")
