@@ -40,19 +40,6 @@ static void print_json_result(const struct publication *target, const struct rel
     json_out_print(&json);
 }
 
-static void advise_on_call(const char *prefix, const struct release_plan *plan,
-                           const struct release_notes *machines)
-{
-    if (!plan->include_unhealthy &&
-        release_notes_count(machines, RELEASE_NOTE_LEFT_OUT, "health") > 0)
-        print_stderr("release: to try a correction on machines that are already unhealthy, give "
-                     "--include-unhealthy");
-    else if (release_notes_count(machines, RELEASE_NOTE_LEFT_OUT, "") == 0)
-        print_stderr(
-            "release: a machine takes part if it runs sync %s with --health and --consumer",
-            prefix);
-}
-
 static void print_promotion(const struct release_plan *plan,
                             const struct release_findings *findings)
 {
@@ -87,8 +74,13 @@ static int print_end(const struct prefix_command *command, const struct release_
         print_promotion(plan, findings);
     else
         print_pause(target->prefix, plan);
-    if (plan->cause == RELEASE_CAUSE_TOO_FEW)
-        advise_on_call(target->prefix, plan, &findings->machines);
+    if (plan->cause == RELEASE_CAUSE_TOO_FEW && !findings->has_refusal)
+        print_stderr(
+            "release: a machine takes part if it runs sync %s with --health and --consumer",
+            target->prefix);
+    if (plan->cause == RELEASE_CAUSE_UNTESTED)
+        print_stderr("release: repair the machines that are left out, or remove those that no "
+                     "longer exist with changeagent consumer remove NAME.release");
     if (command->args->output != OUTPUT_TABLE)
         print_json_result(target, plan, findings);
     else if (plan->state == RELEASE_PROMOTED)

@@ -18,7 +18,7 @@ struct monitor {
     struct progress step, changes;
     struct release_findings findings;
     uint64_t tenths_shown; /* of the current stage, by the last line about a round */
-    bool has_explained_call;
+    bool has_explained_call, has_explained_revert;
 };
 
 static void monitor_close(struct monitor *monitor)
@@ -105,6 +105,7 @@ static void note_machines(struct release_findings *findings, const struct releas
             findings->tried += release_plan_is_member(previous, name);
             findings->untried += is_untried && report != NULL && !report->is_silent;
         }
+        findings->has_refusal |= report != NULL && report->state == ROLLOUT_FAILED;
         /* Only the call knows why a machine is left out. */
         if ((kind == RELEASE_NOTE_LEFT_OUT && previous->state != RELEASE_CALLING) ||
             (kind == RELEASE_NOTE_SILENT && !gives_up_on_silent(previous, next)))
@@ -137,10 +138,21 @@ static void note_reverts(struct release_notes *reverts, const struct release_pla
     }
 }
 
+static void show_reverting(struct monitor *monitor, const struct release_event *event)
+{
+    if (!monitor->has_explained_revert)
+        print_stderr("release: waiting up to %" PRIu64 " s for %" PRIu64 " %s to revert",
+                     monitor->driver.aborted.wait_s, event->total,
+                     event->total == 1 ? "machine" : "machines");
+    monitor->has_explained_revert = true;
+    progress_show(&monitor->step, event->done, event->total, "machines have reverted");
+}
+
 static void show_reverts(struct monitor *monitor)
 {
     const struct release_driver *driver = &monitor->driver;
     struct release_notes *reverts = &monitor->findings.reverts;
+    monitor->has_explained_revert = false;
     note_reverts(reverts, &driver->aborted, &driver->seen);
     release_notes_print_names(reverts, RELEASE_NOTE_HEALTHY, "reverted and healthy");
     release_notes_print(reverts, true);
@@ -274,7 +286,7 @@ static void show_event(void *owner, const struct release_event *event)
         progress_wipe(&monitor->step);
         break;
     case RELEASE_EVENT_REVERTING:
-        progress_show(&monitor->step, event->done, event->total, "machines have reverted");
+        show_reverting(monitor, event);
         break;
     case RELEASE_EVENT_REVERTED:
         progress_wipe(&monitor->step);

@@ -108,17 +108,6 @@ void release_notes_set(struct release_notes *notes, const char *name, enum relea
     note->reason = string_table_add(&notes->reasons, SPAN_TEXT(reason != NULL ? reason : ""));
 }
 
-uint64_t release_notes_count(const struct release_notes *notes, enum release_note kind,
-                             const char *reason)
-{
-    uint64_t count = 0;
-    for (uint32_t i = 0; i < notes->names.count; i++)
-        count += note_at(notes, i)->kind == kind &&
-                 span_starts_with(string_table_text(&notes->reasons, note_at(notes, i)->reason),
-                                  SPAN_TEXT(reason));
-    return count;
-}
-
 void release_notes_print(struct release_notes *notes, bool summarizes)
 {
     for (enum release_note kind = RELEASE_NOTE_NONE; kind < RELEASE_NOTE_KINDS; kind++) {

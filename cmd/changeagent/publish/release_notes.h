@@ -34,10 +34,6 @@ struct release_notes {
 void release_notes_set(struct release_notes *notes, const char *name, enum release_note kind,
                        const char *reason);
 
-/* Counts the notes of a kind whose reason begins with `reason`. */
-uint64_t release_notes_count(const struct release_notes *notes, enum release_note kind,
-                             const char *reason);
-
 /* Prints the new notes on stderr. Those that get no line of their own are kept for a call with
  * `summarizes`. */
 void release_notes_print(struct release_notes *notes, bool summarizes);

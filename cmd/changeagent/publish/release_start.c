@@ -87,8 +87,7 @@ static void sign_plan(const struct prefix_command *command, struct release_plan 
     const char *message = command->flags->message, *writer = credentials_name(command->target->ca);
     span_to_string(plan->message, sizeof plan->message, SPAN_TEXT(message != NULL ? message : ""));
     span_to_string(plan->writer, sizeof plan->writer, SPAN_TEXT(writer != NULL ? writer : ""));
-    plan->asks = command->target->batch.limits.feature_level >= SETTINGS_LEVEL_STATUS;
-    if (!plan->asks)
+    if (command->target->batch.limits.feature_level < SETTINGS_LEVEL_STATUS)
         print_stderr("publish: warning: until all servers are upgraded, a machine that the change "
                      "does not affect counts as a pass, one that goes away fails the release, and "
                      "reverts are not confirmed");

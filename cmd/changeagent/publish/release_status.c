@@ -37,7 +37,8 @@ static void status_close(struct status *status)
 static uint64_t bake_left_s(const struct status *status)
 {
     const struct release_plan *plan = &status->record.plan;
-    bool is_baking = plan->state == RELEASE_RUNNING && !plan->has_passed;
+    bool is_baking =
+        plan->state == RELEASE_RUNNING && !plan->has_passed && plan->survey != RELEASE_SURVEY_OPEN;
     return is_baking ? sub_or_zero(release_plan_bake_s(plan), status->age_s) : 0;
 }
 

@@ -119,7 +119,7 @@ def test_the_result_names_tolerated_failures_and_the_state_after_a_revert(sandbo
     (broken.home / "fails-health-v3").touch()
     (canary.home / "holds-health-v3").touch()
     publisher = fleet.start_publisher(V3, *flags, "--tolerate", "34%")
-    wait_for("the failure", 60, lambda: " failed " in fleet.release("status", code=None).stdout)
+    wait_for("the failure", 60, lambda: '"state": "failed"' in fleet.release("status", "-o", "json").stdout)
     (canary.home / "holds-health-v3").unlink()
     check("have failed, and now get this version: edge.b\n" in fleet.finish(publisher, 0), "no warning")
 

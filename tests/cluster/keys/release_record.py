@@ -118,6 +118,17 @@ def test_the_list_has_each_result_and_survives_a_restore_and_a_trim(sandbox: San
     check("not available" in fleet.release("status", "--diff", code=3).stderr, "a trimmed change is shown as empty")
 
 
+def test_an_earlier_publisher_cannot_pass_an_approval(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    for name, action in ("v2", "resume"), ("v3", "promote"):
+        fleet.program = CHANGEAGENT
+        fleet.publish(version(name), "--stages", "1,approve", "--bake", "0s", "--wait", "5s")
+        fleet.program = os.path.join(older_programs(LEVEL7), "changeagent")
+        check("needs a newer changeagent" in fleet.release(action, code=4).stderr, "it does not say why")
+        fleet.machines[0].wait_live(version("v1"))
+    fleet.check_published("v1")
+
+
 def test_the_releases_of_an_earlier_publisher_are_listed(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     fleet.release("policy", "--stages", "1,approve")

@@ -11,8 +11,8 @@ from kit.stages import start_fleet
 
 def test_the_commands_of_the_page_about_staged_releases(sandbox: Sandbox) -> None:
     fleet, home = start_fleet(sandbox, []), pathlib.Path(sandbox.dir)
-    sync, publish, release = blocks("docs/releases.md", "sh")
-    status, resume, promote, abort = release.splitlines()
+    sync, publish, approval, policy, release = blocks("docs/releases.md", "sh")
+    status, listing, resume, promote, abort = release.splitlines()
     for name in "systemctl", "curl":
         (write_files(home / "bin", {name: b"#!/bin/sh\nprintf unfinished\n"}) / name).chmod(0o755)
     os.chdir(home)
@@ -28,6 +28,7 @@ def test_the_commands_of_the_page_about_staged_releases(sandbox: Sandbox) -> Non
     wait_for("the trial", 60, lambda: text_of(home / "live/a") == "2")
     said = execute("sh", "-ec", status, code=0).stdout
     check("is running" in said and "edge.canary-1" in said and "trying" in said, said)
+    check("running" in execute("sh", "-ec", listing, code=0).stdout, "the release is not listed")
     written = fleet.log(".release/web//plan")
     resumer = sandbox.run(["sh", "-ec", "exec " + resume], stdout="resume.out", stderr="resume.log")
     wait_for("the repeated stage", 60, lambda: len(fleet.log(".release/web//plan")) > len(written))
@@ -37,3 +38,8 @@ def test_the_commands_of_the_page_about_staged_releases(sandbox: Sandbox) -> Non
     check((publisher.wait(60), resumer.wait(60)) == (0, 0), "the earlier publishers missed the promotion")
     check("already promoted" in execute("sh", "-ec", abort, code=10).stderr, "abort does not explain itself")
     check("unfinished\nunfinished\n" in text_of(home / "sync.log"), "the output of two commands is on one line")
+    write_files(home / "web", {"a": b"3"})
+    execute("sh", "-ec", approval.replace("--expire", "--bake 0s --expire"), code=0)
+    check(fleet.value("web/a") == b"3", "the approved change is not promoted")
+    check("--bake 5m" in execute("sh", "-ec", policy, code=0).stdout, "the policy is not shown")
+    check(fleet.value(".release/web//policy") is None, "the policy remains")
