@@ -94,6 +94,8 @@ def test_gateway_replies_match_its_openapi_description(sandbox):
     client.call("release_diff", prefix="a/", release=release)
     wait_for("the release in the overview", PATIENCE_S, lambda: client.call("overview").get("unfinished"))
     client.call("release_abort", prefix="a/", release=release)
+    client.call("release", prefix="a/", release=release)
+    check(client.call("releases", prefix="a/")["releases"], "no releases")
     client.call("changes_read")
     trim_with_noise(node, last)
     head = status(node)["last_id"]

@@ -128,6 +128,29 @@ def test_a_release_that_waits_for_an_approval_is_not_abandoned(sandbox):
     check("release_abandoned" not in run_cli([node], "doctor", "-o", "ndjson")[1], "doctor")
 
 
+def test_gateway_shows_machines_that_are_unaffected_have_left_or_are_back(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    wait_level(node, 9)
+    put_keys(gateway, {"web/a": 1})
+    flags = {"stays": [], "leaves": ["--expire", "10m"], "other": ["--render", 'echo same >"$CHANGEAGENT_OUT/conf"']}
+    syncs = {name: sandbox.run([CHANGEAGENT, "sync", "web/", name, "--consumer", name, "--health", "true", *more,
+                                "--health-interval", "1s", "--endpoints", endpoints_of([node])],
+                               cwd=sandbox.dir, stderr=os.path.join(sandbox.dir, name + ".log"))
+             for name, more in flags.items()}
+    run(node, "publish", write_files(os.path.join(sandbox.dir, "source"), {"a": b"2"}), "web/",
+        "--stages", "100%,approve", "--bake", "0s", "--expect", "3")
+
+    def wait_machines(field, **wanted):
+        wait_for("%r" % wanted, 30, lambda: wanted == {
+            row["name"]: row.get(field) for row in call(gateway, "GET", "/release?prefix=web/")["machines"]
+            if row["name"] in wanted})
+    wait_machines("state", stays="passed", leaves="passed", other="unaffected")
+    syncs["leaves"].terminate()
+    wait_machines("state", leaves="left")
+    run(node, "release", "abort", "web/")
+    wait_machines("revert", stays="back", other=None)
+
+
 def test_gateway_lists_failed_releases_until_they_are_superseded(sandbox):
     node, gateway = node_and_gateway(sandbox)
     source = write_files(os.path.join(sandbox.dir, "source"), {"a": b"new\n"})

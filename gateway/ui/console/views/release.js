@@ -132,7 +132,7 @@ const RELEASE_COLUMNS = [
   { title: "Began (UTC)", look: "tight", cell: ({ began }) => time(began) },
   { title: "Release", look: "wrap whole", cell: messageLink },
   { title: "Writer", look: "wrap", isLabeled: true, cell: ({ writerName }) => writerName },
-  { title: "State", look: "tight", cell: releaseBadge },
+  { title: "State", look: "tight", cell: release => isOpen(release) ? badge("accent", "open") : releaseBadge(release) },
   { title: "Reason", look: "wrap whole failure", cell: ({ reason }) => reason },
 ];
 
