@@ -228,7 +228,8 @@ static void encode_extension(const struct release_plan *plan, bool is_guarded,
                              struct json_out *json)
 {
     json_out_begin(json, "extension", '{');
-    encode_flags(plan, json);
+    if (is_guarded)
+        encode_flags(plan, json);
     json_out_number(json, "at_once", plan->at_once);
     json_out_flag(json, "at_once_percent", plan->is_at_once_percent);
     json_out_flag(json, "include_unhealthy", plan->include_unhealthy);
@@ -442,7 +443,8 @@ static bool decode_object(struct release_plan *plan, struct span object)
 {
     struct span extension = find(object, "extension");
     bool is_extended = is_kind(extension, '{');
-    if (!decode_identity(plan, object) || !decode_flags(plan, is_extended ? extension : object) ||
+    bool is_guarded = is_extended && find(extension, "stages").size > 0;
+    if (!decode_identity(plan, object) || !decode_flags(plan, is_guarded ? extension : object) ||
         !decode_progress(plan, object) || (is_extended && !decode_extension(plan, extension)) ||
         !decode_members(plan, find(object, "members")))
         return false;

@@ -7,6 +7,7 @@ import sys
 
 from kit.backups import restore_in_place
 from kit.commands import command
+from kit.files import text_of
 from kit.gate import Gate
 from kit.harness import TESTS, Sandbox, check, tool, wait_for
 from kit.stages import Fleet, staged, start_fleet, version
@@ -86,7 +87,7 @@ def test_a_change_that_cuts_the_canary_off_is_reverted(sandbox: Sandbox) -> None
     done = fleet.publish(version("v2", "firewall"), *staged(), "--wait", "15s", code=4)
     check("edge.canary" in done.stdout + done.stderr, "the silent canary is not named")
     canary.check_reloads("v1", "v2", "v1")
-    check("v2" in canary.noted("healthy"), "the health command has caused the revert")
+    check("cannot open a new connection" in text_of(fleet.home / "edge.canary.log"), "the revert has another cause")
     fleet.publish(V3, *staged(), "--wait-for", "edge.*")
     canary.check_reloads("v1", "v2", "v1", "v3")
     for machine in fleet.machines[:2]:
