@@ -66,8 +66,9 @@ def test_a_failure_after_the_bake_counts_unless_it_is_tolerated(sandbox: Sandbox
     publisher = fleet.start_publisher(version("v2"), *flags)
     wait_for("a pass", 60, lambda: '"passed",' in fleet.release("status", "-o", "json", code=None).stdout)
     (early.home / "fails-health-v2").touch()
-    check("edge.a failed: health" in fleet.finish(publisher, 1), "the machine is not named")
+    wait_for("the abort", 60, lambda: fleet.document(fleet.plan_key)["state"] == "aborted")
     (late.home / "holds-reload-v2").unlink()
+    check("edge.a failed: health" in fleet.finish(publisher, 1), "the machine is not named")
     for machine in fleet.machines:
         machine.wait_live(version("v1"))
     (early.home / "fails-health-v3").touch()
@@ -80,8 +81,8 @@ def test_a_member_whose_consumer_is_removed_is_silent(sandbox: Sandbox) -> None:
     hold(fleet, "v2")
     fleet.machines[0].end(signal.SIGKILL)
     fleet.run("consumer", "remove", "edge.canary.release")
-    plan = fleet.document(fleet.plan_key) | {"wait_s": 1}
-    fleet.run("put", json.dumps(plan), "--key", fleet.plan_key)
+    plan = json.dumps(fleet.document(fleet.plan_key)).replace('"wait_s": 120', '"wait_s": 1')
+    fleet.run("put", plan, "--key", fleet.plan_key)
     check("edge.canary is silent" in fleet.release("promote", code=4).stderr, "the machine is not named")
     fleet.check_published("v1")
 
