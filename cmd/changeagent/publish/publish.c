@@ -521,11 +521,15 @@ static void print_result(const struct publish *publish)
     json_out_print(&json);
 }
 
-static int run(struct publish *publish)
+static int open_target(struct publish *publish)
 {
     int exit = prefix_command_open(&publish->command);
-    if (exit == EXIT_OK)
-        exit = release_flags_resolve(&publish->command, &publish->release);
+    return exit == EXIT_OK ? release_flags_resolve(&publish->command, &publish->release) : exit;
+}
+
+static int run(struct publish *publish)
+{
+    int exit = publish->target.ca == NULL ? open_target(publish) : EXIT_OK;
     bool has_stages = publish->release.stages[0] != '\0', is_needless = false;
     if (exit == EXIT_OK && has_stages && !publish->flags->dry_run)
         exit = release_start_remove_claim(&publish->target);
@@ -620,8 +624,12 @@ int verb_publish(const struct args *args)
         release_flags_check(args, &publish.rollout) != EXIT_OK ||
         prefix_command_read_flags(&publish.command) != EXIT_OK)
         return EXIT_USAGE;
+    /* Wrong flags are reported before wrong files, and wrong files without a cluster. */
+    int exit = release_flags_need_policy(publish.flags) ? open_target(&publish) : EXIT_OK;
+    if (exit != EXIT_OK)
+        return exit;
     if (!read_tree(&publish))
         return EXIT_REFUSED;
-    int exit = run(&publish);
+    exit = run(&publish);
     return print_flush() ? exit : EXIT_SYSTEM;
 }

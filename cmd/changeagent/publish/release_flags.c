@@ -223,15 +223,23 @@ static int write_policy(const struct prefix_command *command, const struct stage
 
 /* ---- publish --------------------------------------------------------------------------------- */
 
+static bool has_stage_flag(const struct stages_args *flags)
+{
+    return has_policy_flag(*flags) || flags->no_promote || flags->includes_unhealthy ||
+           flags->supersedes;
+}
+
+static bool waits_for_stages(const struct rollout_args *rollout)
+{
+    return rollout->consumers == NULL && (rollout->wait != NULL || rollout->expect > 0);
+}
+
 static int check_unstaged(const struct args *args)
 {
-    const struct stages_args *flags = &args->publish.stages;
-    const struct rollout_args *rollout = &args->publish.rollout;
-    if (has_policy_flag(*flags) || flags->no_promote || flags->includes_unhealthy ||
-        flags->supersedes)
+    if (has_stage_flag(&args->publish.stages))
         return args_usage(args, "--bake, --at-once, --tolerate, --expire, --no-promote, "
                                 "--include-unhealthy and --supersede need --stages");
-    if (rollout->consumers == NULL && (rollout->wait != NULL || rollout->expect > 0))
+    if (waits_for_stages(&args->publish.rollout))
         return args_usage(args, "--wait, --expect and --seen-within need --wait-for");
     return EXIT_OK;
 }
@@ -282,6 +290,12 @@ int release_flags_check(const struct args *args, struct rollout_args *rollout)
         rollout->expect = 0;
     }
     return check_values(args, flags);
+}
+
+bool release_flags_need_policy(const struct publish_args *flags)
+{
+    return flags->stages.list == NULL &&
+           (has_stage_flag(&flags->stages) || waits_for_stages(&flags->rollout));
 }
 
 int release_flags_resolve(const struct prefix_command *command, struct release_plan *plan)

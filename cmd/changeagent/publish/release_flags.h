@@ -13,6 +13,9 @@
  * --wait-for. */
 int release_flags_check(const struct args *args, struct rollout_args *rollout);
 
+/* Returns true if the flags are valid only if the prefix has a policy. */
+bool release_flags_need_policy(const struct publish_args *flags);
+
 /* Stores the flags of publish, or else the policy of the opened target, in a zeroed plan. Its
  * `stages` remain empty if the change is not staged. */
 int release_flags_resolve(const struct prefix_command *command, struct release_plan *plan);

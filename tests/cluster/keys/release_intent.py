@@ -82,7 +82,8 @@ def test_a_correction_is_staged_on_many_unhealthy_machines(sandbox: Sandbox) -> 
     flags = ["--stages", "1,100%", "--bake", "0s", "--expect", "13"]
     done = fleet.publish(V2, *flags, "--wait", "5s", "-o", "json", code=3)
     check("--include-unhealthy" in done.stderr and "with --health" not in done.stderr, done.stderr)
-    check(done.stderr.count(" is left out: health") == 10 and "3 more machines left out: health" in done.stderr, done.stderr)
+    check(done.stderr.count(" is left out: health") == 10 and "3 more machines left out: health" in done.stderr,
+          done.stderr)
     check([row["state"] for row in result_of(done.stdout)["machines"]] == ["left_out"] * 13, done.stdout)
     fleet.publish(V2, *flags, "--include-unhealthy")
     fleet.check_published("v1", "v2")
@@ -111,7 +112,8 @@ def test_the_result_names_tolerated_failures_and_the_state_after_a_revert(sandbo
     for name in "v1", "v2":
         (broken.home / ("fails-health-" + name)).touch()
     said = fleet.finish(publisher, 1)
-    check("reverted and healthy: edge.c, edge.canary" in said and "edge.b is NOT healthy after its revert" in said, said)
+    check("reverted and healthy: edge.c, edge.canary" in said and "edge.b is NOT healthy after its revert" in said,
+          said)
     reverts = {row["name"]: row["state"] for row in result_of(said)["reverts"]}
     check(reverts == {"edge.b": "unhealthy", "edge.c": "healthy", "edge.canary": "healthy"}, reverts)
 

@@ -24,7 +24,8 @@ def hold(fleet: Fleet, name: str, *flags: str) -> str:
 def test_a_policy_stages_a_publish_that_has_no_flags(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     fleet.release("policy", code=3)
-    for flags in (["--bake", "1s"], ["--stages", "1,"], ["--stages", "1", "--at-once", "0"], ["--none", "--stages", "1"]):
+    for flags in (["--bake", "1s"], ["--stages", "1,"], ["--stages", "1", "--at-once", "0"],
+                  ["--none", "--stages", "1"]):
         fleet.release("policy", *flags, code=2)
     fleet.release("policy", "--stages", "*.canary", "--stages", "100%", "--bake", "0s")
     check(fleet.release("policy").stdout == "--stages '*.canary,100%' --bake 0s\n", "the policy is not shown")
