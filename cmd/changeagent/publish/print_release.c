@@ -78,6 +78,9 @@ static int print_end(const struct prefix_command *command, const struct release_
         print_stderr(
             "release: a machine takes part if it runs sync %s with --health and --consumer",
             target->prefix);
+    if (plan->cause == RELEASE_CAUSE_TOO_FEW && findings->has_unhealthy && !plan->include_unhealthy)
+        print_stderr("release: to try a correction on machines that are already unhealthy, give "
+                     "--include-unhealthy");
     if (plan->cause == RELEASE_CAUSE_UNTESTED)
         print_stderr("release: repair the machines that are left out, or remove those that no "
                      "longer exist with changeagent consumer remove NAME.release");

@@ -14,6 +14,7 @@ struct release_findings {
     struct release_notes reverts;  /* after the abort of its own release */
     uint64_t tried, untried;       /* known machines, at its promotion */
     bool has_refusal;              /* a machine has answered that it is not ready */
+    bool has_unhealthy;            /* and the reason is its health command */
 };
 
 /* Prints how the release of `plan` has ended, and returns the exit code. After a promotion, the

@@ -106,6 +106,8 @@ static void note_machines(struct release_findings *findings, const struct releas
             findings->untried += is_untried && report != NULL && !report->is_silent;
         }
         findings->has_refusal |= report != NULL && report->state == ROLLOUT_FAILED;
+        findings->has_unhealthy |= kind == RELEASE_NOTE_LEFT_OUT &&
+                                   string_starts_with(release_rules_reason(report), "health:");
         /* Only the call knows why a machine is left out. */
         if ((kind == RELEASE_NOTE_LEFT_OUT && previous->state != RELEASE_CALLING) ||
             (kind == RELEASE_NOTE_SILENT && !gives_up_on_silent(previous, next)))

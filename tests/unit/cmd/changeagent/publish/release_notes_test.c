@@ -1,6 +1,7 @@
 #include "cmd/changeagent/publish/release_notes.h"
 
 #include "common/err.h"
+#include "tests/kit/test.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -35,3 +36,5 @@ TEST(five_thousand_machines_with_different_reasons_take_fourteen_lines)
         CHECK(strstr(last, "4987 more machines left out for other reasons") != NULL);
     }
 }
+
+TEST_MAIN()
