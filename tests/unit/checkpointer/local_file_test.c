@@ -45,11 +45,11 @@ TEST(a_copy_replaces_what_was_there_and_has_the_same_sum)
     uint64_t bytes;
     write_file("from", "abc");
     write_file("to", "something that is longer");
-    CHECK(local_file_copy(path_of("from"), path_of("to")) == ERR_NONE);
+    CHECK(local_file_copy(path_of("from"), path_of("to"), 0600) == ERR_NONE);
     CHECK(local_file_sum(path_of("to"), sha256, &bytes) == ERR_NONE && bytes == 3);
     CHECK(memcmp(sha256, abc, sizeof abc) == 0);
     CHECK(local_file_sum(path_of("nothing"), sha256, &bytes) == ERR_NOT_FOUND);
-    CHECK(local_file_copy(path_of("nothing"), path_of("to")) == ERR_NOT_FOUND);
+    CHECK(local_file_copy(path_of("nothing"), path_of("to"), 0600) == ERR_NOT_FOUND);
     CHECK(local_file_sync(path_of("to")) == ERR_NONE);
     local_file_remove_others(directory, NULL);
 }

@@ -4,6 +4,8 @@
 #include "client/changeagent.h"
 #include "tests/kit/test.h"
 
+#include <string.h>
+
 static const struct health passed = {.state = HEALTH_PASSED};
 static const struct edits unedited;
 
