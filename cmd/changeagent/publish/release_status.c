@@ -156,6 +156,7 @@ static int read_diff(struct status *status)
     const struct publication *target = status->command->target;
     bool is_available = false;
     status->printer.output = status->command->args->output;
+    status->printer.flags.is_full = true;
     status->printer.file = open_memstream(&status->diff, &status->diff_size);
     if (status->printer.file != NULL &&
         release_log_diff(target->ca, target->prefix, &status->record, add_difference,
