@@ -16,6 +16,7 @@ class Gate:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.endpoint = "tcp://127.0.0.1:%d" % self.listener.getsockname()[1]
         self.has_held, self.is_open, self.is_closed = False, threading.Event(), False
+        self.pending = b""  # the bytes about which `should_hold` is asked
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self) -> None:
@@ -29,7 +30,10 @@ class Gate:
             for each in client, node:
                 each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             threading.Thread(target=self.pass_replies, args=(node, client), daemon=True).start()
-            while (data := client.recv(1 << 20)) and self.admits():
+            while data := client.recv(1 << 20):
+                self.pending = data
+                if not self.admits():
+                    break
                 node.sendall(data)
             node.shutdown(socket.SHUT_RDWR)
 
