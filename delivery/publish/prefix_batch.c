@@ -83,15 +83,26 @@ bool prefix_batch_add(struct prefix_batch *batch, const struct change *change)
     return fits;
 }
 
-bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key)
+static bool has_match(const struct prefix_batch *batch, bool (*matches)(struct span, struct span),
+                      struct span wanted)
 {
     for (size_t at = 0; at < batch->keys.size;) {
         const uint8_t *entry = batch->keys.data + at;
-        if (span_equal(key, SPAN(entry + sizeof(uint32_t), load_u32(entry))))
+        if (matches(SPAN(entry + sizeof(uint32_t), load_u32(entry)), wanted))
             return true;
         at += sizeof(uint32_t) + load_u32(entry);
     }
     return false;
+}
+
+bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key)
+{
+    return has_match(batch, span_equal, key);
+}
+
+bool prefix_batch_has_key_under(const struct prefix_batch *batch, struct span prefix)
+{
+    return has_match(batch, span_starts_with, prefix);
 }
 
 /* A cluster that is too old for the condition explains that better itself. */

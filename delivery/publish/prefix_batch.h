@@ -34,6 +34,7 @@ uint64_t prefix_batch_history(const struct change_limits *limits, uint64_t histo
 /* Copies the change. Returns false if its put exceeds the limits; it is still counted. */
 bool prefix_batch_add(struct prefix_batch *batch, const struct change *change);
 bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key);
+bool prefix_batch_has_key_under(const struct prefix_batch *batch, struct span prefix);
 
 /* Checks puts that fit with the rules of a node. Returns a constant sentence about the first
  * violation, or NULL. */

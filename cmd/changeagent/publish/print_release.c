@@ -52,9 +52,13 @@ static void print_promotion(const struct release_plan *plan,
     print_stderr("release: %s is promoted", plan->id);
 }
 
-static void print_pause(const char *prefix, const struct release_plan *plan)
+static void print_pause(const struct prefix_command *command, const struct release_plan *plan)
 {
+    const char *prefix = command->target->prefix;
     bool needs_approval = release_plan_awaits_approval(plan);
+    if (command->rollout->consumers != NULL)
+        print_stderr("release: warning: --wait-for has not waited, because the change is not "
+                     "promoted yet; give it to the next command too");
     print_stderr("release: %s; within %" PRIu64 " s, run: changeagent release %s %s --id %s",
                  needs_approval ? "it waits for an approval" : "all stages have passed",
                  release_plan_ttl_s(plan), needs_approval ? "approve" : "promote", prefix,
@@ -73,7 +77,7 @@ static int print_end(const struct prefix_command *command, const struct release_
     else if (plan->state == RELEASE_PROMOTED)
         print_promotion(plan, findings);
     else
-        print_pause(target->prefix, plan);
+        print_pause(command, plan);
     if (plan->cause == RELEASE_CAUSE_TOO_FEW && !findings->has_refusal)
         print_stderr(
             "release: a machine takes part if it runs sync %s with --health and --consumer",

@@ -536,6 +536,8 @@ static int run(struct publish *publish)
     if (exit == EXIT_OK)
         exit = prepare(publish);
     if (exit == EXIT_OK)
+        exit = release_flags_check_others(&publish->command, has_stages);
+    if (exit == EXIT_OK)
         exit = prefix_command_validate(&publish->command);
     if (exit != EXIT_OK)
         return exit;

@@ -9,6 +9,7 @@
 #include <stddef.h>
 
 enum { BAKE_DEFAULT_S = 300, WAIT_DEFAULT_S = 120, EXPIRE_DEFAULT_S = 3600 };
+enum { AFTER_SIZE = CHANGE_KEY_MAX + sizeof "//polic" };
 
 /* The flags that a policy holds. */
 static const struct {
@@ -219,6 +220,106 @@ static int write_policy(const struct prefix_command *command, const struct stage
     else
         print_policy(flags, command->args->output);
     return EXIT_OK;
+}
+
+/* ---- the policies of other prefixes ---------------------------------------------------------- */
+
+/* Returns false if the policy of `other` forbids the change. */
+static bool check_other(const struct publication *target, struct span other, bool has_stages)
+{
+    if (!prefix_batch_has_key_under(&target->batch, other))
+        return true;
+    if (has_stages)
+        print_stderr("publish: warning: %.*s has a policy, but its machines do not take part in a "
+                     "release of %s, and get the change untried",
+                     (int)other.size, (const char *)other.data, target->prefix);
+    else
+        print_stderr(
+            "publish: nothing was written, because %.*s has a policy, and this would change "
+            "its keys without stages; publish to exactly that prefix, or give --no-stages",
+            (int)other.size, (const char *)other.data);
+    return has_stages;
+}
+
+static int fail_unless_denied(struct ca *ca)
+{
+    const struct ca_error *error = ca_last_error(ca);
+    return strcmp(error->name, err_name(ERR_DENIED)) == 0 ? EXIT_OK : args_fail(error);
+}
+
+static int check_shorter_prefixes(const struct publication *target, bool has_stages)
+{
+    char prefix[RELEASE_PREFIX_MAX + 1], key[RELEASE_KEY_SIZE];
+    int exit = EXIT_OK;
+    for (size_t size = 1; exit == EXIT_OK && size < strlen(target->prefix) && size < sizeof prefix;
+         size++) {
+        struct ca_page *page = NULL;
+        if (target->prefix[size - 1] != '/')
+            continue;
+        span_to_string(prefix, sizeof prefix, SPAN(target->prefix, size));
+        enum ca_code code = ca_get_key(target->ca, policy_key(prefix, key), &page);
+        ca_page_close(page);
+        if (code == CA_OK)
+            exit = check_other(target, SPAN_TEXT(prefix), has_stages) ? EXIT_OK : EXIT_REFUSED;
+        else if (code != CA_NOT_FOUND)
+            exit = fail_unless_denied(target->ca);
+    }
+    return exit;
+}
+
+/* Returns false if the key is a policy that forbids the change. */
+static bool check_release_key(const struct publication *target, struct span key, bool has_stages)
+{
+    size_t root_size = strlen(RELEASE_ROOT), affixes_size = root_size + strlen("/policy");
+    return key.size <= affixes_size + strlen(target->prefix) ||
+           !span_ends_with(key, SPAN_TEXT("//policy")) ||
+           check_other(target, SPAN(key.data + root_size, key.size - affixes_size), has_stages);
+}
+
+/* The change of an open release can be large, so the rest of it is skipped. Returns the size of
+ * `after`. */
+static size_t choose_next_page(struct span last_key, char after[AFTER_SIZE])
+{
+    memcpy(after, last_key.data, last_key.size);
+    after[last_key.size] = '\0';
+    char *own = strstr(after, "//");
+    if (own == NULL || strcmp(own, "//polic") >= 0)
+        return last_key.size;
+    memcpy(own, "//polic", sizeof "//polic");
+    return strlen(after);
+}
+
+static int check_longer_prefixes(const struct publication *target, bool has_stages)
+{
+    char prefix[RELEASE_KEY_SIZE], after[AFTER_SIZE];
+    struct ca_scan scan = {.prefix = prefix};
+    struct ca_page_info info = {0};
+    bool is_allowed = true;
+    snprintf(prefix, sizeof prefix, RELEASE_ROOT "%s", target->prefix);
+    while (is_allowed && !info.at_end) {
+        struct ca_page *page;
+        if (ca_scan(target->ca, &scan, &page) != CA_OK)
+            return fail_unless_denied(target->ca);
+        for (uint32_t i = 0; is_allowed && i < ca_page_count(page); i++)
+            is_allowed = check_release_key(target, SPAN_OF(ca_page_row(page, i)->key), has_stages);
+        ca_page_info(page, &info);
+        scan.after = after;
+        scan.after_size =
+            info.at_end ? 0 : choose_next_page(SPAN(info.next_key, info.next_key_size), after);
+        ca_page_close(page);
+    }
+    return is_allowed ? EXIT_OK : EXIT_REFUSED;
+}
+
+int release_flags_check_others(const struct prefix_command *command, bool has_stages)
+{
+    const struct publication *target = command->target;
+    if (command->args->publish.stages.is_off || target->batch.count == 0)
+        return EXIT_OK;
+    int exit = check_shorter_prefixes(target, has_stages);
+    return exit == EXIT_OK && may_have_stages(target->prefix)
+               ? check_longer_prefixes(target, has_stages)
+               : exit;
 }
 
 /* ---- publish --------------------------------------------------------------------------------- */

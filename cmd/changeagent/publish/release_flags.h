@@ -20,6 +20,11 @@ bool release_flags_need_policy(const struct publish_args *flags);
  * `stages` remain empty if the change is not staged. */
 int release_flags_resolve(const struct prefix_command *command, struct release_plan *plan);
 
+/* Checks the planned change against the policies of shorter and longer prefixes that the client may
+ * read. It fails for a change without stages that touches their keys, and warns of one with stages.
+ */
+int release_flags_check_others(const struct prefix_command *command, bool has_stages);
+
 /* The action `release policy`: shows, replaces or removes it. */
 int release_flags_run_policy(const struct prefix_command *command);
 

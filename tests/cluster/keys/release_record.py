@@ -7,7 +7,7 @@ from kit.backups import restore_in_place
 from kit.commands import CHANGEAGENT, command, execute
 from kit.files import write_files
 from kit.harness import Sandbox, check, wait_for
-from kit.keys import trim
+from kit.keys import trim, try_put
 from kit.releases import LEVEL7, older_programs
 from kit.credentials import Node
 from kit.stages import Fleet, staged, start_fleet, version
@@ -44,6 +44,25 @@ def test_a_policy_stages_a_publish_that_has_no_flags(sandbox: Sandbox) -> None:
     fleet.publish(version("v5"))
     fleet.check_published("v1", "v3", "v1", "v5")
     check(len(listed(fleet)) == 2, "a publish without stages is listed")
+
+
+def test_a_publish_above_or_below_a_policy_does_not_get_around_it(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, [])
+    source = write_files(sandbox.dir + "/source", {"web/conf.d/a": "1", "other": "1"})
+    fleet.run("release", "policy", "app/web/", "--stages", "1")
+    for other in "app/", "app/a/", "app/web/":  # the search for policies passes releases of several pages
+        done = try_put(fleet.node, {"changes": [{"key": ".release/%s/body/%d" % (other, n)} for n in range(250)]})
+        check(done["verb"] != "failed", done)
+    below = ["publish", str(source / "web/conf.d"), "app/web/conf.d/"]
+    above = ["publish", str(source), "app/"]
+    for words in below, above, above + ["--dry-run"], above + ["--large"], below + ["--in-parts"]:
+        said = fleet.run(*words, code=1).stderr
+        check("app/web/ has a policy" in said and "--no-stages" in said, said)
+    said = fleet.run(*above, "--stages", "1", "--dry-run").stderr
+    check("warning: app/web/ has a policy" in said, said)
+    check(fleet.value("app/web/conf.d/a") is None, "the file is written")
+    for words in above + ["--exclude", "web"], ["publish", str(source), "app/webs/"], below + ["--no-stages"], below:
+        check("policy" not in fleet.run(*words).stderr, words)
 
 
 def test_a_policy_is_no_permission_and_a_release_names_its_writer(sandbox: Sandbox) -> None:
@@ -123,7 +142,8 @@ def test_an_earlier_publisher_cannot_pass_an_approval(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     for name, action in ("v2", "resume"), ("v3", "promote"):
         fleet.program = CHANGEAGENT
-        fleet.publish(version(name), "--stages", "1,approve", "--bake", "0s", "--wait", "5s")
+        done = fleet.publish(version(name), "--stages", "1,approve", "--bake", "0s", "--wait", "5s", "--wait-for", "*")
+        check("--wait-for has not waited" in done.stderr, done.stderr)
         fleet.program = os.path.join(older_programs(LEVEL7), "changeagent")
         check("needs a newer changeagent" in fleet.release(action, code=4).stderr, "it does not say why")
         fleet.machines[0].wait_live(version("v1"))
