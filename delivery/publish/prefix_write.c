@@ -12,8 +12,9 @@
  * The overhead is that of the conditions and the marker. */
 enum { PUT_BYTES = 1 << 20, OVERHEAD_BYTES = 4 * CHANGE_KEY_MAX + 512 };
 
-/* If other clients get ahead of one put this often, the puts no longer depend on the prefix. */
-enum { REPLANS_MAX = 8 };
+/* If other clients get ahead of one put this often, the puts depend on their own keys instead of
+ * the prefix. That is slower, because each key must be read. */
+enum { REPLANS_MAX = 8, KEY_CONDITIONS_MAX = CONDITIONS_ANY_LEVEL_MAX - 1 };
 
 struct writer {
     const struct prefix_write *write;
@@ -24,6 +25,9 @@ struct writer {
     struct bytes marker_key;
     struct bytes changes; /* of the next put, encoded */
     uint32_t count;
+    struct bytes key_conditions; /* of the next put, encoded; only if `is_contended` */
+    uint32_t key_condition_count;
+    bool has_read_failed; /* of a key for its condition */
     struct prefix_edits edits;
     struct prefix_edit_totals totals; /* as they will be after the next put */
     bool is_contended;                /* REPLANS_MAX was reached */
@@ -38,6 +42,7 @@ static void writer_close(struct writer *writer)
     prefix_edits_close(&writer->edits);
     bytes_close(&writer->marker_key);
     bytes_close(&writer->changes);
+    bytes_close(&writer->key_conditions);
 }
 
 /* ---- filling a put --------------------------------------------------------------------------- */
@@ -61,10 +66,28 @@ static void add_marker(struct writer *writer, uint32_t number, const struct pref
                                 .data = bytes_span(&json)});
 }
 
+/* The key must stay as it was when the edits were last read. */
+static void add_key_condition(struct writer *writer, struct span key)
+{
+    char name[CHANGE_KEY_MAX + 1];
+    struct ca_point point = {.id = writer->edits.read_to};
+    struct ca_page *page = NULL;
+    span_to_string(name, sizeof name, key);
+    enum ca_code code = ca_get_key_at(writer->write->ca, name, &point, &page);
+    const struct condition condition = {.name = key,
+                                        .id = code == CA_OK ? ca_page_row(page, 0)->id : 0};
+    ca_page_close(page);
+    writer->has_read_failed = code != CA_OK && code != CA_NOT_FOUND;
+    conditions_encode(&writer->key_conditions, &condition);
+    writer->key_condition_count++;
+}
+
 static void add_unless_edited(struct writer *writer, const struct change *change)
 {
     if (!prefix_edits_has_key(&writer->edits, change->key)) {
         add_change(writer, change);
+        if (writer->is_contended)
+            add_key_condition(writer, change->key);
         return;
     }
     writer->totals.kept_count++;
@@ -80,7 +103,7 @@ static bool add_item(struct writer *writer, enum prefix_step_kind kind, uint64_t
     } else if (prefix_changes_next(writer->write->changes, &writer->walk, &change)) {
         add_unless_edited(writer, &change);
     }
-    return writer->walk.error == 0;
+    return writer->walk.error == 0 && !writer->has_read_failed;
 }
 
 /* Adds at least one item if there is any, and leaves room for the marker. */
@@ -89,16 +112,19 @@ static uint64_t add_items(struct writer *writer, const struct prefix_step *step)
     const struct change_limits *limits = writer->write->limits;
     uint64_t size_max = min_u64(PUT_BYTES, sub_or_zero(limits->body_bytes_max, OVERHEAD_BYTES));
     uint64_t item = step->first;
-    for (; item < step->end; item++) {
+    for (; item < step->end && writer->key_condition_count < KEY_CONDITIONS_MAX; item++) {
         uint64_t offset = writer->walk.offset;
-        size_t size = writer->changes.size;
+        size_t size = writer->changes.size, conditions_size = writer->key_conditions.size;
         if (!add_item(writer, step->kind, item))
             break;
         if (size > 0 && writer->changes.size > size &&
-            (writer->changes.size > size_max || writer->count >= limits->changes_max)) {
+            (writer->changes.size + writer->key_conditions.size > size_max ||
+             writer->count >= limits->changes_max)) {
             writer->walk.offset = offset;
             writer->changes.size = size;
             writer->count--;
+            writer->key_condition_count -= writer->key_conditions.size > conditions_size;
+            writer->key_conditions.size = conditions_size;
             break;
         }
     }
@@ -120,9 +146,10 @@ static void send_on(struct writer *writer, const struct condition *conditions, u
 {
     SCOPED(bytes) expect = {0};
     SCOPED(bytes) body = {0};
-    conditions_encode_begin(&expect, count);
+    conditions_encode_begin(&expect, count + writer->key_condition_count);
     for (uint32_t i = 0; i < count; i++)
         conditions_encode(&expect, &conditions[i]);
+    bytes_append_span(&expect, bytes_span(&writer->key_conditions));
     change_body_begin_on(&body, &(struct change_terms){.expect = bytes_span(&expect)},
                          writer->count);
     bytes_append_span(&body, bytes_span(&writer->changes));
@@ -183,12 +210,16 @@ static bool send_put(struct writer *writer, const struct condition *marker, bool
     if (writer->walk.error != 0)
         fail_locally(writer, CA_NOMEM, ERR_IO, "cannot use a temporary file in TMPDIR",
                      strerror(writer->walk.error));
+    else if (writer->has_read_failed)
+        writer->outcome->result.error = *ca_last_error(write->ca);
     else if (writer->is_rehearsal)
         send_on(writer, &(struct condition){.name = SPAN_TEXT(write->prefix), .id = INT64_MAX}, 1);
     else
         send_conditional(writer, marker, has_extra ? write->extra_condition : NULL, since);
     bytes_clear(&writer->changes);
-    writer->count = 0;
+    bytes_clear(&writer->key_conditions);
+    writer->count = writer->key_condition_count = 0;
+    writer->has_read_failed = false;
     bool is_written = writer->outcome->result.error.code == CA_OK;
     writer->outcome->put_count += is_written;
     writer->outcome->has_begun |= is_written && has_extra;

@@ -2,6 +2,7 @@
 
 #include "common/err.h"
 #include "common/text.h"
+#include "delivery/format/split_file.h"
 #include "delivery/publish/prefix_batch.h"
 #include "protocol/tables/selector.h"
 
@@ -42,6 +43,12 @@ static bool probe(struct split_check *check, const struct change *file, bool *is
     check->error = result.error;
     *is_covered = has_error(check, ERR_REJECTED) || has_error(check, ERR_VALIDATOR);
     return result.error.code == CA_OK || *is_covered || has_error(check, ERR_DENIED);
+}
+
+bool split_check_begins_file(const struct difference *difference, struct span *name)
+{
+    return difference->from == NULL &&
+           split_file_parse_key(difference->key, name, NULL) == SPLIT_KEY_INDEX;
 }
 
 bool split_check_is_covered(struct split_check *check, const struct change *file, bool *is_covered)

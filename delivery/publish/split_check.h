@@ -7,6 +7,7 @@
 #define DELIVERY_PUBLISH_SPLIT_CHECK_H
 
 #include "client/operate.h"
+#include "delivery/diff/differences.h"
 #include "protocol/log/change.h"
 
 /* Set the first member, and zero the rest. */
@@ -17,6 +18,10 @@ struct split_check {
     uint64_t next_rehearsal_ms;
     struct ca_error error;
 };
+
+/* Returns true if the difference creates the index of a file. `name` is then the key of that file,
+ * which is borrowed from the difference. */
+bool split_check_begins_file(const struct difference *difference, struct span *name);
 
 /* `file` has the key and the tags of the file. Returns false, with `error`, if the cluster has not
  * answered. */

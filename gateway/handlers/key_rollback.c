@@ -12,18 +12,21 @@
 #include "delivery/release/release.h"
 #include "delivery/publish/rollback.h"
 #include "delivery/format/row_lock.h"
+#include "delivery/publish/split_check.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum { HUNKS_BYTES = 1 << 20, HUNKS_MS = 1000, PLAN_MS = 20000 };
+enum { HUNKS_BYTES = 1 << 20, HUNKS_MS = 1000, PLAN_MS = 20000, KEY_SHOWN = 100 };
 
 struct plan {
     struct http_request *request;
     struct differences differences; /* from the state at the base to the earlier one */
     struct prefix_put put;
-    uint64_t key_id; /* of a single key at the base, or 0 */
-    uint64_t inside; /* the point that was asked for, if it is inside a large publish */
+    struct split_check split;
+    bool has_split_failed; /* with `split.error` */
+    uint64_t key_id;       /* of a single key at the base, or 0 */
+    uint64_t inside;       /* the point that was asked for, if it is inside a large publish */
     uint64_t begin_ms;
     bool is_preview;
     bool had_keys;                 /* other than locks, at the earlier point */
@@ -37,6 +40,7 @@ static void plan_close(struct plan *plan)
 {
     differences_close(&plan->differences);
     prefix_put_close(&plan->put);
+    split_check_close(&plan->split);
     bytes_close(&plan->skipped.text);
 }
 
@@ -47,6 +51,24 @@ static bool is_unchanged(const struct difference *difference, struct span header
     struct ca_row restored = *difference->to;
     restored.headers = (struct ca_bytes){headers.data, headers.size};
     return differences_compare(difference->from, &restored) == 0;
+}
+
+/* The check may rehearse a put, so a preview does not make it. */
+static void check_split(struct plan *plan, const struct difference *difference,
+                        const struct change *change)
+{
+    struct change file = {.has_key = true, .tags = change->tags};
+    bool is_covered = false;
+    if (plan->request->params.number[PARAM_UNVALIDATED] != 0 ||
+        !split_check_begins_file(difference, &file.key))
+        return;
+    plan->has_split_failed = !split_check_is_covered(&plan->split, &file, &is_covered);
+    if (!is_covered && !plan->has_split_failed)
+        return;
+    plan->err = ERR_PRECONDITION;
+    snprintf(plan->wrong, sizeof plan->wrong,
+             "a validator covers %.*s, and cannot check it in parts; add allow-unvalidated=true",
+             (int)min_u64(file.key.size, KEY_SHOWN), (const char *)file.key.data);
 }
 
 /* The change names the token that restores it. A key that would stay as it is then is left out. */
@@ -64,6 +86,8 @@ static void add_key(struct plan *plan, struct difference difference)
     prefix_put_add_change(&plan->put, &change);
     if (!plan->is_preview) {
         plan->err = change_encode_allow(&change, options.rights, plan->wrong);
+        if (plan->err == ERR_NONE)
+            check_split(plan, &difference, &change);
         return;
     }
     bool with_hunks =
@@ -202,6 +226,10 @@ static bool perform(struct plan *plan, struct reader *reader)
     differences->from.point.id = base;
     if (collect(plan) != CA_OK)
         return read_job_fail(plan->request, reader, differences->ca);
+    if (plan->has_split_failed) {
+        http_request_fail(plan->request, &plan->split.error, false);
+        return true;
+    }
     if (plan->err == ERR_PRECONDITION)
         return reject(plan, HTTP_CONFLICT);
     if (plan->err == ERR_NONE && plan->put.count == 0)
@@ -225,6 +253,7 @@ static bool run(struct http_request *request, struct reader *reader)
     plan = {.request = request,
             .differences = {.ca = ca, .prefix = prefix, .is_key = is_key},
             .put = {.prefix = prefix, .is_key = is_key, .limits = &change_limits_default},
+            .split.ca = ca,
             .begin_ms = clock_now_ms(),
             .is_preview = !route_is_write(request->route),
             .json.to = &request->reply.body,

@@ -276,7 +276,7 @@ void prefix_command_add(struct prefix_command *command, const struct difference 
     enum split_key kind = split_file_parse_key(difference->key, &name, NULL);
     bool is_part = command->flags->is_large && kind == SPLIT_KEY_PART;
     show_repair(command, kind != SPLIT_KEY_NONE ? name : difference->key);
-    if (kind == SPLIT_KEY_INDEX && difference->from == NULL)
+    if (split_check_begins_file(difference, &name))
         prefix_changes_add(&command->split_files,
                            &(struct change){.has_key = true, .key = name, .tags = change->tags});
     if (is_part)

@@ -158,14 +158,19 @@ int release_start_run(struct prefix_command *command, const struct source_tree *
 
 /* ---- superseding ----------------------------------------------------------------------------- */
 
+bool release_start_prefix(const struct publication *target, char prefix[RELEASE_PREFIX_MAX + 2])
+{
+    bool has_slash = span_ends_with(SPAN_TEXT(target->prefix), SPAN_TEXT("/"));
+    return snprintf(prefix, RELEASE_PREFIX_MAX + 2, "%s%s", target->prefix, has_slash ? "" : "/") <=
+           RELEASE_PREFIX_MAX;
+}
+
 int release_start_supersede(const struct publication *target, const char *command)
 {
     char prefix[RELEASE_PREFIX_MAX + 2], reason[64];
     struct release_abort request = {.reason = reason, .keeps_claim = true};
-    if (strlen(target->prefix) > RELEASE_PREFIX_MAX)
+    if (!release_start_prefix(target, prefix))
         return EXIT_OK;
-    snprintf(prefix, sizeof prefix, "%s%s", target->prefix,
-             span_ends_with(SPAN_TEXT(target->prefix), SPAN_TEXT("/")) ? "" : "/");
     snprintf(reason, sizeof reason, "a %s without stages took its place", command);
     if (release_abort(target->ca, prefix, &request) != CA_OK)
         return strcmp(request.error.name, err_name(ERR_DENIED)) == 0 ? EXIT_OK

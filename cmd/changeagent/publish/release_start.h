@@ -22,4 +22,8 @@ int release_start_run(struct prefix_command *command, const struct source_tree *
 /* Aborts an open release of the prefix, unless the client lacks the permission. */
 int release_start_supersede(const struct publication *target, const char *command);
 
+/* Stores the prefix of the target's releases, which ends in a slash even if that of a rollback does
+ * not. Returns false if it is too long to have any. */
+bool release_start_prefix(const struct publication *target, char prefix[RELEASE_PREFIX_MAX + 2]);
+
 #endif

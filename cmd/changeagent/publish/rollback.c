@@ -37,9 +37,10 @@ static int check_release(struct rollback *rollback, const struct put_summary *la
 {
     const struct publication *target = &rollback->target;
     SCOPED(release) release = {0};
-    if (strlen(target->prefix) > RELEASE_PREFIX_MAX)
+    char prefix[RELEASE_PREFIX_MAX + 2];
+    if (!release_start_prefix(target, prefix))
         return EXIT_OK;
-    if (release_read(&release, target->ca, target->prefix) != CA_OK)
+    if (release_read(&release, target->ca, prefix) != CA_OK)
         return strcmp(ca_last_error(target->ca)->name, err_name(ERR_DENIED)) == 0
                    ? EXIT_OK
                    : args_fail(ca_last_error(target->ca));

@@ -94,8 +94,8 @@ def test_previous_undoes_a_staged_release_and_nothing_before_it(sandbox: Sandbox
     fleet.publish(version("v2", is_large=True), "--large", "--message", "v2", *staged(1))
     same(len(fleet.run("history", "app/", "-o", "ndjson").stdout.splitlines()), 2)
     fleet.publish(version("v3"), "--large", "--no-promote", *staged(1))
-    for _ in "open", "aborted":
-        check("was not promoted" in fleet.run(*previous).stderr, "the release is not named")
+    for prefix in "app", "app/":  # the release is open, and then aborted
+        check("was not promoted" in fleet.run("rollback", prefix, *previous[2:]).stderr, "the release is not named")
         same((fleet.value("app/0-first"), fleet.document(fleet.plan_key)["state"]), (b"v2\n", "aborted"))
     fleet.publish(version("v4"), "--large", *staged(1))
     fleet.run(*previous)
@@ -136,6 +136,21 @@ def test_a_client_that_writes_all_the_time_does_not_stop_a_large_write(sandbox: 
     fleet.finish(fleet.start_publisher(files, "--large", "--stat", gate=gate), 0)
     gate.close()
     same([fleet.value(key) for key in ("app/z-last", "app/note", fleet.marker_key)], [b"v2\n", b"edit", None])
+
+
+def test_a_large_write_keeps_an_edit_also_after_it_has_lost_many_attempts(sandbox: Sandbox) -> None:
+    fleet, attempts = start_fleet(sandbox, []), []
+
+    def edit() -> None:
+        if b"app/z-last" in gate.pending and b"app//incomplete" in gate.pending and \
+                fleet.value("app/0-first") == b"v2\n":
+            attempts.append(1)
+            fleet.run("put", "app/note" if len(attempts) <= 8 else "app/z-last", "edit")
+    gate = Gate(fleet.endpoint, edit)
+    publisher = fleet.start_publisher(version("v2", is_large=True), "--large", "--stat", gate=gate)
+    check("such as app/z-last" in fleet.finish(publisher, 10), "the key is not named")
+    gate.close()
+    same([fleet.value(key) for key in ("app/z-last", "app/d2/998", fleet.marker_key)], [b"edit", b"v2\n", None])
 
 
 def test_a_large_write_that_is_rejected_before_its_first_change_removes_its_markers(sandbox: Sandbox) -> None:
@@ -185,6 +200,20 @@ def test_a_validated_key_turns_into_parts_only_with_a_flag(sandbox: Sandbox) -> 
     publish(shell, write_files(source, {"a.json": "{}"}), "app/", "--large")
     shell.fails(1, "--allow-unvalidated", "rollback", "app/", "--to", split, "--yes")
     shell.run("rollback", "app/", "--to", split, "--yes", "--allow-unvalidated")
+
+
+def test_a_rollback_through_the_gateway_does_not_turn_a_validated_key_into_parts(sandbox: Sandbox) -> None:
+    node, gateway = node_and_gateway(sandbox)
+    fleet = Fleet(sandbox, node)
+    split = int(fleet.publish({"0-first": b"v1", "a.json": LARGE}, "--large", "--stat").stdout.split()[-1])
+    fleet.publish({"0-first": b"v2", "a.json": b"{}"}, "--large", "--stat")
+    set_validator(node, url=StatusValidator().url, timeout_ms=3000, prefix="app/a")
+    path = "/rollback?prefix=app/&to=%d" % split
+    path += "&base=%(base)d&history=%(history)s" % call(gateway, "GET", path)
+    check("covers app/a.json" in str(call(gateway, "POST", path, status=409)), "the key is not named")
+    same(fleet.value("app/a.json"), b"{}")
+    call(gateway, "POST", path + "&allow-unvalidated=true")
+    same(fleet.value("app/a.json"), None)
 
 
 def test_a_publisher_that_cannot_list_validators_finds_the_one_of_its_key(sandbox: Sandbox) -> None:
