@@ -57,6 +57,9 @@ def test_the_recipe_for_debians_nginx_directory(sandbox):
         output_of("mount", "-t", "tmpfs", "tmpfs", path)
     publish, sync = recipe("nginx")
     publish_again = publish.splitlines()[-1] + " --wait-for 'edge.*'"
+    write_file("systemctl", "#!/bin/sh\nexec nginx -s reload\n")
+    os.chmod("systemctl", 0o755)
+    os.environ["PATH"] = os.getcwd() + ":" + os.environ["PATH"]
     nginx = sandbox.run(["nginx", "-g", "daemon off;"], stderr="nginx.log")
     try:
         wait_for("nginx", 60, lambda: text_of("/run/nginx.pid"))
