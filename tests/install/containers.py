@@ -1,4 +1,4 @@
-"""Debian containers that boot systemd, for systemd.py. The host does not need to run systemd itself."""
+"""Debian containers that boot systemd, for systemd.py and tests/services. The host need not run systemd itself."""
 import ctypes
 import glob
 import os
@@ -44,27 +44,35 @@ def retry(attempt, seconds=120):
             time.sleep(0.5)
 
 
-def base_system():
-    """Returns a minimal Debian 12. What the packages depend on is in apt's cache, but is not installed.
+def base_system(name="systemd-test", tools=TOOLS):
+    """Returns a minimal Debian 12 with `tools`. What the packages depend on is in apt's cache, but is not installed.
 
-    This is the only step that needs a network. The result is kept until the dependencies change."""
-    folder = os.path.join(ROOT, "build", "systemd-test")
-    root, stamp = folder + "/root", folder + "/dependencies"
-    packages = sorted(glob.glob(PACKAGES + "/*.deb"))
-    wanted = TOOLS + "".join(host("dpkg-deb", "-f", package, "Depends", "Recommends") for package in packages)
-    if os.path.exists(stamp) and read(stamp) == wanted:
-        return root
-    shutil.rmtree(folder, ignore_errors=True)
-    os.makedirs(folder)
-    host("mmdebstrap", "--quiet", "--variant=apt", "--include=" + TOOLS, "--skip=cleanup/apt",
-         '--aptopt=APT::Get::Assume-Yes "true"', "--dpkgopt=force-unsafe-io",
-         '--essential-hook=mkdir -p "$1/etc/postgresql-common" && '
-         'echo create_main_cluster=false >"$1/etc/postgresql-common/createcluster.conf"',
-         "--dpkgopt=force-confold", "--customize-hook=sync-in '%s' /mnt" % PACKAGES,
-         '--customize-hook=chroot "$1" sh -c "apt-get install -qq --download-only --install-recommends /mnt/*.deb '
-         '&& rm -r /mnt/*"', "bookworm", root)
-    write(stamp, wanted)
+    This is the only step that needs a network. The result is kept until the tools change, in build/NAME, or in
+    $CONTAINER_CACHE/NAME so that several checkouts can share it."""
+    folder = os.path.join(os.environ.get("CONTAINER_CACHE", ROOT + "/build"), name)
+    root = folder + "/root"
+    if not os.path.exists(folder + "/tools") or read(folder + "/tools") != tools:
+        shutil.rmtree(folder, ignore_errors=True)
+        os.makedirs(folder)
+        host("mmdebstrap", "--quiet", "--variant=apt", "--include=" + tools, "--skip=cleanup/apt",
+             '--aptopt=APT::Get::Assume-Yes "true"', "--dpkgopt=force-unsafe-io", "--dpkgopt=force-confold",
+             '--essential-hook=mkdir -p "$1/etc/postgresql-common" && '
+             'echo create_main_cluster=false >"$1/etc/postgresql-common/createcluster.conf"', "bookworm", root)
+        write(folder + "/tools", tools)
+    download_dependencies(root, folder + "/dependencies")
     return root
+
+
+def download_dependencies(root, stamp):
+    packages = sorted(glob.glob(PACKAGES + "/*.deb"))
+    wanted = "".join(host("dpkg-deb", "-f", package, "Depends", "Recommends") for package in packages)
+    if not packages or (os.path.exists(stamp) and read(stamp) == wanted):
+        return
+    for package in packages:
+        shutil.copy(package, root + "/mnt")
+    host("chroot", root, "sh", "-c", "apt-get update -qq && "
+         "apt-get install -qq --download-only --install-recommends /mnt/*.deb; code=$?; rm /mnt/*.deb; exit $code")
+    write(stamp, wanted)
 
 
 def isolate():
@@ -80,6 +88,7 @@ def isolate():
 
 class Machine:
     """The container nN at 10.0.0.N. It writes to an overlay of the base system, and has the packages in /root."""
+    options = ["--bind-ro=%s/build/image:/mnt/image" % ROOT]
 
     def __init__(self, number, base, folder):
         self.number, self.base, self.name = number, base, "n%d" % number
@@ -125,7 +134,7 @@ class Machine:
             self.nspawn = subprocess.Popen(
                 ["systemd-nspawn", "--boot", "--directory", self.root, "--machine", self.name, "--register=no",
                  "--keep-unit", "--link-journal=no", "--resolv-conf=off", "--console=read-only",
-                 "--network-namespace-path=/run/netns/" + self.name, "--bind-ro=%s/build/image:/mnt/image" % ROOT],
+                 "--network-namespace-path=/run/netns/" + self.name, *self.options],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console, env=ENVIRONMENT,
                 preexec_fn=lambda: write(self.cgroup + "/cgroup.procs", "0"))
         self.init = retry(self.find_init)
