@@ -21,7 +21,7 @@ from services import SERVICES, TAKEN_PORT, Nftables, Nginx
 from systemd import as_operator, check, manual
 
 TOOLS = ("systemd-sysv,dbus,procps,curl,git,iproute2,netcat-openbsd,nginx,apache2,haproxy,bind9,bind9-dnsutils,"
-         "prometheus,nftables,openssh-server,postfix,sudo")
+         "prometheus,nftables,openssh-server,postfix,sudo,swaks")
 
 
 def recipe(title, language):
@@ -37,7 +37,7 @@ def report(line):
 
 class QuietMachine(Machine):
     """It starts none of the installed services by itself."""
-    options = []
+    options = ["--capability=CAP_NET_ADMIN"]  # for the firewall of its own network
 
     def prepare(self):
         super().prepare()
@@ -134,8 +134,6 @@ class Story:
         self.command("changeagent authority sign ca client {0} --read-keys {0}/ --read-keys .release/{0}/\n"
                      "changeagent publish {0} {0}/ --delete".format(self.name))
         settings = recipe(None, "text").replace("nginx", self.name) + recipe(self.service.title, "text")
-        if "health_interval" not in settings:
-            settings += "    health_interval = 3s\n"
         for machine in self.fleet:
             shutil.copy("%s/ca/%s.cred" % (self.client.home, self.name), machine.root + "/etc/changeagent")
             write("%s/etc/changeagent/sync/%s.zpl" % (machine.root, self.name), settings)

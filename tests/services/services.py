@@ -13,7 +13,7 @@ TAKEN_PORT = 2222  # a second sshd listens there on each machine
 
 
 def get(address, port, path):
-    connection = http.client.HTTPConnection(address, port, timeout=10)
+    connection = http.client.HTTPConnection(address, port, timeout=6)
     try:
         connection.request("GET", path)
         reply = connection.getresponse()
@@ -158,7 +158,7 @@ class Nftables(Service):
 
 
 class OpenSSH(Service):
-    title, name, unit, pause_s = "OpenSSH", "ssh", "ssh", 1
+    title, name, unit, pause_s = "OpenSSH", "ssh", "ssh", 0.5
     prepare = "useradd -m alice"
     rejected = {"a syntax error": ("site.conf", "SetEnv", "SetEvn", "")}
     harmful = {"a lockout": ("site.conf", "SetEnv", "PubkeyAuthentication no\nSetEnv", "Permission denied"),
@@ -172,7 +172,8 @@ class OpenSSH(Service):
     def ask(self, address):
         """It tries twice, because sshd closes its port during any reload."""
         login = SSH + "alice@%s 'echo $VERSION ok'" % address
-        return output(self.client, "%s 2>/dev/null || { sleep 1; %s; }" % (login, login))
+        answer = output(self.client, login)
+        return output(self.client, "sleep 1; " + login) if "Connection" in answer else answer
 
 
 class Postfix(Service):
