@@ -16,9 +16,9 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "install"))
-from containers import ROOT, Failed, Machine, base_system, host, isolate, read, retry, write
-from services import SERVICES, TAKEN_PORT, Nftables, Nginx
-from systemd import as_operator, check, manual
+from containers import ROOT, Failed, Machine, base_system, host, isolate, read, retry, write  # noqa: E402
+from services import SERVICES, TAKEN_PORT, Nftables, Nginx  # noqa: E402
+from systemd import as_operator, check, manual  # noqa: E402
 
 TOOLS = ("systemd-sysv,dbus,procps,curl,git,iproute2,netcat-openbsd,nginx,apache2,haproxy,bind9,bind9-dnsutils,"
          "prometheus,nftables,openssh-server,postfix,sudo,swaks")
@@ -162,8 +162,10 @@ class Story:
         else:
             check(reloads[0] >= 2 or not self.service.unit, "the canary reloaded %d times" % reloads[0])
             check(kind == "silent" or answers[0] - good - {"v3 ok"}, "the fault did no harm: %s" % answers)
-        blamed = [line for line in said.splitlines() if self.canary in line and "failed" in line]
-        check(any(fault[3] in line for line in blamed), "publish does not blame the canary for %r:\n%s" % (fault[3], said))
+            check("reverted and healthy: " + self.canary in said, "publish does not report the revert:\n" + said)
+        blamed = dict(re.findall(r"release: (\S+) failed: (.*)", said))
+        check(list(blamed) == [self.canary] and fault[3] in blamed[self.canary],
+              "publish does not blame the canary for %r:\n%s" % (fault[3], said))
 
     def a_rollback_takes_effect(self, version):
         with self.changing_to(version):
@@ -230,7 +232,8 @@ def prepare(machine, services):
     """The second sshd serves the users of sudo, whatever happens to the first."""
     shutil.copy(services[0].client.home + "/.ssh/id_ed25519.pub", machine.root + "/etc/ssh/client.pub")
     machine.run("ssh-keygen -A; systemd-run -p RuntimeDirectory=sshd -p RuntimeDirectoryPreserve=yes /usr/sbin/sshd -D "
-                "-f /dev/null -p %d -o PidFile=none -o UsePAM=yes -o AuthorizedKeysFile=/etc/ssh/client.pub" % TAKEN_PORT)
+                "-f /dev/null -o PidFile=none -o UsePAM=yes -o AuthorizedKeysFile=/etc/ssh/client.pub "
+                "-p %d" % TAKEN_PORT)
     machine.run(manual("chmod +x", "recipes.md"))
     for service in services:
         machine.run(service.prepare + "\n" + recipe(service.title, "sh"))
