@@ -69,7 +69,7 @@ class HAProxy(Web):
     title, name, unit, port = "HAProxy", "haproxy", "haproxy", 8081
     rejected = {"a syntax error": ("haproxy.cfg", "mode http", "mood http", "mood")}
     harmful = {"an error page": ("haproxy.cfg", "200 content-type text/plain string ok", "503", "503"),
-               "the end of the process": ("haproxy.cfg", "/var/lib/haproxy", "/var/lib/missing", "")}
+               "the end of the process": ("haproxy.cfg", "/var/lib/haproxy", "/var/lib/missing", "connect")}
     silent = {"a port in use": ("haproxy.cfg", ":8081", ":8081,:%d" % TAKEN_PORT, "old workers")}
 
     def files(self, version):
@@ -83,9 +83,9 @@ class HAProxy(Web):
 class Apache(Web):
     title, name, unit, port = "Apache", "apache", "apache2", 8080
     prepare = "echo 'Listen 8080' >/etc/apache2/ports.conf; a2dissite 000-default"
-    rejected = {"a syntax error": ("site.conf", "DocumentRoot", "DocumentRot", "")}
+    rejected = {"a syntax error": ("site.conf", "DocumentRoot", "DocumentRot", "DocumentRot")}
     harmful = {"an error page": ("site.conf", "granted", "denied", "403"),
-               "the end of the process": ("site.conf", "ServerName", "Listen %d\nServerName" % TAKEN_PORT, "")}
+               "the end of the process": ("site.conf", "Alias", "Listen %d\nAlias" % TAKEN_PORT, "connect")}
 
     def files(self, version):
         return {"site.conf": "ServerName localhost\nDocumentRoot /etc/apache2/live/pages\n"
@@ -97,9 +97,9 @@ class Apache(Web):
 class Bind(Service):
     title, name, unit, pause_s = "BIND", "bind", "named", 0.5
     rejected = {"a syntax error": ("named.conf", "recursion", "recursoin", "recursoin"),
-                "a zone that does not load": ("example.zone", "A 10.0.0.80", "A 10.0.0.800", "")}
-    harmful = {"a zone without its main name": ("example.zone", "www A 10.0.0.80\n", "", "health"),
-               "the end of all listening": ("named.conf", "listen-on { any; }", "listen-on { none; }", "health")}
+                "a zone that does not load": ("example.zone", "A 10.0.0.80", "A 10.0.0.800", "dotted quad")}
+    harmful = {"a zone without its main name": ("example.zone", "www A 10.0.0.80\n", "", "no address"),
+               "the end of all listening": ("named.conf", "listen-on { any; }", "listen-on { none; }", "no address")}
 
     def files(self, version):
         head = "$TTL 60\n@ SOA ns admin %s 60 60 60 60\n@ NS ns\nns A 10.0.0.4\n"
@@ -117,10 +117,10 @@ class Bind(Service):
 
 class Prometheus(Service):
     title, name, unit, pause_s, bake = "Prometheus", "prometheus", "prometheus", 0.3, "15s"
-    rejected = {"a syntax error": ("rules.yml", "vector(1)", "vector(1", "")}
-    harmful = {"a target that is down": ("prometheus.yml", "/metrics", "/missing", "health")}
+    rejected = {"a syntax error": ("rules.yml", "vector(1)", "vector(1", "parenthesis")}
+    harmful = {"a target that is down": ("prometheus.yml", "/metrics", "/missing", "is down")}
     silent = {"a log that it cannot open": ("prometheus.yml", "global:", "global:\n  query_log_file: /missing/log",
-                                            "health")}
+                                            "reload_successful 0")}
 
     def files(self, version):
         return {"prometheus.yml": "global:\n  scrape_interval: 2s\nrule_files: [rules.yml]\nscrape_configs:\n"
@@ -140,8 +140,8 @@ class Nftables(Service):
     prepare = """systemctl start ssh
         for n in 1 2 3 4; do systemd-run systemd-socket-activate -l 0.0.0.0:700$n --accept --inetd echo v$n; done"""
     pause_s = 0.3
-    rejected = {"a syntax error": ("filter.nft", "established", "establsihed", "")}
-    harmful = {"a closed port": ("filter.nft", "{ 22, ", "{ ", "health"),
+    rejected = {"a syntax error": ("filter.nft", "established", "establsihed", "establsihed")}
+    harmful = {"a closed port": ("filter.nft", "{ 22, ", "{ ", "port 22"),
                "the end of all traffic": ("filter.nft", "policy drop;", "policy drop; drop;", "")}
     silent = {"rules that forget port 7603": ("filter.nft", "7603, ", "", "connect")}
 
@@ -160,9 +160,9 @@ class Nftables(Service):
 class OpenSSH(Service):
     title, name, unit, pause_s = "OpenSSH", "ssh", "ssh", 0.5
     prepare = "useradd -m alice"
-    rejected = {"a syntax error": ("site.conf", "SetEnv", "SetEvn", "")}
+    rejected = {"a syntax error": ("site.conf", "SetEnv", "SetEvn", "SetEvn")}
     harmful = {"a lockout": ("site.conf", "SetEnv", "PubkeyAuthentication no\nSetEnv", "Permission denied"),
-               "the end of the process": ("site.conf", "SetEnv", "ListenAddress 0.0.0.0:%d\nSetEnv" % TAKEN_PORT, "")}
+               "the end of the process": ("site.conf", "SetEnv", "ListenAddress 10.0.0.99\nSetEnv", "refused")}
 
     def files(self, version):
         return {"site.conf": "AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/live/keys/%%u\nSetEnv VERSION=%s\n"
@@ -178,9 +178,10 @@ class OpenSSH(Service):
 
 class Postfix(Service):
     title, name, unit, pause_s = "Postfix", "postfix", "postfix@-", 0.3
-    rejected = {"a syntax error": ("main.cf", "myhostname =", "myhostname", "")}
-    harmful = {"a table that rejects all mail": ("access", "postmaster@ OK", "postmaster@ REJECT", "health"),
-               "the end of the process": ("master.cf", "smtp ", "%d inet n - y - - smtpd\nsmtp " % TAKEN_PORT, "")}
+    rejected = {"a syntax error": ("main.cf", "myhostname =", "myhostname", "missing '='")}
+    harmful = {"a table that rejects all mail": ("access", "postmaster@ OK", "postmaster@ REJECT", "554"),
+               "the end of the process": ("master.cf", "smtp ", "%d inet n - y - - smtpd\nsmtp " % TAKEN_PORT,
+                                          "refused")}
 
     def files(self, version):
         master = read(self.client.base + "/etc/postfix/master.cf")
@@ -201,10 +202,11 @@ class Postfix(Service):
 class Sudo(Service):
     title, name, pause_s = "sudo", "sudo", 1
     prepare = "useradd -m bob; for n in 1 2 3 4; do echo VERSION=v$n >/etc/sudo-v$n; done"
-    rejected = {"a syntax error": ("admins", "NOPASSWD:", "NOPASSWD", ""),
-                "a file that sudo would skip": ("more.conf", "", "bob ALL = ALL\n", "more.conf")}
+    rejected = {"a syntax error": ("admins", "NOPASSWD:", "NOPASSWD", "syntax error"),
+                "a file that sudo would skip": ("more.conf", "", "bob ALL = ALL\n", "skips more.conf")}
     harmful = {"a lockout": ("admins", "NOPASSWD:", "", "password"),
-               "a fatal error in each call": ("admins", "User_Alias", "Defaults runas_default=missing\nUser_Alias", "")}
+               "a fatal error in each call": ("admins", "User_", "Defaults log_output, iolog_dir=/proc/none\nUser_",
+                                              "/proc/none")}
 
     def files(self, version):
         return {"admins": "User_Alias ADMINS = bob, sudo-probe\nADMINS ALL = NOPASSWD: /usr/bin/true, /usr/bin/echo\n",
