@@ -70,7 +70,7 @@ abi-check: library
 DAEMON_PAGES := changeagentd.8 changeagent-checkpointer.8 changeagent-gateway.8 changeagent-outbox.8
 PAGES   := changeagent.1 changeagent-convert.1 $(DAEMON_PAGES) changeagent.conf.5
 SHELLS  := bash zsh fish
-SERVICES := changeagent changeagent-checkpointer changeagent-gateway changeagent-outbox
+UNIT_FILES := changeagent changeagent-checkpointer changeagent-gateway changeagent-outbox
 SETTINGS := changeagent.conf checkpointer.conf gateway.conf outbox.conf
 PAGE_DAY = $(shell date -u -d @$${SOURCE_DATE_EPOCH:-$$(stat -c %Y VERSION)} +%Y-%m-%d)
 generated: $(PAGES:%=build/share/%) $(SHELLS:%=build/share/completion.%)
@@ -107,8 +107,8 @@ PLACES = $(bindir) $(libexecdir)/changeagent $(libdir)/pkgconfig $(includedir)/c
 FILES = $(USER_PROGRAMS:%=$(bindir)/%) $(bindir)/changeagent-convert $(mandir)/man1/changeagent-convert.1 $(libdir)/libchangeagent.so $(libdir)/libchangeagent.so.1 \
 	$(libdir)/libchangeagent.a $(libdir)/pkgconfig/changeagent.pc $(mandir)/man1/changeagent.1 \
 	$(DAEMON_PAGES:%=$(mandir)/man8/%) $(mandir)/man5/changeagent.conf.5 \
-	$(SERVICES:%=$(unitdir)/%.service) $(unitdir)/changeagent-sync@.service \
-	$(SERVICES:%=$(sysusersdir)/%.conf) $(bashcompdir)/changeagent $(zshcompdir)/_changeagent \
+	$(UNIT_FILES:%=$(unitdir)/%.service) $(unitdir)/changeagent-sync@.service \
+	$(UNIT_FILES:%=$(sysusersdir)/%.conf) $(bashcompdir)/changeagent $(zshcompdir)/_changeagent \
 	$(fishcompdir)/changeagent.fish $(sysconfdir)/changeagent/sync/sync.conf.example \
 	$(sysconfdir)/changeagent/sync/sync.zpl.example
 
@@ -129,7 +129,7 @@ install: installable
 	$(INSTALL) -m 644 build/share/completion.bash $(DESTDIR)$(bashcompdir)/changeagent
 	$(INSTALL) -m 644 build/share/completion.zsh $(DESTDIR)$(zshcompdir)/_changeagent
 	$(INSTALL) -m 644 build/share/completion.fish $(DESTDIR)$(fishcompdir)/changeagent.fish
-	for service in $(SERVICES); do \
+	for service in $(UNIT_FILES); do \
 		$(INSTALL) -m 644 debian/$$service.sysusers $(DESTDIR)$(sysusersdir)/$$service.conf || exit; \
 		$(call fill,debian/$$service.service,$(unitdir),$$service.service) || exit; \
 	done
