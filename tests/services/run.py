@@ -234,6 +234,9 @@ def prepare(machine, services):
     machine.run("ssh-keygen -A; systemd-run -p RuntimeDirectory=sshd -p RuntimeDirectoryPreserve=yes /usr/sbin/sshd -D "
                 "-f /dev/null -o PidFile=none -o UsePAM=yes -o AuthorizedKeysFile=/etc/ssh/client.pub "
                 "-p %d" % TAKEN_PORT)
+    # Both need /run/sshd, which systemd would remove when the first one exits.
+    os.mkdir(machine.root + "/etc/systemd/system/ssh.service.d")
+    write(machine.root + "/etc/systemd/system/ssh.service.d/keep.conf", "[Service]\nRuntimeDirectoryPreserve=yes\n")
     machine.run(manual("chmod +x", "recipes.md"))
     for service in services:
         machine.run(service.prepare + "\n" + recipe(service.title, "sh"))
