@@ -49,6 +49,7 @@ class Machine:
         self.connection, self.has_health, self.after_reload = fleet.machine_connection, True, ""
         self.process: Optional[subprocess.Popen[bytes]] = None
         self.program = CHANGEAGENT
+        self.flags: list[str] = []
         self.home.mkdir(parents=True, exist_ok=True)
 
     def start(self) -> "Machine":
@@ -56,7 +57,7 @@ class Machine:
         health = ["--health", HOOK % "health", "--health-interval", fleet.interval] if self.has_health else []
         self.process = fleet.sandbox.run(
             [self.program, "sync", fleet.prefix, "live", "--consumer", self.name, "--check", HOOK % "check",
-             "--reload", HOOK % "reload" + self.after_reload, *health, *self.connection],
+             "--reload", HOOK % "reload" + self.after_reload, *health, *self.flags, *self.connection],
             cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             env={"PATH": "/usr/bin:/bin", "MACHINE": self.name, "EVENTS": str(fleet.home / "events")})
         return self
