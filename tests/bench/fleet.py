@@ -13,7 +13,7 @@ These rows use no credentials:
 
   rollout   2000 named watchers: `publish --wait-for` of a few bytes, beside one watcher. Then the same fleet idle:
             log entries a second and CPU of the busiest node, beside no watchers.
-  stages    200 `sync` processes: three stages without a bake, less the health intervals, beside `publish --wait-for`
+  stages    200 `sync` processes: three stages without a bake beside `publish --wait-for`, both less health intervals
   reads     a read from a Python and a Node mirror of 1000 keys, beside the language's own dictionary
   switch    one changed file among 10,000, from the put until `sync` has switched, beside `cp -al` and sync(1)
   memory    peak resident memory of `sync` for a million keys and one later change, beside one key. The directory needs
