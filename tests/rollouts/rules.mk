@@ -8,4 +8,5 @@ rollouts: all
 	@$(if $(filter wait-for,$(PART)),true,tests/seeds/run machines --seeds 300 $(SEED_OPTIONS))
 
 releases: all
+	@tests/cluster/build-older
 	@tests/seeds/run rollouts --staged --seeds 200 $(SEED_OPTIONS)

@@ -8,10 +8,11 @@ from collections.abc import Iterator
 
 from kit import harness
 from kit.machine import isolate
+from kit.releases import LEVEL7, older_programs
 from scenario import Scenario
 from seeds import Result, Suite
 from server import Server
-from staged import StagedScenario
+from staged import StagedScenario, mixes_releases
 
 SEEDS_FOR_SHARES = 20
 
@@ -34,6 +35,12 @@ class Rollouts(Suite):
         except harness.Skipped as reason:
             print("skipped: staged releases: %s\n0 passed, 0 failed, 1 skipped" % reason)
             sys.exit(int(len(seeds) >= SEEDS_FOR_SHARES))  # a long run fails if it cannot run
+        try:
+            if self.options.staged:
+                older_programs(LEVEL7)
+        except harness.Skipped as reason:
+            print("skipped: the seeds with mixed releases: %s" % reason)
+            seeds = [seed for seed in seeds if not mixes_releases(seed)]
         yield seeds
 
     def play(self, seed: int) -> Result:
