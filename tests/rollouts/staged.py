@@ -55,8 +55,12 @@ class Release:
     sick: Optional[Machine] = None  # fails its health command at the call
     includes_sick: bool = False
     supersedes: bool = False
+    may_lack_body: bool = False  # the publisher was killed early
     is_skipped: bool = False  # `release promote` has been run
-    may_be_cut_short: bool = False  # an earlier `release resume` has rewritten the plan
+    may_be_cut_short: bool = False  # an earlier publisher has rewritten a plan that it cannot follow
+
+    def needs_current_publisher(self) -> bool:
+        return bool(self.at_once) or self.pause == "approve"
 
     def flags(self, ready: int, is_first: bool) -> list[str]:
         head, rest = self.stages[:self.pause_after], self.stages[self.pause_after:]
@@ -286,13 +290,21 @@ class StagedScenario:
         return self.note_exit(words, done.returncode, done.stdout + done.stderr)
 
     def allows_earlier(self) -> bool:
-        """An earlier publisher takes the answer of an unaffected machine for a pass."""
-        return bool(self.earlier) and self.affected() == self.participants()
+        """An earlier publisher takes the answer of an unaffected machine for a pass. It gives up on a plan that it
+        cannot follow only after --wait, which is short if there are events."""
+        return (bool(self.earlier) and self.affected() == self.participants() and
+                (bool(self.events) or not self.drawn.needs_current_publisher()))
 
     def resume_with_earlier(self) -> int:
-        drawn = self.drawn
-        drawn.may_be_cut_short |= bool(drawn.at_once or drawn.pause == "approve" or drawn.includes_sick)
-        return self.command("resume", program=self.earlier)
+        """Invariant 12."""
+        drawn, state = self.drawn, self.fleet.document(self.fleet.plan_key).get("state")
+        drawn.may_be_cut_short |= drawn.needs_current_publisher() or drawn.includes_sick
+        code, trace = self.command("resume", program=self.earlier), self.trace()
+        if drawn.needs_current_publisher() and state != "promoted" and self.candidate in self.published:
+            check(drawn.pause != "approve", "an earlier resume has passed an approval")
+            missing = {each.name for each in self.ready() if each not in self.disturbed} - set(trace.tried)
+            check(not missing, "an earlier resume has skipped the rounds of %s" % sorted(missing))
+        return code
 
     def take_over(self, flags: list[str]) -> Optional[int]:
         """Continues after the death of the publisher. Returns the exit code, or None after an abort."""
@@ -357,7 +369,10 @@ class StagedScenario:
 
     def release_with_events(self) -> Optional[int]:
         events, is_killed = self.draw_events(), self.chance(0.35)
-        flags = [*self.flags(), "--wait", "3s" if events else "60s"]
+        if self.earlier and self.drawn.needs_current_publisher() and self.chance(0.6):
+            self.events.append("short wait")
+            is_killed = self.chance(0.5)
+        flags = [*self.flags(), "--wait", "3s" if events or self.events else "60s"]
         if self.restore in events:
             self.server.back_up()
         steps = self.random.randint(*((2, 10) if len(self.versions[self.candidate]) > 3 else (1, 5)))
@@ -377,8 +392,7 @@ class StagedScenario:
                 self.notes.append("the publisher is killed")
                 publisher.kill()
                 gate.close()
-                if steps <= 1 + self.drawn.supersedes:  # the body follows the plan
-                    self.events.append("no body")
+                self.drawn.may_lack_body = steps <= 1 + self.drawn.supersedes  # the body follows the plan
                 code = self.take_over(flags)
             else:
                 gate.open()
@@ -474,7 +488,9 @@ class StagedScenario:
         """Invariants 6 and 10."""
         drawn = self.drawn
         check(code in (None, 0, 1, 3, 4, 10), "an undocumented exit code")
-        if self.events or code is None or drawn.may_be_cut_short or (drawn.is_skipped and drawn.fault):
+        if self.events or code is None or drawn.may_lack_body or drawn.may_be_cut_short:
+            return
+        if drawn.is_skipped and drawn.fault:  # it may be on a machine that is skipped
             return
         expected = [1] if drawn.fault else [0, 3] if self.gone and not self.affected() else [0]
         check(code in expected, "a wrong exit code, although nothing has interfered")
