@@ -336,7 +336,7 @@ class StagedScenario:
         """Leaves a release of other files on the canary, for --supersede or a publish of nothing to abort."""
         name, self.candidate = self.candidate, self.candidate + "-outdated"
         self.versions[self.candidate] = version(self.candidate)
-        flags = ["--stages", "*.canary", "--no-promote", "--bake", "0s", "--expect", str(len(self.ready())),
+        flags = ["--stages", "*.canary", "--no-promote", "--bake", "0s", "--expect", str(len(self.ready())), "--large",
                  *["--include-unhealthy"] * self.drawn.includes_sick]
         check(self.command("publish", *flags) == 0, "the outdated release has not passed")
         self.read_log()

@@ -85,10 +85,21 @@ def wait_loaded(fleet: Fleet, publisher: subprocess.Popen[bytes], count: int) ->
 
 # ---- good releases ----
 
-def replace(fleet: Fleet, machine: Machine, number: int) -> None:
-    machine.end(number)
-    fleet.machines.remove(machine)
-    start_all([fleet.add(machine.name + "-new")])
+def replace(fleet: Fleet, machines: Sequence[Machine], number: int) -> None:
+    for machine in machines:
+        machine.end(number)
+        fleet.machines.remove(machine)
+    start_all([fleet.add(machine.name + "-new") for machine in machines])
+
+
+def let_pass_until(fleet: Fleet, publisher: subprocess.Popen[bytes], count: int) -> list[Machine]:
+    """Lets machines pass until this many have loaded v2. The last of them still holds the stage."""
+    def has_enough() -> bool:
+        if len(loaded := having(fleet, "reload", "v2")) < count:
+            allow_health(loaded, "v2")
+        return len(loaded) >= count or publisher.poll() is not None
+    wait_for("%d machines to load v2" % count, 200, has_enough, every=0.05)
+    return wait_loaded(fleet, publisher, count)
 
 
 def test_a_good_release_is_promoted_while_waiting_machines_are_replaced(sandbox: Sandbox) -> None:
@@ -103,11 +114,9 @@ def test_a_good_release_is_promoted_while_waiting_machines_are_replaced(sandbox:
                                       "--bake", "0s", "--wait", sandbox.times("15s", "60s"))
     # A tenth crashes during the first stage, and a tenth is shut down during the second.
     for size, number in (1, signal.SIGKILL), (second_stage, signal.SIGTERM):
-        loaded = wait_loaded(fleet, publisher, size)
-        for machine in [each for each in fleet.machines if each in first and each not in loaded][:victims]:
-            replace(fleet, machine, number)
-        allow_health(loaded, "v2")
-    loaded = wait_loaded(fleet, publisher, count - 2 * victims)
+        loaded = let_pass_until(fleet, publisher, size)
+        replace(fleet, [each for each in fleet.machines if each in first and each not in loaded][:victims], number)
+    loaded = let_pass_until(fleet, publisher, count - 2 * victims)
     check(set(loaded) <= set(first), "a machine that came after the call has tried the release")
     allow_health(loaded, "v2")
     said = fleet.finish(publisher, 0)
