@@ -175,8 +175,11 @@ class StagedScenario:
         self.fleet.run("put", self.candidate, "--key", self.fleet.prefix + "note")
 
     def abort(self) -> None:
+        """The plan may still be that of a superseded release."""
         if self.fleet.release("abort", code=None).returncode == 0:
-            self.events.append("aborted")
+            release = self.fleet.document(self.fleet.plan_key).get("id", "")
+            if self.releases.get(release, self.candidate) == self.candidate:
+                self.events.append("aborted")
 
     def draw_events(self) -> list[Callable[[], None]]:
         weights: dict[Callable[[], None], float] = {
