@@ -49,6 +49,7 @@ class Machine:
         self.connection, self.has_health, self.after_reload = fleet.machine_connection, True, ""
         self.process: Optional[subprocess.Popen[bytes]] = None
         self.program, self.before_health = CHANGEAGENT, ""
+        self.flags: list[str] = []  # for every start
         self.home.mkdir(parents=True, exist_ok=True)
 
     def start(self, *flags: str) -> "Machine":
@@ -57,7 +58,7 @@ class Machine:
         health = ["--health", command, "--health-interval", fleet.interval] if self.has_health else []
         self.process = fleet.sandbox.run(
             [self.program, "sync", fleet.prefix, "live", "--consumer", self.name, "--check", HOOK % "check",
-             "--reload", HOOK % "reload" + self.after_reload, *health, *self.connection, *flags],
+             "--reload", HOOK % "reload" + self.after_reload, *health, *self.connection, *self.flags, *flags],
             cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             env={"PATH": "/usr/bin:/bin", "MACHINE": self.name, "EVENTS": str(fleet.home / "events")})
         return self
