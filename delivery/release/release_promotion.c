@@ -160,6 +160,18 @@ static bool read_changes(struct release_promotion *promotion, const struct relea
     return is_complete;
 }
 
+/* A validator may have been added since the release began. If it rejected a put behind the marker,
+ * the release would be promoted, and could neither be finished nor aborted. */
+static bool rehearse_again(const struct release_promotion *promotion,
+                           const struct prefix_write *write, struct prefix_outcome *outcome)
+{
+    if (write->extra == NULL || !prefix_write_needs_marker(write))
+        return true;
+    prefix_write_rehearse(write, &outcome->result);
+    release_promotion_notify(promotion, (struct release_event){.kind = RELEASE_EVENT_END});
+    return outcome->result.error.code == CA_OK;
+}
+
 /* `terms` has the base, and the extra change with its condition. */
 static void write_body(struct release_promotion *promotion, const struct release_plan *plan,
                        const struct prefix_write *terms, struct prefix_outcome *outcome)
@@ -197,6 +209,8 @@ static void write_body(struct release_promotion *promotion, const struct release
     write.markers = &markers;
     write.on_progress = note_progress;
     write.owner = promotion;
+    if (!rehearse_again(promotion, &write, outcome))
+        return;
     release_promotion_notify(promotion,
                              (struct release_event){.kind = RELEASE_EVENT_WRITE, .write = &write});
     publication_write(target, &write, outcome);

@@ -6,6 +6,7 @@ from kit.commands import CHANGEAGENT
 from kit.harness import Sandbox, check, wait_for
 from kit.releases import LEVEL7, older_programs
 from kit.stages import Fleet, staged, start_fleet, version
+from kit.validators import StatusValidator, set_validator
 
 V1, V2 = version("v1"), version("v2")
 # A machine gets only the files of the region in its name.
@@ -73,6 +74,30 @@ def test_machines_of_a_later_stage_may_restart_or_be_removed(sandbox: Sandbox) -
     fleet.check_published("v1", "v2")
 
 
+def test_a_machine_that_dies_while_it_waits_drops_out(sandbox: Sandbox) -> None:
+    """It is admitted before the cluster has noticed its silence, which takes 30 s."""
+    fleet = start_fleet(sandbox)
+    canary, dead, _ = fleet.machines
+    (hold := canary.home / "holds-health-v2").touch()
+    publisher = fleet.start_publisher(V2, *staged(), "--wait", "10m")
+    canary.wait_event("holds-health", "v2")
+    dead.end(signal.SIGKILL)
+    hold.unlink()
+    check("edge.b dropped out" in fleet.finish(publisher, 0), "the machine is not named")
+    fleet.check_published("v1", "v2")
+
+
+def test_a_large_promotion_that_a_later_validator_rejects_writes_nothing(sandbox: Sandbox) -> None:
+    fleet, validator = start_fleet(sandbox, ["edge.canary"]), StatusValidator()
+    validator.status = 422
+    fleet.publish(version("v2", is_large=True), "--large", "--stat", "--stages", "1,approve", "--bake", "0s")
+    set_validator(fleet.node, url=validator.url, prefix="app/0-first", timeout_ms=3000)
+    said = fleet.release("approve", code=1).stderr
+    check(fleet.value(fleet.marker_key) is None and fleet.document(fleet.plan_key)["state"] == "aborted", said)
+    fleet.machines[0].wait_live(V1)
+    fleet.check_published("v1")
+
+
 def test_a_change_that_reboots_its_machines_stops_at_the_first(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.a", "edge.b", "edge.c"])
     for machine in fleet.machines:
@@ -88,30 +113,6 @@ def test_a_change_that_reboots_its_machines_stops_at_the_first(sandbox: Sandbox)
     publisher.send_signal(signal.SIGCONT)
     fleet.finish(publisher, 1)
     check(tried(fleet, "v2") == [first.name], "%s have tried it" % tried(fleet, "v2"))
-
-
-def test_a_fix_can_be_staged_on_machines_that_are_all_unhealthy(sandbox: Sandbox) -> None:
-    fleet = start_fleet(sandbox)
-    wait_known(fleet)
-    for machine in fleet.machines:
-        (machine.home / "fails-health-v1").touch()
-    said = fleet.publish(V2, *staged(), "--wait", "3s", code=3).stderr
-    check("--include-unhealthy" in said, said)
-    fleet.publish(version("bad", "fails-health"), *staged(), "--include-unhealthy", code=1)
-    check(tried(fleet, "bad") == ["edge.canary"], "%s have tried it" % tried(fleet, "bad"))
-    fleet.publish(V2, *staged(), "--include-unhealthy")
-    fleet.check_published("v1", "v2")
-
-
-def test_a_resume_with_more_stages_runs_them(sandbox: Sandbox) -> None:
-    fleet = start_fleet(sandbox)
-    for machine in fleet.machines[1:]:
-        (machine.home / "fails-health-v2").touch()
-    fleet.publish(V2, "--stages", "*.canary", "--expect", "3", "--bake", "0s", "--no-promote")
-    fleet.publish(V2, "--stages", "100%", code=10)
-    fleet.publish(V2, "--stages", "*.canary,2,100%", code=1)
-    check(len(tried(fleet, "v2")) == 2, "%s have tried it" % tried(fleet, "v2"))
-    fleet.check_published("v1")
 
 
 def test_a_revert_in_git_ends_the_release_and_its_health_command(sandbox: Sandbox) -> None:

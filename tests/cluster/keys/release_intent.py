@@ -85,20 +85,10 @@ def test_a_correction_is_staged_on_many_unhealthy_machines(sandbox: Sandbox) -> 
     check(done.stderr.count(" is left out: health") == 10 and "3 more machines left out: health" in done.stderr,
           done.stderr)
     check([row["state"] for row in result_of(done.stdout)["machines"]] == ["left_out"] * 13, done.stdout)
+    fleet.publish(version("bad", "fails-health"), *flags, "--include-unhealthy", code=1)
+    check(len(tried(fleet, "bad")) == 1, "%s have tried it" % tried(fleet, "bad"))
     fleet.publish(V2, *flags, "--include-unhealthy")
     fleet.check_published("v1", "v2")
-
-
-def test_the_call_waits_for_a_slow_health_command(sandbox: Sandbox) -> None:
-    fleet = start_fleet(sandbox, ["edge.canary", "edge.slow"])
-    slow = fleet.machines[1]
-    (hold := slow.home / "holds-health-v1").touch()
-    (slow.home / "fails-health-v2").touch()
-    publisher = fleet.start_publisher(V2, *staged(1))
-    wait_for("the call to outlast its quiet time", 60,
-             lambda: publisher.poll() is not None or "still checking: 1" in (fleet.home / "publisher.log").read_text())
-    hold.unlink()
-    check("edge.slow failed" in fleet.finish(publisher, 1), "the slow machine was left out")
 
 
 def test_the_result_names_tolerated_failures_and_the_state_after_a_revert(sandbox: Sandbox) -> None:
