@@ -93,6 +93,12 @@ static uint64_t round_size(const struct release_plan *plan)
     return plan->is_at_once_percent ? share_of(plan, plan->at_once) : plan->at_once;
 }
 
+/* A machine that no stage adds comes last. */
+static uint32_t turn_of(const struct release_member *member)
+{
+    return member->stage > 0 ? member->stage : UINT32_MAX;
+}
+
 void release_admission_assign(struct release_plan *plan)
 {
     SCOPED(queue) queue = {0};
@@ -116,14 +122,17 @@ void release_admission_admit(struct release_plan *plan)
 void release_admission_admit_one(struct release_plan *plan, const bool *is_eligible)
 {
     SCOPED(queue) queue = {0};
+    struct release_member *first = NULL;
     queue_open(&queue, plan);
     for (size_t i = 0; i < queue.count; i++) {
         struct release_member *member = queue.at[i].member;
-        if (is_eligible == NULL || is_eligible[member - plan->members]) {
-            member->role = RELEASE_ROLE_ADMITTED;
-            member->stage = plan->stage;
-            break;
-        }
+        if ((is_eligible == NULL || is_eligible[member - plan->members]) &&
+            (first == NULL || turn_of(member) < turn_of(first)))
+            first = member;
+    }
+    if (first != NULL) {
+        first->role = RELEASE_ROLE_ADMITTED;
+        first->stage = plan->stage;
     }
     release_admission_assign(plan);
 }

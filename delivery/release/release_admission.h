@@ -13,7 +13,7 @@ void release_admission_assign(struct release_plan *plan);
 /* Assigns the stages, and admits the next round of the current one. */
 void release_admission_admit(struct release_plan *plan);
 
-/* Admits only the first waiting machine to the current stage, whichever stage it would have had.
+/* Admits one waiting machine to the current stage: the first of the earliest stage that has any.
  * `is_eligible` has an entry for each machine of the plan; NULL allows all. */
 void release_admission_admit_one(struct release_plan *plan, const bool *is_eligible);
 

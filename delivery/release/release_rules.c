@@ -270,11 +270,18 @@ static void run_survey(const struct view *view, struct release_action *action)
 
 /* ---- the stages ------------------------------------------------------------------------------ */
 
+/* The share is of the whole stage, or it would matter in which round a broken machine has its turn.
+ * No round begins unless a member has passed. */
 static uint64_t count_tolerated(const struct view *view)
 {
-    return view->plan->survey == RELEASE_SURVEY_OPEN
-               ? 0
-               : view->tally.total * view->plan->tolerate_percent / 100;
+    const struct release_plan *plan = view->plan;
+    uint64_t size = view->tally.total;
+    if (plan->survey == RELEASE_SURVEY_OPEN)
+        return 0;
+    for (size_t i = 0; i < plan->member_count && !plan->is_hurried; i++)
+        size += release_plan_is_due(plan, &plan->members[i]) &&
+                standing_of(view, i) == RELEASE_MACHINE_WAITING;
+    return min_u64(size * plan->tolerate_percent / 100, sub_or_zero(view->tally.total, 1));
 }
 
 static bool has_lost_pattern(const struct view *view)

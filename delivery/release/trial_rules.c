@@ -81,6 +81,19 @@ static void join_new_release(struct trial_rules *rules)
     rules->retry_ms = 0;
 }
 
+/* Hours may lie between two calls, so a machine that still waits answers as after a restart. */
+static void forget_call(struct trial_rules *rules)
+{
+    if (rules->phase > TRIAL_READY && rules->failure != TRIAL_NOT_READY)
+        return;
+    if (rules->part.was_ready)
+        rules->part.inherited = RELEASE_ANSWER_UNSWITCHED;
+    rules->part.was_ready = false;
+    rules->phase = TRIAL_IDLE;
+    rules->failure = TRIAL_SILENT;
+    rules->retry_ms = 0;
+}
+
 /* The first reason stays. */
 static void fail(struct trial_rules *rules, enum trial_answer reason)
 {
@@ -371,6 +384,9 @@ void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, u
         rules->arrived_ms = now_ms;
         rules->has_passed = rules->is_baked = false;
     }
+    if (seen.state == TRIAL_PLAN_CALLING && rules->plan.state == TRIAL_PLAN_RUNNING &&
+        is_joined(rules, &seen) && !seen.was_admitted)
+        forget_call(rules);
     rules->plan = seen;
     rules->has_recalled |= !must_recall(rules);
     rules->part.is_asked |= seen.asks && is_joined(rules, &seen);

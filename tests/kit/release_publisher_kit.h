@@ -176,13 +176,25 @@ static inline struct evidence weigh(const struct publisher *publisher)
     return evidence;
 }
 
+/* Of `members`, given those who still wait for a round of this stage. */
+static inline uint64_t tolerance(const struct publisher *publisher, uint64_t members)
+{
+    const struct release_plan *plan = &publisher->run.plan;
+    uint64_t size = members;
+    for (size_t i = 0; i < publisher->facts.report_count && !plan->is_hurried; i++) {
+        const struct release_report *report = &publisher->reports[i];
+        size += release_rules_standing(plan, report->name, report) == RELEASE_MACHINE_WAITING &&
+                release_plan_is_due(plan, release_plan_find(plan, report->name));
+    }
+    return min_u64(size * plan->tolerate_percent / 100, sub_or_zero(members, 1));
+}
+
 static inline struct evidence check_round_has_passed(const struct publisher *publisher)
 {
-    const struct release_plan *plan = head()->plan;
     struct evidence evidence = weigh(publisher);
     require(publisher->written_change == head()->plan_change,
             "2: a stage passes on answers to an earlier publisher");
-    require(evidence.passed >= evidence.members - evidence.members * plan->tolerate_percent / 100,
+    require(evidence.passed >= evidence.members - tolerance(publisher, evidence.members),
             "2: a stage passes without enough answers to its latest plan");
     require(evidence.left <= 1 && (evidence.left == 0 || evidence.members > 0),
             "7: a release continues although its members leave");
@@ -316,8 +328,8 @@ static inline bool has_too_many_failures(const struct publisher *publisher)
     const struct release_facts *facts = &publisher->facts;
     const struct release_plan *plan = &publisher->run.plan;
     struct release_tally tally = release_rules_tally(plan, facts->reports, facts->report_count);
-    uint64_t percent = plan->survey == RELEASE_SURVEY_OPEN ? 0 : plan->tolerate_percent;
-    return plan->state == RELEASE_RUNNING && tally.failed > tally.total * percent / 100;
+    uint64_t limit = plan->survey == RELEASE_SURVEY_OPEN ? 0 : tolerance(publisher, tally.total);
+    return plan->state == RELEASE_RUNNING && tally.failed > limit;
 }
 
 static inline void check_wait(const struct publisher *publisher)

@@ -266,6 +266,15 @@ TEST(a_change_that_does_not_affect_the_canary_is_tried_on_one_machine_that_it_af
     }
 }
 
+TEST(the_next_stage_provides_the_substitute_for_an_unaffected_canary)
+{
+    for (uint64_t seed = 1; seed <= CALM_SEEDS; seed++) {
+        begin(seed, "edge.canary*,edge.a,100%", HARM_HEALTH);
+        world.releases[1].unaffected = 1 << CANARY;
+        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED && world.releases[1].tried == 1);
+    }
+}
+
 TEST(a_change_is_promoted_without_a_trial_only_if_it_affects_no_known_machine)
 {
     for (unsigned earlier = 0; earlier <= 1; earlier++) {
@@ -383,6 +392,21 @@ TEST(an_approval_includes_machines_that_were_restarted_while_it_was_awaited)
     CHECK(run_to_end(&publishers[0]) == RELEASE_AWAITS_APPROVAL && count_tried() == 1);
     publisher_open(&publishers[0], RELEASE_INTENT_APPROVE);
     CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED && count_tried() == MACHINES);
+}
+
+TEST(an_approval_judges_the_waiting_machines_by_their_present_health)
+{
+    for (int was_sick = 0; was_sick <= 1; was_sick++) {
+        begin(1, "edge.canary*,approve,100%", HARM_NONE);
+        machines[0].is_sick = was_sick;
+        machines[0].health_ms = 2000;
+        CHECK(run_to_end(&publishers[0]) == RELEASE_AWAITS_APPROVAL);
+        run_rounds(4, 1000);
+        machines[0].is_sick = !was_sick;
+        publisher_open(&publishers[0], RELEASE_INTENT_APPROVE);
+        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED);
+        CHECK(has_bit(world.releases[1].tried, 0) == was_sick);
+    }
 }
 
 TEST(an_earlier_publisher_gets_around_neither_an_approval_nor_rounds)

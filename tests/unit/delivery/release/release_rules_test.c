@@ -95,4 +95,30 @@ TEST(failures_and_silence_share_a_tolerance_that_is_rounded_down)
     CHECK(step(&world, 1) == RELEASE_WRITE_PLAN && world.run.plan.cause == RELEASE_CAUSE_SILENT);
 }
 
+/* Fails the first admitted machine that has not failed yet. */
+static void fail_a_member(struct world *world)
+{
+    struct release_report *report = world->reports;
+    while (report->state == ROLLOUT_FAILED ||
+           !release_plan_is_member(&world->run.plan, report->name))
+        report++;
+    report->state = ROLLOUT_FAILED;
+}
+
+TEST(rounds_share_the_tolerance_of_their_stage_once_a_member_has_passed)
+{
+    for (int rounds = 1; rounds <= 2; rounds++) {
+        SCOPED(world) world = {0};
+        begin(&world, "100%", 5);
+        world.run.plan.at_once = 1;
+        for (int i = 0; i < rounds; i++)
+            CHECK(step(&world, 0) == RELEASE_WRITE_PLAN);
+        for (int failures = 1; failures <= rounds; failures++) {
+            fail_a_member(&world);
+            CHECK(step(&world, 0) == RELEASE_WRITE_PLAN);
+            CHECK((world.run.plan.state == RELEASE_ABORTED) == (failures == rounds));
+        }
+    }
+}
+
 TEST_MAIN()
