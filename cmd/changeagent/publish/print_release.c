@@ -86,8 +86,9 @@ static int print_end(const struct prefix_command *command, const struct release_
         print_stderr("release: to try a correction on machines that are already unhealthy, give "
                      "--include-unhealthy");
     if (plan->cause == RELEASE_CAUSE_UNTESTED)
-        print_stderr("release: repair the machines that are left out, or remove those that no "
-                     "longer exist with changeagent consumer remove NAME.release");
+        print_stderr("release: repair the machines that are left out, upgrade sync where it is "
+                     "older, or remove machines that no longer exist with changeagent consumer "
+                     "remove NAME.release");
     if (command->args->output != OUTPUT_TABLE)
         print_json_result(target, plan, findings);
     else if (plan->state == RELEASE_PROMOTED)
