@@ -84,7 +84,7 @@ def test_a_long_wait_says_what_it_waits_for(sandbox):
     shell = Shell(sandbox)
     source = write_files(sandbox.dir + "/source", {"a": "1"})
     waits = [(["t/", "--wait-for", "edge.*"], "so far, no consumer was found for change"),
-             (["u/", "--stages", "100%"], "ready so far: 0, expected: 5")]
+             (["u/", "--stages", "100%"], "ready so far: 0, still checking: 0, expected: 5")]
     for number, (words, _) in enumerate(waits):
         with open("%s/%d.log" % (sandbox.dir, number), "wb") as log:
             sandbox.run([*shell.argv, "publish", source, *words, "--expect", "5", "--wait", "1h"],
