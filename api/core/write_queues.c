@@ -53,6 +53,12 @@ static struct write_queue *add_queue(struct write_queues *queues, uint64_t conne
     return queue;
 }
 
+/* Lookups find this queue by a number that no connection has. */
+static struct write_queue *add_unnamed_queue(struct write_queues *queues)
+{
+    return add_queue(queues, ++queues->ticket | UINT64_C(1) << 63);
+}
+
 void write_queues_close(struct write_queues *queues)
 {
     write_queues_set_all_ready(queues);
@@ -75,7 +81,7 @@ struct write_queue *write_queues_add(struct write_queues *queues, uint64_t conne
                                      const struct pending_write *newest)
 {
     struct write_queue *queue = add_queue(queues, connection);
-    if (newest != NULL && writes->table.count == queues->writes + 1)
+    if (writes->table.count == queues->writes + 1)
         return queue; /* all older writes are in other queues */
     for (struct pending_write *at = hash_table_oldest(&writes->table); at != newest;
          at = hash_table_newer(&at->link)) {
@@ -104,7 +110,7 @@ void write_queues_remove(struct write_queues *queues, struct write_queue *queue)
 
 void write_queues_share(struct write_queues *queues, struct write_queue *queue, uint64_t connection)
 {
-    if (write_queues_find(queues, connection) != NULL)
+    if (queue->is_solo || write_queues_find(queues, connection) != NULL)
         return;
     if (queue->main != NULL)
         queue = queue->main;
@@ -126,14 +132,28 @@ void write_queues_set_aside(struct write_queues *queues, struct write_queue *que
 {
     struct queued_write *queued = queue->first;
     assert(queue->main == NULL);
-    if (queue->side == NULL) { /* lookups find it by a number that no connection has */
-        queue->side = add_queue(queues, ++queues->ticket | UINT64_C(1) << 63);
+    if (queue->side == NULL) {
+        queue->side = add_unnamed_queue(queues);
         queue->side->main = queue;
     }
     if (queue->side->refused == 0)
         queue->side->refused = queue->refused;
     unlink_write(queued);
     link_write(queues, queue->side, queued);
+}
+
+void write_queues_set_solo(struct write_queues *queues, struct pending_write *write)
+{
+    struct write_queue *queue = add_unnamed_queue(queues);
+    queue->is_solo = true;
+    if (write->queued == NULL) {
+        write_queues_append(queues, queue, write, true);
+        return;
+    }
+    assert(!write->queued->in_flight);
+    write_queues_set_ready(queues, write->queued->queue);
+    unlink_write(write->queued);
+    link_write(queues, queue, write->queued);
 }
 
 void write_queues_release(struct write_queues *queues, struct queued_write *queued)
@@ -189,16 +209,12 @@ void write_queues_set_stale(struct write_queues *queues, struct pending_write *w
     write_queues_set_waiting(queues, write->queued);
 }
 
-void write_queues_require_lookup(struct write_queues *queues, const struct pending_writes *writes,
-                                 struct pending_write *write)
+void write_queues_require_lookup(struct write_queues *queues, struct pending_write *write)
 {
     if (!write->keeps_marks || (write->queued != NULL && write->queued->proposal.size > 0))
         return;
-    struct write_queue *queue = write_queues_find(queues, write->connection);
-    if (write->queued == NULL && queue == NULL)
-        queue = write_queues_add(queues, write->connection, writes, NULL);
     if (write->queued == NULL)
-        write_queues_append(queues, queue, write, false);
+        write_queues_set_solo(queues, write);
     set_inheriting(write->queued);
     write_queues_set_waiting(queues, write->queued);
 }
@@ -207,7 +223,7 @@ void write_queues_restart(struct write_queues *queues, const struct pending_writ
 {
     for (struct pending_write *at = hash_table_oldest(&writes->table); at != NULL;
          at = hash_table_newer(&at->link)) {
-        write_queues_require_lookup(queues, writes, at);
+        write_queues_require_lookup(queues, at);
         if (at->queued == NULL)
             continue;
         at->queued->queue->lookup = 0;

@@ -3,6 +3,7 @@
  * Such a deletion waits for a lookup, and may have to be proposed again with other tags. To keep
  * the order, all writes of its connection go through a queue until no such deletion is left.
  * Writes that wait for a validator move to a side queue, so that they do not stop the others.
+ * A write that needs a lookup but no order has a solo queue, so that it stops nobody.
  * deletions.c decides what is proposed when. */
 #ifndef API_CORE_WRITE_QUEUES_H
 #define API_CORE_WRITE_QUEUES_H
@@ -17,6 +18,7 @@ struct queued_write {
     struct queued_write *previous, *next;
     uint64_t ticket;        /* rises in the order of the queue */
     bool inherits;          /* it needs a lookup, as a deletion without tags does */
+    bool needs_no_order;    /* it is unordered, and inherits only private marks */
     bool is_retry;          /* the client has sent it before */
     bool is_validated;      /* its last proposal, with the inherited tags, concerns a validator */
     bool in_flight;         /* it is proposed and has not come back as stale */
@@ -40,6 +42,7 @@ struct write_queue {
     uint64_t lookup, lookup_ms;     /* ticket and time of the lookup in flight; ticket 0: none */
     uint64_t refused; /* ticket of the first write that its client has to send again; 0: none */
     struct write_queue *side, *main; /* a main queue and its side queue point to each other */
+    bool is_solo;                    /* it has one write, and no connection */
     bool is_ready;
     struct write_queue *next_ready;
 };
@@ -59,7 +62,7 @@ void write_queues_close(struct write_queues *queues);
 struct write_queue *write_queues_find(const struct write_queues *queues, uint64_t connection);
 
 /* Creates the queue of a connection that has none. It begins with the connection's writes that are
- * older than `newest`, or with all if that is NULL; they count as in flight. */
+ * older than `newest`, which count as in flight. */
 struct write_queue *write_queues_add(struct write_queues *queues, uint64_t connection,
                                      const struct pending_writes *writes,
                                      const struct pending_write *newest);
@@ -79,6 +82,9 @@ void write_queues_append(struct write_queues *queues, struct write_queue *queue,
  */
 void write_queues_set_aside(struct write_queues *queues, struct write_queue *queue);
 
+/* Moves a write that is not in flight to a new solo queue, from any queue that it is in. */
+void write_queues_set_solo(struct write_queues *queues, struct pending_write *write);
+
 /* Takes a write out of its queue, and frees `queued`. A lookup in flight is cancelled. */
 void write_queues_release(struct write_queues *queues, struct queued_write *queued);
 
@@ -95,8 +101,7 @@ void write_queues_set_stale(struct write_queues *queues, struct pending_write *w
 
 /* Makes a write that keeps private marks wait for a lookup, because a copy that was proposed
  * without one may be stale. */
-void write_queues_require_lookup(struct write_queues *queues, const struct pending_writes *writes,
-                                 struct pending_write *write);
+void write_queues_require_lookup(struct write_queues *queues, struct pending_write *write);
 
 /* Storage has restarted, so lookups and stale effects may have been lost. */
 void write_queues_restart(struct write_queues *queues, const struct pending_writes *writes);

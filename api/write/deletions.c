@@ -8,7 +8,10 @@
  *
  * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
  * one connection. So an unordered write that is held moves to a side queue, followed by the later
- * ones that concern a validator or have a key of that queue. The others pass them. */
+ * ones that concern a validator or have a key of that queue. The others pass them.
+ *
+ * An unordered write that waits only for its marks gets a solo queue as soon as no write is before
+ * it. In a round it would wait for the verdicts on the others, and be stale if one is rejected. */
 #include "api/core/inherited_body.h"
 #include "api/write/write.h"
 
@@ -85,7 +88,7 @@ static uint32_t set_aside(struct api *api, struct write_queue *queue)
     SCOPED(string_table) keys = {0};
     uint32_t count = 0;
     bool is_slow = api->base.loop.now_ms - queue->first->write->since_ms >= HELD_MS;
-    if (queue->main != NULL || (queue->side == NULL && !is_slow))
+    if (queue->main != NULL || queue->is_solo || (queue->side == NULL && !is_slow))
         return queue->window;
     memcpy(keys.key, api->fingerprint_key, sizeof keys.key);
     const struct queued_write *at = queue->side != NULL ? queue->side->first : NULL;
@@ -149,10 +152,13 @@ static void send_write(struct api *api, struct queued_write *queued)
 /* Handles the first write of a round if its body cannot be rewritten. */
 static void send_unchanged(struct api *api, struct queued_write *queued)
 {
+    const char *detail =
+        queued->inherits && inheritance_is_needed(entry_of(queued).body)
+            ? "body: larger than 4 MiB with the tags that its deletions inherit; delete fewer keys "
+              "in one put"
+            : "body: larger than 4 MiB with the private marks that it keeps; write less in one put";
     if (queued->inherits)
-        writes_refuse_unless_done(api, queued->write, ERR_LIMIT,
-                                  SPAN_TEXT("body: larger than 4 MiB with the tags that its "
-                                            "deletions inherit; delete fewer keys in one put"));
+        writes_refuse_unless_done(api, queued->write, ERR_LIMIT, SPAN_TEXT(detail));
     else
         send_write(api, queued);
 }
@@ -184,7 +190,7 @@ static bool send_next(struct api *api, struct queued_write *queued, struct key_t
     SCOPED(bytes) body = {0};
     struct entry entry = entry_of(queued);
     struct inheritance mark = {.ticket = queued->ticket};
-    if (!set_after(queued, &mark))
+    if ((queued->needs_no_order && queued->previous != NULL) || !set_after(queued, &mark))
         return false;
     bool is_kept = keeps_marks(api, queued);
     if (entry.kind != ENTRY_DATA ||
@@ -216,11 +222,17 @@ static void send_round(struct api *api, struct write_queue *queue, struct key_ta
 
 /* ---- the first half of a round --------------------------------------------------------------- */
 
+/* A repeated lookup keeps its ticket and its writes. Otherwise no reply would ever count while
+ * storage needs longer than LOOKUP_RETRY_MS for each. */
 static void look_up(struct api *api, struct write_queue *queue, uint32_t round_max)
 {
     SCOPED(bytes) keys = {0};
     struct message message = {.type = MESSAGE_KEY_TAGS};
     size_t bytes = 0, key_count = 0;
+    if (queue->lookup == 0)
+        queue->lookup = ++api->write_queues.ticket;
+    else
+        round_max = queue->round;
     queue->round = 0;
     for (struct queued_write *at = queue->first; at != NULL; at = at->next) {
         if (at->inherits)
@@ -229,7 +241,6 @@ static void look_up(struct api *api, struct write_queue *queue, uint32_t round_m
         if (++queue->round == round_max || key_count >= ROUND_KEYS || bytes >= ROUND_BYTES)
             break;
     }
-    queue->lookup = ++api->write_queues.ticket;
     queue->lookup_ms = api->base.loop.now_ms;
     message.key_tags = (struct message_key_tags){.connection = queue->names[0].connection,
                                                  .ticket = queue->lookup,
@@ -256,10 +267,20 @@ static void send_all_unchanged(struct api *api, struct write_queue *queue)
         release_first(api, queue);
 }
 
+/* A main queue with a side queue waits, because the write may have a key of the side queue. */
+static void set_solo(struct api *api, struct write_queue *queue)
+{
+    if (queue->is_solo || queue->side != NULL || queue->refused != 0 || queue->in_flight > 0)
+        return;
+    while (queue->first != NULL && queue->first->needs_no_order)
+        write_queues_set_solo(&api->write_queues, queue->first->write);
+}
+
 static void advance(struct api *api, struct write_queue *queue)
 {
     if (queue->refused != 0 && queue->in_flight == 0)
         refuse_later_writes(api, queue);
+    set_solo(api, queue);
     uint32_t round_max = queue->first != NULL ? set_aside(api, queue) : 0;
     bool is_looking_up =
         queue->lookup != 0 && api->base.loop.now_ms - queue->lookup_ms < LOOKUP_RETRY_MS;

@@ -223,9 +223,8 @@ void writes_on_effect(struct api *api, const struct effect *effect)
             pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
         if (stale == NULL)
             return;
-        if (effect->first_id ==
-            0) { /* it has no ticket, so it was proposed as the client sent it */
-            write_queues_require_lookup(&api->write_queues, &api->pending_writes, stale);
+        if (effect->first_id == 0) { /* no ticket: it was proposed as the client sent it */
+            write_queues_require_lookup(&api->write_queues, stale);
             return;
         }
         limits_count_failure(api, stale);

@@ -232,12 +232,17 @@ static bool enqueue(struct api *api, uint64_t connection, struct pending_write *
     bool may_inherit =
         api->state.settings.feature_level >= SETTINGS_LEVEL_INHERITANCE || !api->state.synced;
     bool inherits = entry->kind == ENTRY_DATA && may_inherit && inheritance_is_needed(entry->body);
-    inherits = inherits || (write->keeps_marks && needs_marks_first(api, entry));
-    if (queue == NULL && !inherits)
+    bool needs_marks = write->keeps_marks && needs_marks_first(api, entry);
+    bool needs_no_order = needs_marks && !inherits && entry->index == 0;
+    if (queue == NULL && !inherits && !needs_marks)
         return false;
-    if (queue == NULL)
+    if (queue == NULL && !needs_no_order)
         queue = write_queues_add(queues, connection, &api->pending_writes, write);
-    write_queues_append(queues, queue, write, inherits);
+    if (queue == NULL)
+        write_queues_set_solo(queues, write);
+    else
+        write_queues_append(queues, queue, write, inherits || needs_marks);
+    write->queued->needs_no_order = needs_no_order;
     write->queued->is_retry = is_retry;
     return true;
 }
