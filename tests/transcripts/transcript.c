@@ -43,19 +43,17 @@ static void add_line(struct world *unused, const char *line)
 
 static void open_world(uint32_t count, uint32_t founders)
 {
-    world = (struct world){.seed = 1,
-                           .count = count,
-                           .founders = founders,
-                           .delay_min = 1,
-                           .delay_max = 1,
-                           .disk_min = 1,
-                           .disk_max = 1,
-                           .tail_bytes = 1 << 20,
-                           .tail_loaded = 100,
-                           .heartbeat_ms = 100,
-                           .election_min_ms = 500,
-                           .election_max_ms = 1000,
-                           .trace = add_line};
+    memset(&world, 0, sizeof world); /* a compound literal would not fit on the stack */
+    world.seed = 1;
+    world.count = count;
+    world.founders = founders;
+    world.delay_min = world.delay_max = world.disk_min = world.disk_max = 1;
+    world.tail_bytes = 1 << 20;
+    world.tail_loaded = 100;
+    world.heartbeat_ms = 100;
+    world.election_min_ms = 500;
+    world.election_max_ms = 1000;
+    world.trace = add_line;
     world_open(&world);
     for (uint32_t i = 0; i < count; i++) {
         world.nodes[i].disk.exists = world.nodes[i].disk.may_vote = true;
