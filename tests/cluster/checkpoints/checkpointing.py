@@ -307,7 +307,7 @@ def test_makers_that_are_killed_in_each_step_leave_nothing(sandbox):
     node, store = wait_leader(cluster.nodes), Store()
     fill_lamps(node, 200)
     makers = [Maker(sandbox, cluster.nodes, "m%d" % n, store.url(), s3_region="eu-north-1") for n in range(3)]
-    steps = ["PUT", "GET"]
+    steps, held = ["PUT", "GET"], []
 
     def builder():
         rows = ask_until(node.places()["api"], "checkpoints", "checkpoints_are").get("building", [])
@@ -316,7 +316,9 @@ def test_makers_that_are_killed_in_each_step_leave_nothing(sandbox):
     def hook(method, _path):
         now = builder()
         if method == "PUT" and not steps:  # so slow that somebody takes over, and several work at the same time
-            wait_for("another one to begin", 10, lambda: builder() != now, every=0.05)
+            held.append(now)
+            wait_for("another one to begin", 10, lambda: builder() != now or len(held) == len(makers), every=0.05)
+            held.remove(now)
         if steps and method == steps[0]:
             steps.pop(0)
             for maker in makers:
