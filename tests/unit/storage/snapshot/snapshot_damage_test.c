@@ -24,7 +24,7 @@ static void sender_open(struct sender *sender)
 {
     struct node *node = &sender->node;
     char name[16];
-    *sender = (struct sender){0};
+    memset(sender, 0, sizeof *sender); /* a compound literal would not fit on the stack */
     node_open(node, 1);
     for (uint32_t i = 0; i < 100; i++) {
         snprintf(name, sizeof name, "key/%04u", i);
