@@ -496,6 +496,8 @@ class StagedScenario:
         if drawn.is_skipped and drawn.fault:  # it may be on a machine that is skipped
             return
         expected = [1] if drawn.fault else [0, 3] if self.gone and not self.affected() else [0]
+        if self.affected() and not self.current_machines() and not is_affected(self.fleet.machines[0]):
+            expected.append(3)  # an earlier sync cannot say whether it could replace the canary
         check(code in expected, "a wrong exit code, although nothing has interfered")
         if code == 1 and not self.earlier and not drawn.sick:
             for machine in filter(lambda each: self.candidate in each.noted("reload"), self.affected()):
