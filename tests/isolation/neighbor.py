@@ -29,7 +29,8 @@ def list_checkpoint(world, scope, by, **fields):
     for change, after in ((world.last_id - 2, 0), (world.last_id - 1, world.last_id - 2)):
         begin_record(world.node, scope, change, after, by)
         end_record(world.node, scope, change, by, **fields)
-    begin_record(world.node, scope, world.last_id, world.last_id - 1, by)
+    # An expiry during the run would show first in the cluster that has the later entry.
+    begin_record(world.node, scope, world.last_id, world.last_id - 1, by, takeover_s=600)
 
 
 class Neighbor:

@@ -108,8 +108,8 @@ def record(node, **fields):
     return put_map(node.places()["api"], fields, checkpoint=True)
 
 
-def begin_record(node, scope, change, after=0, by="one"):
-    return record(node, scope=scope, start=change, after=after, by=by, takeover_s=60, hold_s=600)
+def begin_record(node, scope, change, after=0, by="one", takeover_s=60):
+    return record(node, scope=scope, start=change, after=after, by=by, takeover_s=takeover_s, hold_s=600)
 
 
 def end_record(node, scope, change, by="one", **more):
