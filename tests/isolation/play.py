@@ -88,6 +88,8 @@ class Play:
             # A page can end at a deleted key of A until the node has flushed it, which takes up to 2 s.
             is_unflushed = any(path.endswith((".next", ".resume")) for path in paths)
             is_unflushed |= requests[0].get("method") == "HEAD" and paths == ["header.Content-Length"]
+            # Each gateway reads the states of machines at its own times.
+            is_unflushed |= requests[0].get("path", "").startswith(("/machines", "/overview", "/rollouts"))
             if writes or not paths or not (is_slow or is_unflushed):
                 break
             time.sleep(0.25 if is_unflushed else 0)
