@@ -101,6 +101,11 @@ class StagedScenario:
         """The affected machines that run the programs of this tree."""
         return [machine for machine in self.affected() if machine.program == CHANGEAGENT]
 
+    def may_lack_evidence(self) -> bool:
+        """A machine that is gone, or of an earlier release, cannot say whether a version affects it."""
+        return (not is_affected(self.fleet.machines[0]) and not self.current_machines() and
+                bool(self.gone or self.affected()))
+
     def chance(self, share: float) -> bool:
         return self.random.random() < share
 
@@ -341,7 +346,8 @@ class StagedScenario:
         self.versions[self.candidate] = version(self.candidate)
         flags = ["--stages", "*.canary", "--no-promote", "--bake", "0s", "--expect", str(len(self.ready())), "--large",
                  *["--include-unhealthy"] * self.drawn.includes_sick]
-        check(self.command("publish", *flags) == 0, "the outdated release has not passed")
+        code = self.command("publish", *flags)
+        check(code == 0 or (code == 3 and self.may_lack_evidence()), "the outdated release has not passed")
         self.read_log()
         self.candidate = name
         if self.chance(0.3) and self.fleet.value(self.fleet.prefix + "note") is None:
@@ -495,9 +501,7 @@ class StagedScenario:
             return
         if drawn.is_skipped and drawn.fault:  # it may be on a machine that is skipped
             return
-        expected = [1] if drawn.fault else [0, 3] if self.gone and not self.affected() else [0]
-        if self.affected() and not self.current_machines() and not is_affected(self.fleet.machines[0]):
-            expected.append(3)  # an earlier sync cannot say whether it could replace the canary
+        expected = [1 if drawn.fault else 0] + [3] * self.may_lack_evidence()
         check(code in expected, "a wrong exit code, although nothing has interfered")
         if code == 1 and not self.earlier and not drawn.sick:
             for machine in filter(lambda each: self.candidate in each.noted("reload"), self.affected()):
