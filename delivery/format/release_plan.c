@@ -184,7 +184,7 @@ static void guard_flags(struct release_plan *plan)
         plan->expect = UINT32_MAX;
 }
 
-/* Whoever reads `members` takes those up to the current stage for admitted. */
+/* A reader of `members` treats those up to the current stage as admitted. */
 static bool is_in_members(const struct release_plan *plan, const struct release_member *member,
                           bool is_guarded)
 {

@@ -149,7 +149,7 @@ struct evidence {
     uint64_t members, passed, left, unknown;
 };
 
-/* Whoever has switched is a member, whatever the plan says. */
+/* A machine that has switched is a member, whatever the plan says. */
 static inline struct evidence weigh(const struct publisher *publisher)
 {
     const struct release_plan *plan = head()->plan;
