@@ -24,7 +24,7 @@ ROUNDS = 5
 class Bench:
     def __init__(self, sandbox, run):
         self.sandbox, self.dir = sandbox, Path(sandbox.dir)
-        self.options, self.scaled, self.show = run.options, run.scaled, run.show
+        self.options, self.scaled, self.show, self.state = run.options, run.scaled, run.show, run.state
         self.nodes = sandbox.cluster(3).nodes
         self.leader = harness.wait_leader(self.nodes)
         harness.wait_for("feature level 5", 60, lambda: feature_level(self.leader) >= 5)

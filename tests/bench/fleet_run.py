@@ -18,11 +18,18 @@ class Run:
     def scaled(self, count: int, least: int = 1) -> int:
         return max(least, round(count * self.options.scale))
 
-    def show(self, what: str, value: float, unit: str, must: float, aim: float, control: str) -> None:
-        verdict = "aim met" if value <= aim else "must met" if value <= must else "MISSED"
-        self.is_met &= value <= must
-        print("%-58s %7.2f %-2s  must %-3g aim %-4g %-8s  %s" % (what, value, unit, must, aim, verdict, control),
-              flush=True)
+    def show(self, what: str, value: float, unit: str, must: float, aim: float, control: str,
+             at_least: bool = False) -> None:
+        """Prints a figure with its targets. They are upper bounds, or lower bounds with `at_least`."""
+        meets_must, meets_aim = (value >= bound if at_least else value <= bound for bound in (must, aim))
+        verdict = "MISSED" if not meets_must else "aim met" if meets_aim else "must met"
+        self.is_met &= meets_must
+        sign = ">=" if at_least else ""
+        self.state(what, value, unit, "must %s%-3g aim %s%-4g %-8s  %s" % (sign, must, sign, aim, verdict, control))
+
+    def state(self, what: str, value: float, unit: str, control: str) -> None:
+        """Prints a figure that has no target."""
+        print("%-58s %7.*f %-2s  %s" % (what, 0 if isinstance(value, int) else 2, value, unit, control), flush=True)
 
     @contextlib.contextmanager
     def sandbox(self) -> Iterator[harness.Sandbox]:
