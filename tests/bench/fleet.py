@@ -1,13 +1,18 @@
 #!/usr/bin/python3
 """Delivery to a fleet, on clusters of three in a network namespace. Each figure is printed beside its control.
 
-In these rows, 2000 watchers of the C library, each with its own certificate, get 200 files of 5 KB:
+The nodes, the controls and all clients share the processors of this machine. A watcher is a handle of the C library,
+and 250 watchers share a process. In these rows, 2000 watchers, each with its own certificate, get 200 files of 5 KB:
 
   delivery  the cold start, and `publish --wait-for` of one more line in each file, beside nginx and etcd; the bytes
-            sent, the slowest put of another client, and the peak memory of a node
+            sent, and the peak memory of a node. nginx serves the files compressed beforehand, and sends the update
+            over open connections. Its clients do not decompress them.
+            Also the slowest put of a client that stays connected, and of one that connects for each put. The latter
+            is repeated after all nodes were stopped for a second, from the moment that one logs its election until
+            all watchers have confirmed another change.
   catch-up  the peak memory of a node in a cold start, while one node catches up over 500,000 changes
   idle      the bytes sent to a watcher while nothing changes
-  growth    both events of `delivery` with 10,000 watchers against 1000
+  growth    both events of `delivery` with 10,000 watchers against 1000, and the peak memory of a node
 
 These rows use no credentials:
 
@@ -70,6 +75,8 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--scale", type=float, default=1, help="multiplies the numbers of watchers, keys and reads")
     parser.add_argument("--controls", type=lambda text: [] if text == "none" else text.split(","), default=CONTROLS,
                         help="nginx, etcd, nginx,etcd (the default), or none")
+    parser.add_argument("--turns", type=int, default=1,
+                        help="repeats each comparison in alternating order, and prints the median of the ratios")
     parser.add_argument("--idle-seconds", type=float, default=300, help="how long `idle` measures; default 300")
     parser.add_argument("--real-time", action="store_true", help="`idle-log` waits, and leaves the clocks alone")
     parser.add_argument("--tools", type=lambda text: Path(text).resolve(),
@@ -83,6 +90,8 @@ def read_options() -> argparse.Namespace:
         parser.error("the rows are " + ", ".join(rows))
     if not set(options.controls) <= set(CONTROLS):
         parser.error("the controls are " + ", ".join(CONTROLS))
+    if options.turns < 1:
+        parser.error("--turns must be at least 1")
     options.rows = options.rows or rows
     return options
 

@@ -1,6 +1,5 @@
 """Three nodes with default settings, and a fleet of watchers that each have a certificate."""
 import shutil
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -8,12 +7,14 @@ from typing import NamedTuple
 
 from fleet_files import PREFIX
 from fleet_meters import Meter, Pids, Usage, count_bytes_from, peak_mb
-from fleet_processes import PATIENCE_S, Watchers
+from fleet_processes import PATIENCE_S, Watchers, Writer
 from table import harness, pids_of
 from kit.commands import CHANGEAGENT, cli
 from kit.nodes import feature_level
 
 NAMES_PER_COMMAND = 50
+DOWN_S = 1  # how long all nodes are stopped in a restart
+ELECTED = "role=leader"
 
 
 class Credentials:
@@ -43,7 +44,14 @@ class Credentials:
 
 class Event(NamedTuple):
     usage: Usage
-    slowest_put_s: float
+    connected_put_s: float  # the slowest put of a client that keeps its connections
+    connecting_put_s: float  # and of one that connects for each put
+
+
+class Restart(NamedTuple):
+    leader_s: float  # from the start of the nodes until one is elected
+    confirmed_s: float  # and until all watchers have confirmed a change
+    connecting_put_s: float  # the slowest put between these two moments
 
 
 class Fleet:
@@ -56,16 +64,14 @@ class Fleet:
         credentials.sign_up_to(count)
         self.start_nodes()
         self.command("publish", files / "0", PREFIX)
-        self.published = harness.ask_until(self.leader.places()["api"], "head", "head_is",
-                                           consistency="linearizable")["id"]
-        self.puts = Path(sandbox.dir, "puts.out")
-        self.writer: subprocess.Popen[bytes] | None = None
+        self.published = self.head()
+        self.writers: list[Writer] = []
 
     def start_nodes(self) -> None:
         cluster, authority = self.sandbox.cluster(3, start=False), self.credentials.authority
         ports = harness.tool.free_ports(6)
         addresses = ["tcp://127.0.0.1:%d" % port for port in ports]
-        self.nodes, self.endpoints = cluster.nodes, addresses[:3]
+        self.cluster, self.nodes, self.endpoints = cluster, cluster.nodes, addresses[:3]
         for node, api, stream in zip(self.nodes, addresses, addresses[3:]):
             cli("authority", "sign", str(authority), "server", node.name, "--public-key", node.places()["key"])
             cluster.write_config(node, cluster.members(), {"node": {"credentials": authority / (node.name + ".cred")},
@@ -73,6 +79,9 @@ class Fleet:
         count_bytes_from(ports[:3])
         self.leader = cluster.up()
         harness.wait_for("feature level 5", 60, lambda: all(feature_level(node) >= 5 for node in self.nodes))
+
+    def head(self) -> int:
+        return int(harness.ask_until(self.leader.places()["api"], "head", "head_is", consistency="linearizable")["id"])
 
     def command(self, *words: object) -> None:
         """Runs the command line as an operator. It uses the plain endpoints, so its bytes are not counted."""
@@ -99,28 +108,21 @@ class Fleet:
     def peaks_mb(self) -> list[float]:
         return [peak_mb(pids_of(node)) for node in self.nodes]
 
-    def put_times_ms(self) -> list[int]:
-        harness.check(self.writer is not None and self.writer.poll() is None, "the other client has exited")
-        return [int(word) for word in self.puts.read_text().split()]
+    def start_writer(self, kind: str) -> Writer:
+        argv = [self.tools / "fleet_writer", kind, self.credentials.authority / "other.cred", *self.endpoints]
+        return Writer(self.sandbox, argv, Path(self.sandbox.dir, kind + ".out"))
 
     def begin_event(self) -> Meter:
-        self.puts.write_text("")
-        self.writer = self.sandbox.run([self.tools / "fleet_writer", self.credentials.authority / "other.cred",
-                                        *self.endpoints], stdout=self.puts)
-        harness.wait_for("the first put of the other client", 60, self.put_times_ms)
+        self.writers = [self.start_writer(kind) for kind in ("connected", "connecting")]
+        for writer in self.writers:
+            writer.skip_first()
         return Meter(self.pids())
 
     def end_event(self, meter: Meter, version: int) -> Event:
-        """The other client's first put precedes the event. Its put that is in flight at the end is included."""
-        assert self.watchers and self.writer
+        assert self.watchers
         usage = meter.read(self.pids())
         harness.check(self.watchers.have(version), "the rollout was confirmed before all watchers had the files")
-        done = len(self.put_times_ms())
-        harness.wait_for("a put of the other client", PATIENCE_S, lambda: len(self.put_times_ms()) > done)
-        slowest_ms = max(self.put_times_ms()[1:])
-        self.writer.kill()
-        self.writer.wait()
-        return Event(usage, slowest_ms / 1000)
+        return Event(usage, *(writer.finish() for writer in self.writers))
 
     def start_watchers(self) -> None:
         self.watchers = Watchers(self.sandbox, self.count, lambda first, count: [
@@ -130,10 +132,13 @@ class Fleet:
     def wait_flags(self) -> list[object]:
         return ["--expect", self.count, "--wait", "%ds" % PATIENCE_S]
 
+    def wait_rollout(self, change: object) -> None:
+        self.command("rollout", change, "--consumers", "w*", *self.wait_flags())
+
     def cold_start(self) -> Event:
         meter = self.begin_event()
         self.start_watchers()
-        self.command("rollout", self.published, "--consumers", "w*", *self.wait_flags())
+        self.wait_rollout(self.published)
         return self.end_event(meter, 0)
 
     def change(self) -> Event:
@@ -141,3 +146,21 @@ class Fleet:
         meter = self.begin_event()
         self.command("publish", self.files / "1", PREFIX, "--wait-for", "w*", *self.wait_flags())
         return self.end_event(meter, 1)
+
+    def count_elections(self) -> int:
+        return sum(Path(node.log).read_text().count(ELECTED) for node in self.nodes)
+
+    def restart(self) -> Restart:
+        """Stops all nodes and starts them together, after change(). The logs tell when one is elected, because a
+        request for the status would wait behind the watchers. Then a file is written again with the same content,
+        which a watcher can only confirm after it has reconnected."""
+        self.cluster.down()
+        time.sleep(DOWN_S)
+        elections, begin = self.count_elections(), time.monotonic()
+        for node in self.nodes:
+            node.launch()
+        harness.wait_for("a leader", 60, lambda: self.count_elections() > elections, every=0.005)
+        leader_s, writer = time.monotonic() - begin, self.start_writer("connecting")
+        self.command("put", PREFIX + "000.conf", (self.files / "1" / "000.conf").read_text())
+        self.wait_rollout(PREFIX)
+        return Restart(leader_s, time.monotonic() - begin, writer.finish())

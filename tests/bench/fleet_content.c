@@ -4,19 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FILE_BYTES_MAX = 8192 };
-
-static void read_file(const char *path, struct bytes *out)
-{
-    char data[FILE_BYTES_MAX];
-    FILE *file = fopen(path, "rb");
-    require(file != NULL, path);
-    size_t size = fread(data, 1, sizeof data, file);
-    require(feof(file), path);
-    bytes_append(out, data, size);
-    fclose(file);
-}
-
 static size_t file_number(struct span key)
 {
     char text[sizeof CONTENT_PREFIX "000.conf"] = {0}, *end;
@@ -35,6 +22,17 @@ void require(bool holds, const char *what)
     exit(1);
 }
 
+void content_read_file(const char *path, struct bytes *out)
+{
+    char data[8192];
+    FILE *file = fopen(path, "rb");
+    require(file != NULL, path);
+    while (!feof(file) && !ferror(file))
+        bytes_append(out, data, fread(data, 1, sizeof data, file));
+    require(!ferror(file), path);
+    fclose(file);
+}
+
 void content_open(struct content *content, const char *directory, size_t watcher_count)
 {
     for (int version = 0; version < CONTENT_VERSIONS; version++) {
@@ -42,7 +40,7 @@ void content_open(struct content *content, const char *directory, size_t watcher
         for (int number = 0; number < CONTENT_FILES; number++) {
             char path[4096];
             snprintf(path, sizeof path, "%s/%d/%03d.conf", directory, version, number);
-            read_file(path, &content->files[version][number]);
+            content_read_file(path, &content->files[version][number]);
         }
     }
 }

@@ -26,6 +26,9 @@ struct content_copy {
 /* Prints `what` and exits unless the condition holds. */
 void require(bool holds, const char *what);
 
+/* Appends the whole file to `out`. */
+void content_read_file(const char *path, struct bytes *out);
+
 void content_open(struct content *content, const char *directory, size_t watcher_count);
 
 /* Compares the value with the published files, byte for byte. */

@@ -1,11 +1,13 @@
 """The rows of fleet.py in which watchers with certificates get 200 files."""
 import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 import fleet_etcd
 import fleet_files
 import fleet_nginx
-from fleet_cluster import Event
-from fleet_meters import Meter, Usage
+from fleet_cluster import Event, Fleet, Restart
+from fleet_meters import PROCESSORS, Meter, Usage
 from fleet_processes import PATIENCE_S
 from fleet_run import Run
 from table import harness
@@ -24,50 +26,93 @@ def list_mb(peaks: list[float]) -> str:
     return ", ".join("%.0f" % peak for peak in peaks) + " MB"
 
 
-def measure_events(run: Run, count: int) -> tuple[list[Event], list[float]]:
-    """Returns both events, and the peak memory of each node."""
+class Delivery(NamedTuple):
+    cold: Event
+    change: Event
+    peaks_mb: list[float]
+    restart: Restart | None = None
+
+
+def measure_events(fleet: Fleet) -> Delivery:
     events = []
+    for name, action in zip(EVENTS, (fleet.cold_start, fleet.change)):
+        events.append(event := action())
+        print_usage("%d watchers, %s" % (fleet.count, name), event.usage, fleet.count)
+        print("    slowest put: %.2f s if connected, %.2f s if connecting; peaks of the nodes: %s" % (
+            event.connected_put_s, event.connecting_put_s, list_mb(fleet.peaks_mb())), flush=True)
+    return Delivery(events[0], events[1], fleet.peaks_mb())
+
+
+def measure_with_restart(run: Run, count: int) -> Delivery:
     with run.fleet(count) as fleet:
-        for name, action in zip(EVENTS, (fleet.cold_start, fleet.change)):
-            events.append(action())
-            print_usage("%d watchers, %s" % (count, name), events[-1].usage, count)
-            print("    slowest put %.2f s; peaks of the nodes: %s" % (
-                events[-1].slowest_put_s, list_mb(fleet.peaks_mb())), flush=True)
-        return events, fleet.peaks_mb()
+        events, restart = measure_events(fleet), fleet.restart()
+    print("  restart of all nodes: a leader after %.2f s, all watchers back after %.2f s; slowest put %.2f s" % restart,
+          flush=True)
+    return events._replace(restart=restart)
 
 
-def compare_with_nginx(run: Run, events: list[Event], content: bytes, count: int) -> None:
+def measure_nginx(run: Run, count: int) -> list[Usage]:
+    """The faster of two kinds of clients counts for the cold start."""
     with run.sandbox() as sandbox:
-        nginx = fleet_nginx.measure(sandbox, content, count)
-    print_usage("nginx", nginx, count)
-    for name, event, must, aim in zip(EVENTS, events, (1.5, 1), (0.7, 0.5)):
-        run.show(name + ", until all have confirmed", event.usage.seconds / nginx.seconds, "x", must, aim,
-                 "%.2f s; nginx: %.2f s" % (event.usage.seconds, nginx.seconds))
+        usages = fleet_nginx.measure(sandbox, run.options.tools, run.files, count)
+    with run.sandbox() as sandbox:
+        with_ab = fleet_nginx.measure_ab(sandbox, run.files, count)
+    for name, usage in zip((*EVENTS, "cold start with ab"), (*usages, with_ab)):
+        print_usage("nginx, " + name, usage, count)
+    return [min(usages[0], with_ab, key=lambda usage: usage.seconds), usages[1]]
 
 
-def compare_with_etcd(run: Run, events: list[Event], count: int) -> None:
+def measure_etcd(run: Run, count: int) -> list[Usage]:
     with run.sandbox() as sandbox:
         usages, peak_mb = fleet_etcd.measure(sandbox, run.options.tools, run.files, count)
-    for name, event, etcd in zip(EVENTS, events, usages):
-        print_usage("etcd, " + name, etcd, count)
-        print("    changeagent takes %.2f times as long" % (event.usage.seconds / etcd.seconds))
+    for name, usage in zip(EVENTS, usages):
+        print_usage("etcd, " + name, usage, count)
     print("    peak of an etcd member: %.0f MB" % peak_mb, flush=True)
+    return usages
+
+
+def show_ratios(run: Run, results: dict[str, list[Any]]) -> None:
+    cold = [turn.cold.usage.seconds for turn in results["changeagent"]]
+    change = [turn.change.usage.seconds for turn in results["changeagent"]]
+    if "nginx" in results:
+        run.compare("cold start, against nginx", cold, [turn[0].seconds for turn in results["nginx"]], (0.75, 0.5))
+        run.compare("a line in each file, against nginx on open connections", change,
+                    [turn[1].seconds for turn in results["nginx"]], None)
+    if "etcd" in results:
+        run.compare("cold start, against etcd", cold, [turn[0].seconds for turn in results["etcd"]], None)
+        run.compare("a line in each file, against etcd's watch", change, [turn[1].seconds for turn in results["etcd"]],
+                    (1, 0.8))
+
+
+def show_slowest_puts(run: Run, turns: list[Delivery]) -> None:
+    for kind, times in {
+            "connected client, cold start": [turn.cold.connected_put_s for turn in turns],
+            "connected client, added lines": [turn.change.connected_put_s for turn in turns],
+            "connecting client, cold start": [turn.cold.connecting_put_s for turn in turns],
+            "connecting client, added lines": [turn.change.connecting_put_s for turn in turns],
+            "connecting client, after a restart": [turn.restart.connecting_put_s for turn in turns if turn.restart],
+    }.items():
+        run.show("slowest put of a " + kind, max(times), "s", 1, 0.25,
+                 "turns: " + " ".join("%.2f" % seconds for seconds in times))
 
 
 def delivery(run: Run) -> None:
     count, content = run.scaled(WATCHERS), fleet_files.joined(run.files / "0")
+    print("%d watchers of the C library, on the same %d processors as the nodes" % (count, PROCESSORS))
     print("%d files, %d bytes; zstd -3 shrinks them %.2f times" % (
         fleet_files.COUNT, len(content), fleet_files.zstd_ratio(content)), flush=True)
-    events, peaks = measure_events(run, count)
-    cold, change = events
-    if "etcd" in run.options.controls:
-        compare_with_etcd(run, events, count)
+    measures: dict[str, Callable[[], Any]] = {"changeagent": lambda: measure_with_restart(run, count)}
     if "nginx" in run.options.controls:
-        compare_with_nginx(run, events, content, count)
-    run.show("bytes sent per watcher for the added lines", change.usage.sent / count / 1e6, "MB", 0.4, 0.3,
-             "cold start: %.2f MB" % (cold.usage.sent / count / 1e6))
-    run.show("the slowest put of another client", max(cold.slowest_put_s, change.slowest_put_s), "s", 1, 0.25,
-             "cold start: %.2f s; added lines: %.2f s" % (cold.slowest_put_s, change.slowest_put_s))
+        measures.update(nginx=lambda: measure_nginx(run, count))
+    if "etcd" in run.options.controls:
+        measures.update(etcd=lambda: measure_etcd(run, count))
+    results = run.take_turns(measures)
+    turns: list[Delivery] = results["changeagent"]
+    show_ratios(run, results)
+    show_slowest_puts(run, turns)
+    run.show("bytes sent per watcher for the added lines", max(turn.change.usage.sent for turn in turns) / count / 1e6,
+             "MB", 0.4, 0.3, "cold start: %.2f MB" % (max(turn.cold.usage.sent for turn in turns) / count / 1e6))
+    peaks = max((turn.peaks_mb for turn in turns), key=max)
     run.show("peak memory of a node", max(peaks), "MB", 256, 150, list_mb(peaks))
 
 
@@ -103,8 +148,14 @@ def idle(run: Run) -> None:
 
 
 def growth(run: Run) -> None:
+    """A cold start has no target, because the watchers of a large fleet lack the processors to keep up."""
+    def measure(count: int) -> Delivery:
+        with run.fleet(count) as fleet:
+            return measure_events(fleet)
     few = run.scaled(1000)
-    small, large = (measure_events(run, count)[0] for count in (few, 10 * few))
-    for name, before, after in zip(EVENTS, small, large):
-        run.show("%d watchers against %d: %s" % (10 * few, few, name), after.usage.seconds / before.usage.seconds, "x",
-                 12, 10, "%.2f s and %.2f s" % (after.usage.seconds, before.usage.seconds))
+    small, large = measure(few), measure(10 * few)
+    what = "%d watchers against %d: " % (10 * few, few)
+    run.compare(what + EVENTS[0], [large.cold.usage.seconds], [small.cold.usage.seconds], None)
+    run.compare(what + EVENTS[1], [large.change.usage.seconds], [small.change.usage.seconds], (12, 10))
+    for count, peaks in ((few, small.peaks_mb), (10 * few, large.peaks_mb)):
+        run.state("peak memory of a node, %d watchers of 1 MB" % count, max(peaks), "MB", list_mb(peaks))

@@ -7,13 +7,10 @@
  * they get with the directory FILES; see fleet_content.h. They run until the process is killed. */
 #include "common/err.h"
 #include "tests/bench/fleet_content.h"
+#include "tests/bench/fleet_tls.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
-#include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
-#include <openssl/err.h>
-#include <openssl/ssl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -237,13 +234,6 @@ static int on_close(nghttp2_session *session, int32_t stream, uint32_t error, vo
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
-static bool is_blocked(const struct watcher *watcher, int result)
-{
-    int error = SSL_get_error(watcher->tls, result);
-    ERR_clear_error();
-    return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE;
-}
-
 static ssize_t send_bytes(nghttp2_session *session, const uint8_t *data, size_t size, int flags,
                           void *owner)
 {
@@ -251,7 +241,8 @@ static ssize_t send_bytes(nghttp2_session *session, const uint8_t *data, size_t 
     int sent = SSL_write(watcher->tls, data, (int)size);
     if (sent > 0)
         return sent;
-    return is_blocked(watcher, sent) ? NGHTTP2_ERR_WOULDBLOCK : NGHTTP2_ERR_CALLBACK_FAILURE;
+    return tls_is_blocked(watcher->tls, sent) ? NGHTTP2_ERR_WOULDBLOCK
+                                              : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
 static void open_session(struct watcher *watcher)
@@ -272,21 +263,7 @@ static void open_session(struct watcher *watcher)
 
 static void watcher_open(struct watcher *watcher, SSL_CTX *context, int epoll)
 {
-    const struct sockaddr_in address = {.sin_family = AF_INET,
-                                        .sin_port =
-                                            htons((uint16_t)strtoul(watcher->port, NULL, 10)),
-                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = watcher};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0), one = 1;
-    require(fd >= 0 && setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one) == 0,
-            "cannot create a socket");
-    require(connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 ||
-                errno == EINPROGRESS,
-            "cannot connect");
-    require(epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0, "epoll_ctl failed");
-    watcher->tls = SSL_new(context);
-    require(watcher->tls != NULL && SSL_set_fd(watcher->tls, fd) == 1, "cannot set up TLS");
-    SSL_set_connect_state(watcher->tls);
+    watcher->tls = tls_connect(context, watcher->port, epoll, watcher);
     open_session(watcher);
     call_range(watcher);
 }
@@ -311,19 +288,8 @@ static bool watcher_run(struct watcher *watcher)
     while ((size = SSL_read(watcher->tls, data, sizeof data)) > 0)
         require(nghttp2_session_mem_recv(watcher->session, data, (size_t)size) == size,
                 "etcd has sent invalid HTTP/2");
-    return is_blocked(watcher, size) &&
+    return tls_is_blocked(watcher->tls, size) &&
            (!SSL_is_init_finished(watcher->tls) || nghttp2_session_send(watcher->session) == 0);
-}
-
-static SSL_CTX *open_context(const char *certificate)
-{
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    require(context != NULL && SSL_CTX_load_verify_locations(context, certificate, NULL) == 1 &&
-                SSL_CTX_set_alpn_protos(context, (const uint8_t *)"\2h2", 3) == 0,
-            "cannot set up TLS");
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
-    SSL_CTX_set_read_ahead(context, 1);
-    return context;
 }
 
 int main(int argc, char **argv)
@@ -332,7 +298,9 @@ int main(int argc, char **argv)
     require(argc >= 6, "usage: fleet_etcd_watchers FIRST COUNT FILES CERTIFICATE PORT...");
     size_t first = strtoul(argv[1], NULL, 10), count = strtoul(argv[2], NULL, 10);
     struct watcher *watchers = bytes_zeroed(count, sizeof *watchers);
-    SSL_CTX *context = open_context(argv[4]);
+    SSL_CTX *context = tls_open_context(argv[4]);
+    require(SSL_CTX_set_alpn_protos(context, (const uint8_t *)"\2h2", 3) == 0,
+            "cannot offer HTTP/2");
     int epoll = epoll_create1(0);
     signal(SIGPIPE, SIG_IGN);
     content_open(&content, argv[3], count);

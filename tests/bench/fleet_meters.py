@@ -13,6 +13,7 @@ from table import harness
 from kit.commands import execute
 
 CLONE_NEWNET = 0x40000000
+PROCESSORS = len(os.sched_getaffinity(0))
 Pids = dict[str, list[int]]  # by kind of process
 
 

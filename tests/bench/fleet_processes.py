@@ -1,4 +1,4 @@
-"""The processes that hold the watchers of a fleet, ours or those of etcd."""
+"""The processes that hold the watchers of a fleet or the clients of a control, and the other writers."""
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -8,15 +8,20 @@ from table import harness
 PER_PROCESS, PATIENCE_S = 250, 600
 
 
+def shares(count: int, size: int) -> list[tuple[int, int]]:
+    """Divides `count` clients among processes. Returns the first client of each, and its number of clients."""
+    return [(first, min(size, count - first)) for first in range(0, count, size)]
+
+
 class Watchers:
     def __init__(self, sandbox: harness.Sandbox, count: int, argv: Callable[[int, int], list[object]]) -> None:
         """argv(first, count) returns the command of one process."""
         self.outputs: list[Path] = []
         self.processes: list[subprocess.Popen[bytes]] = []
-        for first in range(0, count, PER_PROCESS):
+        for first, share in shares(count, PER_PROCESS):
             output = Path(sandbox.dir, "watchers-%d.out" % first)
             self.outputs.append(output)
-            self.processes.append(sandbox.run([str(word) for word in argv(first, min(PER_PROCESS, count - first))],
+            self.processes.append(sandbox.run([str(word) for word in argv(first, share)],
                                               stdout=output, stderr=output.with_suffix(".log")))
 
     def pids(self) -> list[int]:
@@ -34,3 +39,30 @@ class Watchers:
 
     def wait_for(self, version: int) -> None:
         harness.wait_for("all watchers to have version %d" % version, PATIENCE_S, lambda: self.have(version))
+
+
+class Writer:
+    """A process of fleet_writer."""
+
+    def __init__(self, sandbox: harness.Sandbox, argv: list[object], output: Path) -> None:
+        self.output, self.skipped = output, 0
+        output.write_text("")
+        self.process = sandbox.run(argv, stdout=output)
+
+    def times_ms(self) -> list[int]:
+        harness.check(self.process.poll() is None, "the other client has exited")
+        return [int(word) for word in self.output.read_text().split()]
+
+    def skip_first(self) -> None:
+        """Waits for the first put, which will not count."""
+        harness.wait_for("the first put of the other client", 60, self.times_ms)
+        self.skipped = 1
+
+    def finish(self) -> float:
+        """Waits for the put that is in flight, stops the process, and returns the seconds of the slowest put."""
+        done = len(self.times_ms())
+        harness.wait_for("a put of the other client", PATIENCE_S, lambda: len(self.times_ms()) > done)
+        slowest_ms = max(self.times_ms()[self.skipped:])
+        self.process.kill()
+        self.process.wait()
+        return slowest_ms / 1000

@@ -1,8 +1,10 @@
 """What the rows of fleet.py share: options, files, credentials, and the format of a figure."""
 import argparse
 import contextlib
-from collections.abc import Iterator
+import statistics
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import fleet_files
 from fleet_cluster import Credentials, Fleet
@@ -30,6 +32,26 @@ class Run:
     def state(self, what: str, value: float, unit: str, control: str) -> None:
         """Prints a figure that has no target."""
         print("%-58s %7.*f %-2s  %s" % (what, 0 if isinstance(value, int) else 2, value, unit, control), flush=True)
+
+    def take_turns(self, measures: dict[str, Callable[[], Any]]) -> dict[str, list[Any]]:
+        """Calls each function once in each turn, in alternating order. Returns the results of each."""
+        results: dict[str, list[Any]] = {name: [] for name in measures}
+        for turn in range(self.options.turns):
+            for name in reversed(measures) if turn % 2 else measures:
+                results[name].append(measures[name]())
+        return results
+
+    def compare(self, what: str, ours: list[float], theirs: list[float], targets: tuple[float, float] | None,
+                unit: str = "s") -> None:
+        """Prints the median of the ratios of the turns. `targets` are the must and the aim."""
+        ratios = [mine / other for mine, other in zip(ours, theirs, strict=True)]
+        control = "%.2f %s against %.2f %s" % (statistics.median(ours), unit, statistics.median(theirs), unit)
+        if len(ratios) > 1:
+            control += "; turns: " + " ".join("%.2f" % ratio for ratio in ratios)
+        if targets:
+            self.show(what, statistics.median(ratios), "x", *targets, control)
+        else:
+            self.state(what, statistics.median(ratios), "x", control)
 
     @contextlib.contextmanager
     def sandbox(self) -> Iterator[harness.Sandbox]:

@@ -20,11 +20,13 @@ $(OUT)/tests/bench/steady_bench: $(OUT)/tests/bench/steady_bench.o $(OUT)/libint
 	$(LINK) $^ $(LIBS) -o $@
 
 # make bench-fleet    Compare delivery to 2000 watchers with nginx and etcd. FLEET=--help lists the rows and options.
-FLEET_TOOLS := $(addprefix $(OUT)/tests/bench/,fleet_watchers fleet_writer fleet_etcd_watchers)
+FLEET_TOOLS := $(addprefix $(OUT)/tests/bench/,fleet_watchers fleet_writer fleet_etcd_watchers fleet_nginx_clients)
 $(FLEET_TOOLS): %: %.o $(OUT)/tests/bench/fleet_content.o $(OUT)/libinternal.a
 	$(LINK) $^ $(LIBS) -o $@
 
-$(OUT)/tests/bench/fleet_etcd_watchers: private LIBS += -lnghttp2 -lssl -lcrypto
+FLEET_CONTROLS := $(addprefix $(OUT)/tests/bench/,fleet_etcd_watchers fleet_nginx_clients)
+$(FLEET_CONTROLS): $(OUT)/tests/bench/fleet_tls.o
+$(FLEET_CONTROLS): private LIBS += -lnghttp2 -lssl -lcrypto
 
 $(OUT)/tests/bench/fleet_clock.so: tests/bench/fleet_clock.c
 	@mkdir -p $(@D)
