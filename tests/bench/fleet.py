@@ -13,6 +13,14 @@ and 250 watchers share a process. In these rows, 2000 watchers, each with its ow
   catch-up  the peak memory of a node in a cold start, while one node catches up over 500,000 changes
   idle      the bytes sent to a watcher while nothing changes
   growth    both events of `delivery` with 10,000 watchers against 1000, and the peak memory of a node
+  cold-cpu  CPU of `api` in a cold start of 4000 watchers, against commit 880fe72b with its own watchers; see --before
+  syncs     500 real `sync` processes with a reload command instead of the watchers: one changed file, until all have
+            reloaded and confirmed; the memory and the connections of one
+
+In these rows, watchers with their own certificates get one file of 5 KB:
+
+  one-file  CPU of `api` for each watcher, 10,000 against 1000, and the peak memory of a node
+  one-node  18,000 watchers on a cluster of one node, and the peak memory of `api`
 
 These rows use no credentials:
 
@@ -48,20 +56,25 @@ import shutil
 import signal
 import sys
 import tempfile
+import time
 from pathlib import Path
 
+import fleet_builds
+import fleet_capacity
 import fleet_consumers
 import fleet_delivery
 import fleet_large
 import fleet_machines
 import fleet_stages
+import fleet_syncs
 from fleet_meters import enter_namespace
 from fleet_run import Run
 from rivals import systems
 from table import ROOT
 
 SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.catch_up, "idle": fleet_delivery.idle,
-               "growth": fleet_delivery.growth}
+               "growth": fleet_delivery.growth, "cold-cpu": fleet_capacity.cold_cpu,
+               "one-file": fleet_capacity.one_file, "one-node": fleet_capacity.one_node, "syncs": fleet_syncs.syncs}
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
               "stages": fleet_stages.stages,
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
@@ -76,7 +89,10 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--controls", type=lambda text: [] if text == "none" else text.split(","), default=CONTROLS,
                         help="nginx, etcd, nginx,etcd (the default), or none")
     parser.add_argument("--turns", type=int, default=1,
-                        help="repeats each comparison in alternating order, and prints the median of the ratios")
+                        help="repeats `delivery`, `cold-cpu` and `one-file` with their controls in alternating order, "
+                             "and prints the median of the ratios")
+    parser.add_argument("--before", type=lambda text: Path(text).resolve(), metavar="DIR",
+                        help="a built checkout for `cold-cpu`; default: builds 880fe72b once in build/fleet-before")
     parser.add_argument("--idle-seconds", type=float, default=300, help="how long `idle` measures; default 300")
     parser.add_argument("--real-time", action="store_true", help="`idle-log` waits, and leaves the clocks alone")
     parser.add_argument("--tools", type=lambda text: Path(text).resolve(),
@@ -102,6 +118,8 @@ def install_controls(options: argparse.Namespace) -> None:
         sys.exit("the control nginx needs the packages nginx-light and apache2-utils")
     if "etcd" in controls and not shutil.which("etcd"):
         systems.install([systems.Etcd])
+    if "cold-cpu" in options.rows:
+        options.before = options.before or fleet_builds.build_commit()
 
 
 def main() -> int:
@@ -114,11 +132,13 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="ca-fleet.", dir="/dev/shm") as folder:
         run = Run(options, Path(folder))
         for name in options.rows:
+            begin = time.monotonic()
             if name in SIGNED_ROWS:
                 SIGNED_ROWS[name](run)
             else:
                 with run.sandbox() as sandbox:
                     PLAIN_ROWS[name](fleet_consumers.Bench(sandbox, run))
+            print("(%s took %.0f s)" % (name, time.monotonic() - begin), flush=True)
         return 0 if run.is_met else 1
 
 

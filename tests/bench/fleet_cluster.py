@@ -1,16 +1,19 @@
-"""Three nodes with default settings, and a fleet of watchers that each have a certificate."""
+"""A cluster with default settings, and a fleet of watchers that each have a certificate."""
+import os
 import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
+from fleet_builds import Build
 from fleet_files import PREFIX
 from fleet_meters import Meter, Pids, Usage, count_bytes_from, peak_mb
 from fleet_processes import PATIENCE_S, Watchers, Writer
 from table import harness, pids_of
 from kit.commands import CHANGEAGENT, cli
-from kit.nodes import feature_level
+from kit.nodes import wait_level
+from kit.releases import LEVEL, start_with
 
 NAMES_PER_COMMAND = 50
 DOWN_S = 1  # how long all nodes are stopped in a restart
@@ -55,30 +58,37 @@ class Restart(NamedTuple):
 
 
 class Fleet:
-    """Has published version 0 of the files. The watchers do not run until cold_start()."""
+    """Has published version 0 of the files. The watchers do not run until join() or cold_start()."""
 
     def __init__(self, sandbox: harness.Sandbox, tools: Path, files: Path, credentials: Credentials,
-                 count: int) -> None:
+                 count: int, members: int = 3, build: Build | None = None) -> None:
+        """`build` has other servers, watchers and another command line than today's."""
         self.sandbox, self.tools, self.files, self.credentials, self.count = sandbox, tools, files, credentials, count
+        self.build = build or Build(Path(CHANGEAGENT).parent, tools, 5 if "CHANGEAGENT_BIN" in os.environ else LEVEL)
         self.watchers: Watchers | None = None
-        credentials.sign_up_to(count)
-        self.start_nodes()
-        self.command("publish", files / "0", PREFIX)
-        self.published = self.head()
         self.writers: list[Writer] = []
+        credentials.sign_up_to(count)
+        self.start_nodes(members)
+        self.publish_first()
+        self.published = self.head()
 
-    def start_nodes(self) -> None:
-        cluster, authority = self.sandbox.cluster(3, start=False), self.credentials.authority
-        ports = harness.tool.free_ports(6)
+    def start_nodes(self, members: int) -> None:
+        cluster, authority = self.sandbox.cluster(members, start=False), self.credentials.authority
+        ports = harness.tool.free_ports(2 * members)
         addresses = ["tcp://127.0.0.1:%d" % port for port in ports]
-        self.cluster, self.nodes, self.endpoints = cluster, cluster.nodes, addresses[:3]
-        for node, api, stream in zip(self.nodes, addresses, addresses[3:]):
+        self.cluster, self.nodes, self.endpoints = cluster, cluster.nodes, addresses[:members]
+        for node, api, stream in zip(self.nodes, addresses, addresses[members:]):
             cli("authority", "sign", str(authority), "server", node.name, "--public-key", node.places()["key"])
             cluster.write_config(node, cluster.members(), {"node": {"credentials": authority / (node.name + ".cred")},
                                                            "api": {"keyed_listen": api, "keyed_stream": stream}})
-        count_bytes_from(ports[:3])
-        self.leader = cluster.up()
-        harness.wait_for("feature level 5", 60, lambda: all(feature_level(node) >= 5 for node in self.nodes))
+        count_bytes_from(ports[:members])
+        start_with(str(self.build.programs), self.nodes)
+        self.leader = cluster.wait_leader(60)
+        for node in self.nodes:
+            wait_level(node, self.build.level)
+
+    def publish_first(self) -> None:
+        self.command("publish", self.files / "0", PREFIX)
 
     def head(self) -> int:
         return int(harness.ask_until(self.leader.places()["api"], "head", "head_is", consistency="linearizable")["id"])
@@ -88,7 +98,8 @@ class Fleet:
         log = Path(self.sandbox.dir, "command.log")
         log.write_text("")
         endpoints = ",".join(node.places()["api"] for node in self.nodes)
-        process = self.sandbox.run([CHANGEAGENT, *map(str, words), "-e", endpoints], stdout=log, stderr=log)
+        process = self.sandbox.run([self.build.programs / "changeagent", *map(str, words), "-e", endpoints],
+                                   stdout=log, stderr=log)
 
         def has_exited() -> bool:
             if self.watchers:
@@ -126,7 +137,7 @@ class Fleet:
 
     def start_watchers(self) -> None:
         self.watchers = Watchers(self.sandbox, self.count, lambda first, count: [
-            self.tools / "fleet_watchers", "signed", first, count, self.files, self.credentials.watchers,
+            self.build.tools / "fleet_watchers", "signed", first, count, self.files, self.credentials.watchers,
             *self.endpoints])
 
     def wait_flags(self) -> list[object]:
@@ -134,6 +145,13 @@ class Fleet:
 
     def wait_rollout(self, change: object) -> None:
         self.command("rollout", change, "--consumers", "w*", *self.wait_flags())
+
+    def join(self) -> Usage:
+        """A cold start without other clients."""
+        meter = Meter(self.pids())
+        self.start_watchers()
+        self.wait_rollout(self.published)
+        return meter.read(self.pids())
 
     def cold_start(self) -> Event:
         meter = self.begin_event()

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from table import harness
 from kit.commands import execute
 
-CLONE_NEWNET = 0x40000000
+LIBC, CLONE_NEWNET = ctypes.CDLL(None), 0x40000000
 PROCESSORS = len(os.sched_getaffinity(0))
 Pids = dict[str, list[int]]  # by kind of process
 
@@ -28,7 +28,7 @@ class Usage(NamedTuple):
 
 def enter_namespace() -> None:
     """Moves this thread into a new network namespace, whose loopback has the packet size of Ethernet."""
-    harness.check(ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0, "cannot create a network namespace; run this as root")
+    harness.check(LIBC.unshare(CLONE_NEWNET) == 0, "cannot create a network namespace; run this as root")
     execute("ip", "link", "set", "lo", "up", "mtu", "1500", code=0)
     Path("/proc/sys/net/core/somaxconn").write_text("65535")
     # The class only counts; its rate is never reached.
@@ -51,13 +51,15 @@ def bytes_sent() -> int:
     return int(re.findall(r"Sent (\d+) bytes", tc("-s class show dev lo"))[0])
 
 
+def process_cpu_s(pid: int) -> float:
+    clock = ctypes.c_int()
+    harness.check(LIBC.clock_getcpuclockid(pid, ctypes.byref(clock)) == 0, "process %d has exited" % pid)
+    return time.clock_gettime(clock.value)
+
+
 def cpu_seconds(pids: Pids) -> Counter[str]:
     """The programs that have exited, such as `publish` and `ab`, count as commands."""
-    used: Counter[str] = Counter()
-    for kind, group in pids.items():
-        for pid in group:
-            fields = Path("/proc/%d/stat" % pid).read_bytes().rsplit(b")", 1)[1].split()
-            used[kind] += (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    used: Counter[str] = Counter({kind: sum(map(process_cpu_s, group)) for kind, group in pids.items()})
     used["commands"] = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     return used
 
@@ -66,6 +68,17 @@ def peak_mb(pids: Iterable[int]) -> float:
     """The sum of the peaks, which is at least the peak of the sum. Shared libraries count once for each process."""
     return sum(int(re.findall(r"VmHWM:\s*(\d+)", Path("/proc/%d/status" % pid).read_text())[0])
                for pid in pids) * 1024 / 1e6
+
+
+def proportional_mb(pids: Iterable[int]) -> float:
+    """The current memory of these processes. A page that several share is divided among them."""
+    return sum(int(re.findall(r"Pss:\s*(\d+)", Path("/proc/%d/smaps_rollup" % pid).read_text())[0])
+               for pid in pids) * 1024 / 1e6
+
+
+def count_connections(endpoints: Iterable[str]) -> int:
+    ports = " or ".join("sport = :" + endpoint.rsplit(":", 1)[1] for endpoint in endpoints)
+    return len(execute("ss", "-Htn", "state", "established", ports, code=0).stdout.splitlines())
 
 
 class Meter:

@@ -14,11 +14,12 @@ def shares(count: int, size: int) -> list[tuple[int, int]]:
 
 
 class Watchers:
-    def __init__(self, sandbox: harness.Sandbox, count: int, argv: Callable[[int, int], list[object]]) -> None:
+    def __init__(self, sandbox: harness.Sandbox, count: int, argv: Callable[[int, int], list[object]],
+                 per_process: int = PER_PROCESS) -> None:
         """argv(first, count) returns the command of one process."""
         self.outputs: list[Path] = []
         self.processes: list[subprocess.Popen[bytes]] = []
-        for first, share in shares(count, PER_PROCESS):
+        for first, share in shares(count, per_process):
             output = Path(sandbox.dir, "watchers-%d.out" % first)
             self.outputs.append(output)
             self.processes.append(sandbox.run([str(word) for word in argv(first, share)],
@@ -36,6 +37,9 @@ class Watchers:
         """Returns true if every watcher has received this version of the files, and has compared it."""
         self.check_alive()
         return all(str(version) in output.read_text().split() for output in self.outputs)
+
+    def count_lines(self, line: str) -> int:
+        return sum(output.read_text().splitlines().count(line) for output in self.outputs)
 
     def wait_for(self, version: int) -> None:
         harness.wait_for("all watchers to have version %d" % version, PATIENCE_S, lambda: self.have(version))

@@ -64,6 +64,7 @@ class Run:
             sandbox.close(keeps)
 
     @contextlib.contextmanager
-    def fleet(self, count: int) -> Iterator[Fleet]:
+    def fleet(self, count: int, kind: type[Fleet] = Fleet, **options: Any) -> Iterator[Any]:
+        """Yields a fleet of this class, which also gets the options."""
         with self.sandbox() as sandbox:
-            yield Fleet(sandbox, self.options.tools, self.files, self.credentials, count)
+            yield kind(sandbox, self.options.tools, self.files, self.credentials, count, **options)
