@@ -15,7 +15,7 @@ and 250 watchers share a process. In these rows, 2000 watchers, each with its ow
   growth    both events of `delivery` with 10,000 watchers against 1000, and the peak memory of a node
   cold-cpu  CPU of `api` in a cold start of 4000 watchers, against commit 880fe72b with its own watchers; see --before
   syncs     500 real `sync` processes with a reload command instead of the watchers: one changed file, until all have
-            reloaded and confirmed; the memory and the connections of one
+            reloaded and confirmed; the memory and the connections of one. Their files need 1 GB in /dev/shm.
 
 In these rows, watchers with their own certificates get one file of 5 KB:
 
@@ -122,10 +122,16 @@ def install_controls(options: argparse.Namespace) -> None:
         options.before = options.before or fleet_builds.build_commit()
 
 
+def exit_once(*unused: object) -> None:
+    """A second signal, such as the one that make passes on, must not interrupt the stopping of the nodes."""
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    sys.exit(1)
+
+
 def main() -> int:
     options = read_options()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    signal.signal(signal.SIGTERM, lambda *unused: sys.exit(1))
+    signal.signal(signal.SIGTERM, exit_once)
     install_controls(options)
     enter_namespace()
     # In memory, because each file of credentials is synced.

@@ -1,8 +1,10 @@
 """The row of fleet.py in which each machine is a real `sync` process."""
 import shutil
 import statistics
+import tempfile
 import time
 from pathlib import Path
+from typing import Any
 
 from fleet_cluster import Fleet
 from fleet_delivery import print_usage
@@ -19,12 +21,16 @@ ROUNDS, CHANGED = 3, "000.conf"
 class SyncFleet(Fleet):
     """The reload of each machine copies the file that changes, which shows the version that it has run on."""
 
+    def __init__(self, *arguments: Any, homes: Path) -> None:
+        super().__init__(*arguments)
+        self.homes = homes
+
     def loaded(self, number: int) -> Path:
-        return Path(self.sandbox.dir, "loaded-%d" % number)
+        return self.homes / ("loaded-%d" % number)
 
     def sync_command(self, number: int, _: int) -> list[object]:
         name = "w%d" % number
-        return [CHANGEAGENT, "sync", PREFIX, Path(self.sandbox.dir, name), "--consumer", name,
+        return [CHANGEAGENT, "sync", PREFIX, self.homes / name, "--consumer", name,
                 "--reload", 'cp "$CHANGEAGENT_DIR/%s" %s' % (CHANGED, self.loaded(number)),
                 "--credentials", self.credentials.watchers / (name + ".cred"), "-e", ",".join(self.endpoints)]
 
@@ -44,8 +50,10 @@ class SyncFleet(Fleet):
 
 
 def syncs(run: Run) -> None:
+    """The machines keep their files in memory. On one disk, each would wait for the writes of all others."""
     count = run.scaled(500)
-    with run.fleet(count, SyncFleet) as fleet:
+    with (tempfile.TemporaryDirectory(prefix="ca-syncs.", dir="/dev/shm") as homes,
+          run.fleet(count, SyncFleet, homes=Path(homes)) as fleet):
         source = shutil.copytree(run.files / "0", Path(fleet.sandbox.dir, "source"))
         print_usage("%d sync processes, cold start" % count, fleet.join(), count)
         times = []
@@ -55,7 +63,7 @@ def syncs(run: Run) -> None:
             times.append(usage.seconds)
         pids = fleet.pids()["watchers"]
         run.state("%d syncs, one file of %d: all have reloaded and confirmed" % (count, COUNT),
-                  statistics.median(times), "s", "slowest of %d: %.2f s; all share one disk" % (ROUNDS, max(times)))
+                  statistics.median(times), "s", "slowest of %d: %.2f s; their files are in tmpfs" % (ROUNDS, max(times)))
         run.state("peak memory of one sync", max(peak_mb([pid]) for pid in pids), "MB",
                   "with shared pages divided among them: %.1f MB" % (proportional_mb(pids) / count))
         run.state("connections of one sync", count_connections(fleet.endpoints) / count, "", "three members")
