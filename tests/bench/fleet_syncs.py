@@ -63,7 +63,7 @@ def syncs(run: Run) -> None:
             times.append(usage.seconds)
         pids = fleet.pids()["watchers"]
         run.state("%d syncs, one file of %d: all have reloaded and confirmed" % (count, COUNT),
-                  statistics.median(times), "s", "slowest of %d: %.2f s; their files are in tmpfs" % (ROUNDS, max(times)))
+                  statistics.median(times), "s", "slowest of %d: %.2f s; files in tmpfs" % (ROUNDS, max(times)))
         run.state("peak memory of one sync", max(peak_mb([pid]) for pid in pids), "MB",
                   "with shared pages divided among them: %.1f MB" % (proportional_mb(pids) / count))
         run.state("connections of one sync", count_connections(fleet.endpoints) / count, "", "three members")
