@@ -18,7 +18,8 @@ ROUNDS, SAMPLES = 3, 100
 
 
 class OneFileFleet(Fleet):
-    """The watchers start with one file of 5 KB, and then get one more at a time."""
+    """The watchers start with one file of 5 KB, and then get one more at a time. They connect in waves, because these
+    rows measure a fleet that is running, and not its start."""
 
     def publish_first(self) -> None:
         self.value, self.changes = (self.files / "0" / "000.conf").read_text(), 0
@@ -27,7 +28,8 @@ class OneFileFleet(Fleet):
     def start_watchers(self) -> None:
         digest = hashlib.sha256(self.value.encode()).hexdigest()
         self.watchers = Watchers(self.sandbox, self.count, lambda first, count: [
-            self.tools / "fleet_watchers", "single", first, count, digest, self.credentials.watchers, *self.endpoints])
+            self.tools / "fleet_watchers", "single", first, count, digest, self.credentials.watchers, *self.endpoints],
+            in_waves=True)
 
     def add_file(self) -> Usage:
         """Measures until all have confirmed, and checks that all have compared the file."""

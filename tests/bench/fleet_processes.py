@@ -5,7 +5,7 @@ from pathlib import Path
 
 from table import harness
 
-PER_PROCESS, PATIENCE_S = 250, 600
+PER_PROCESS, WAVE, PATIENCE_S = 250, 500, 600
 
 
 def shares(count: int, size: int) -> list[tuple[int, int]]:
@@ -15,11 +15,15 @@ def shares(count: int, size: int) -> list[tuple[int, int]]:
 
 class Watchers:
     def __init__(self, sandbox: harness.Sandbox, count: int, argv: Callable[[int, int], list[object]],
-                 per_process: int = PER_PROCESS) -> None:
-        """argv(first, count) returns the command of one process."""
+                 per_process: int = PER_PROCESS, in_waves: bool = False) -> None:
+        """argv(first, count) returns the command of one process. With `in_waves`, a process starts only when the
+        watchers of all but the last few have printed `synced`."""
         self.outputs: list[Path] = []
         self.processes: list[subprocess.Popen[bytes]] = []
         for first, share in shares(count, per_process):
+            if in_waves:
+                harness.wait_for("the first states of the watchers", PATIENCE_S,
+                                 lambda: self.check_alive() or self.count_lines("synced") >= first - WAVE, every=0.05)
             output = Path(sandbox.dir, "watchers-%d.out" % first)
             self.outputs.append(output)
             self.processes.append(sandbox.run([str(word) for word in argv(first, share)],
