@@ -115,12 +115,12 @@ static struct presence_name *add_entry(struct presence *presence,
     return entry;
 }
 
-/* Returns false if the oldest of these names is not silent. */
+/* Returns false if the oldest of these names has not been silent for this long. */
 static bool remove_silent(struct presence *presence, const struct hash_table *names,
-                          uint64_t now_ms)
+                          uint64_t silent_ms, uint64_t now_ms)
 {
     struct presence_name *oldest = hash_table_oldest(names);
-    if (oldest == NULL || now_ms < oldest->processes[0].last_ms + PRESENCE_SILENT_MS)
+    if (oldest == NULL || now_ms < oldest->processes[0].last_ms + silent_ms)
         return false;
     remove_entry(presence, oldest);
     return true;
@@ -134,9 +134,11 @@ static bool make_room(struct presence *presence, const struct presence_heartbeat
     const struct presence_sender *sender = hash_table_find(&presence->senders, heartbeat->sender);
     uint64_t limit = NAMES_PER_CONSUMER * min_u64(heartbeat->limit, CONSUMER_SET_MAX);
     if (sender != NULL && sender->names.count >= limit)
-        return remove_silent(presence, &sender->names, now_ms);
-    if (presence->names.count < PRESENCE_NAMES_MAX ||
-        remove_silent(presence, &presence->names, now_ms))
+        return remove_silent(presence, &sender->names, PRESENCE_SILENT_MS, now_ms);
+    if (presence->names.count >= PRESENCE_NAMES_KEPT)
+        remove_silent(presence, &presence->names, PRESENCE_FORGET_MS, now_ms);
+    if (presence->names.count < presence->names_max ||
+        remove_silent(presence, &presence->names, PRESENCE_SILENT_MS, now_ms))
         return true;
     presence->since_ms = now_ms;
     return false;
@@ -157,16 +159,6 @@ static void note_process(struct presence_name *entry, uint64_t id, uint64_t now_
 }
 
 /* ---- pages ----------------------------------------------------------------------------------- */
-
-/* Every name that matches the pattern begins with this. */
-static struct span stem_of(struct span pattern)
-{
-    struct span stem = SPAN(pattern.data, 0);
-    while (stem.size < pattern.size && pattern.data[stem.size] != '*' &&
-           pattern.data[stem.size] != '?')
-        stem.size++;
-    return stem;
-}
 
 static const struct presence_name *
 first_of_page(const struct presence *presence, const struct presence_query *query, struct span stem)
@@ -202,7 +194,8 @@ static void encode_rows(const struct presence_name *entry, uint64_t now_ms,
 
 void presence_open(struct presence *presence, const uint8_t key[HASH_KEY_SIZE], uint64_t now_ms)
 {
-    *presence = (struct presence){.since_ms = now_ms, .tick_ms = now_ms};
+    *presence =
+        (struct presence){.since_ms = now_ms, .tick_ms = now_ms, .names_max = PRESENCE_NAMES_MAX};
     memcpy(presence->key, key, sizeof presence->key);
 }
 
@@ -241,7 +234,7 @@ void presence_hear(struct presence *presence, const struct presence_heartbeat *h
 void presence_list(const struct presence *presence, const struct presence_query *query,
                    uint64_t now_ms, struct presence_page *page)
 {
-    const struct span stem = stem_of(query->pattern);
+    const struct span stem = consumer_listing_stem(query->pattern);
     const struct presence_name *entry = first_of_page(presence, query, stem);
     uint64_t room =
         query->limit > 0 ? min_u64(query->limit, PRESENCE_PAGE_NAMES_MAX) : PRESENCE_PAGE_NAMES_MAX;

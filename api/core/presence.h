@@ -11,7 +11,10 @@
 #include "protocol/tables/consumer_set.h"
 
 enum {
-    PRESENCE_NAMES_MAX = 8 * CONSUMER_SET_MAX,
+    PRESENCE_NAMES_MAX = 3 * CONSUMER_SET_MAX,
+    /* A larger table forgets a name of this age for each new one, so its size follows its use. */
+    PRESENCE_NAMES_KEPT = 20000,
+    PRESENCE_FORGET_MS = 3600 * 1000,
     PRESENCE_PROCESSES_MAX = 4, /* of one name; the one that was heard longest ago is replaced */
     PRESENCE_PAGE_NAMES_MAX = 1000,
     PRESENCE_PAGE_STEPS_MAX = 16384,
@@ -25,6 +28,7 @@ struct presence {
     uint8_t key[HASH_KEY_SIZE]; /* random, for the ids */
     uint64_t since_ms;          /* nothing was missed after this time */
     uint64_t tick_ms;
+    uint64_t names_max; /* PRESENCE_NAMES_MAX */
 };
 
 struct presence_heartbeat {

@@ -83,7 +83,7 @@ static const char *explain(struct api *api, const struct pending_write *write, e
     if (def == &consumers_table &&
         api->state.settings.feature_level >= SETTINGS_LEVEL_CONSUMER_SET) {
         api->limits.reached[LIMIT_CONSUMERS] += err == ERR_LIMIT;
-        return consumer_reports_explain(err);
+        return consumer_reports_explain(err, api->state.settings.feature_level);
     }
     return def != NULL ? table_explain(def, err) : NULL;
 }

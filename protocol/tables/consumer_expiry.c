@@ -11,9 +11,21 @@ static const char *lockout_at(const struct consumer_expiry *at, const struct con
     return has_ended ? "its certificate has expired" : NULL;
 }
 
-static uint64_t end_of(const struct consumer_row *row)
+/* Dropping the last row of a block removes the block. */
+static void sweep_block(const struct consumer_expiry *at, struct consumer_set *set,
+                        struct consumer_block *block, struct bytes *updates)
 {
-    return max_u64(row->acked, row->reprieved) + row->expire_s * TABLE_NS_PER_S;
+    block->sweep_at = UINT64_MAX;
+    block->has_overdue = false;
+    for (uint32_t i = block->rows.count; i-- > 0;) {
+        const struct consumer_row *row = block->rows.at[i];
+        if (consumer_expiry_is_due(at, row))
+            consumer_set_drop(set, block->first + i, updates);
+        else if (consumer_set_expires_at(row) <= at->ts)
+            block->has_overdue = true;
+        else
+            block->sweep_at = min_u64(block->sweep_at, consumer_set_expires_at(row));
+    }
 }
 
 const char *consumer_expiry_lockout(const struct consumer_expiry *at,
@@ -24,7 +36,7 @@ const char *consumer_expiry_lockout(const struct consumer_expiry *at,
 
 bool consumer_expiry_is_due(const struct consumer_expiry *at, const struct consumer_row *row)
 {
-    uint64_t end = end_of(row);
+    uint64_t end = consumer_set_expires_at(row);
     if (row->expire_s == 0 || at->ts < end)
         return false;
     return consumer_set_is_rejection(row) ||
@@ -34,9 +46,19 @@ bool consumer_expiry_is_due(const struct consumer_expiry *at, const struct consu
 void consumer_expiry_sweep(const struct consumer_expiry *at, struct consumer_set *set,
                            struct bytes *updates)
 {
-    for (uint32_t slot = set->count; slot-- > 0;)
-        if (consumer_expiry_is_due(at, set->at[slot]))
-            consumer_set_drop(set, slot, updates);
+    if (set->swept_history != at->history)
+        consumer_expiry_reconsider(set);
+    set->swept_history = at->history;
+    for (uint32_t i = set->block_count; i-- > 0;)
+        if (set->blocks[i].sweep_at <= at->ts)
+            sweep_block(at, set, &set->blocks[i], updates);
+}
+
+void consumer_expiry_reconsider(struct consumer_set *set)
+{
+    for (uint32_t i = 0; i < set->block_count; i++)
+        if (set->blocks[i].has_overdue)
+            set->blocks[i].sweep_at = 0;
 }
 
 void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
@@ -44,12 +66,12 @@ void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
 {
     consumer_expiry_sweep(at, set, updates);
     for (uint32_t slot = 0; slot < set->count; slot++) {
-        struct consumer_row row = *set->at[slot];
-        uint64_t end = end_of(&row);
+        struct consumer_row row = *consumer_set_at(set, slot);
+        uint64_t end = consumer_set_expires_at(&row);
         if (row.expire_s == 0 || end <= at->ts || end >= ts + row.expire_s * TABLE_NS_PER_S / 2)
             continue;
         row.reprieved = ts;
         consumer_set_store(set, &row);
-        consumer_set_encode_update(set, set->at[slot]->name, updates);
+        consumer_set_encode_update(set, consumer_set_at(set, slot)->name, updates);
     }
 }

@@ -35,7 +35,8 @@ static uint32_t count_older_rows(const struct consumer_set *set, struct span own
 {
     uint32_t count = 0;
     for (uint32_t slot = 0; slot < set->count; slot++)
-        count += consumer_set_is_older_row(set->at[slot]) && is_in_unpaged(set->at[slot], owner);
+        count += consumer_set_is_older_row(consumer_set_at(set, slot)) &&
+                 is_in_unpaged(consumer_set_at(set, slot), owner);
     return count;
 }
 
@@ -44,7 +45,7 @@ static uint32_t encode_all(const struct consumer_set *set, struct span owner, st
     uint32_t count = 0;
     uint64_t room = CONSUMERS_MAX - min_u64(count_older_rows(set, owner), CONSUMERS_MAX);
     for (uint32_t slot = 0; slot < set->count && count < CONSUMERS_MAX; slot++) {
-        const struct consumer_row *row = set->at[slot];
+        const struct consumer_row *row = consumer_set_at(set, slot);
         bool needs_room = !consumer_set_is_older_row(row);
         if (!is_in_unpaged(row, owner) || (needs_room && room == 0))
             continue;
@@ -81,13 +82,19 @@ bool consumer_listing_matches(struct span pattern, struct span name)
     return at == pattern.size;
 }
 
-/* True if the pattern can match a name that `owner` owns. */
-static bool may_match_owned(struct span pattern, struct span owner)
+struct span consumer_listing_stem(struct span pattern)
 {
     struct span stem = SPAN(pattern.data, 0);
     while (stem.size < pattern.size && pattern.data[stem.size] != '*' &&
            pattern.data[stem.size] != '?')
         stem.size++;
+    return stem;
+}
+
+/* True if the pattern can match a name that `owner` owns. */
+static bool may_match_owned(struct span pattern, struct span owner)
+{
+    struct span stem = consumer_listing_stem(pattern);
     return consumers_is_owned(stem, owner) ||
            (stem.size < pattern.size && span_starts_with(owner, stem));
 }

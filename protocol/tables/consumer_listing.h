@@ -12,6 +12,9 @@ bool consumer_listing_matches(struct span pattern, struct span name);
 /* The same for a row. That of a rejection also matches by the names for which it stands. */
 bool consumer_listing_matches_row(struct span pattern, const struct consumer_row *row);
 
+/* Returns the part of a pattern before its first `*` or `?`. */
+struct span consumer_listing_stem(struct span pattern);
+
 /* Appends a row of `consumer_page_is`. `lockout` is that of consumer_expiry.h. It and `state` may
  * be NULL. */
 void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,

@@ -13,12 +13,9 @@ struct census {
 
 static struct census count_rows(const struct consumer_set *set, struct span client)
 {
-    struct census census = {0};
-    for (uint32_t slot = 0; slot < set->count; slot++) {
-        const struct consumer_row *row = set->at[slot];
-        if (!consumer_set_is_rejection(row))
-            continue;
-        census.all++;
+    struct census census = {.all = set->rejections.count};
+    for (uint32_t i = 0; i < census.all; i++) {
+        const struct consumer_row *row = set->rejections.at[i];
         if (!span_equal(consumer_rejections_client(row->name), client))
             continue;
         census.named += row->kind == CONSUMER_REJECTED;
@@ -73,8 +70,8 @@ bool consumer_rejections_remove(struct consumer_set *set, struct span name, stru
     const struct span stem = join(name, SPAN_TEXT(""), text);
     uint32_t slot = consumer_set_seek(set, stem), count = set->count;
     const struct consumer_row *known = consumer_set_find(set, name);
-    while (slot < set->count && span_starts_with(set->at[slot]->name, stem)) {
-        const struct consumer_row *row = set->at[slot];
+    while (slot < set->count && span_starts_with(consumer_set_at(set, slot)->name, stem)) {
+        const struct consumer_row *row = consumer_set_at(set, slot);
         if (consumers_is_owned(name, consumer_rejections_client(row->name)) ||
             (known != NULL && known->has_prefix && span_equal(known->prefix, row->prefix)))
             consumer_set_drop(set, slot, updates);

@@ -176,17 +176,6 @@ static struct span limited_name(const struct step *step)
     return dot != NULL && dot > name.data ? SPAN(name.data, (size_t)(dot - name.data)) : name;
 }
 
-/* Counts the consumers that `owner` owns. */
-static uint32_t count_owned(const struct consumer_set *set, struct span owner)
-{
-    uint32_t count = 0;
-    for (uint32_t slot = consumer_set_seek(set, owner);
-         slot < set->count && span_starts_with(set->at[slot]->name, owner); slot++)
-        count += !consumer_set_is_rejection(set->at[slot]) &&
-                 consumers_is_owned(set->at[slot]->name, owner);
-    return count;
-}
-
 static void sweep(const struct step *step)
 {
     const struct consumer_expiry at = {step->log->ts, step->log->history,
@@ -224,14 +213,23 @@ static enum err deny(const struct step *step)
                         "alone or followed by a dot and more");
 }
 
+static uint32_t cluster_limit(uint64_t feature_level)
+{
+    return feature_level < SETTINGS_LEVEL_MANY_CONSUMERS ? CONSUMER_SET_SMALL_MAX
+                                                         : CONSUMER_SET_MAX;
+}
+
+/* The cause is stored in a row, so its text is part of the feature level. */
 static enum err make_room(const struct step *step)
 {
     char cause[CONSUMER_FAILURE_MAX];
+    uint32_t limit = cluster_limit(step->log->feature_level);
     sweep(step);
-    if (step->set->count >= CONSUMER_SET_MAX &&
-        count_owned(step->set, SPAN_TEXT("")) >= CONSUMER_SET_MAX)
-        return reject(step, ERR_LIMIT, "the cluster has reached its limit of 10000 consumers");
-    if (count_owned(step->set, limited_name(step)) < step->origin->limit)
+    if (consumer_set_count_owned(step->set, SPAN_TEXT("")) >= limit) {
+        snprintf(cause, sizeof cause, "the cluster has reached its limit of %u consumers", limit);
+        return reject(step, ERR_LIMIT, cause);
+    }
+    if (consumer_set_count_owned(step->set, limited_name(step)) < step->origin->limit)
         return ERR_NONE;
     snprintf(cause, sizeof cause,
              "its client has reached the limit consumers=%u; sign its certificate with a higher "
@@ -372,12 +370,17 @@ bool consumer_reports_may_send(const struct consumer_report *report, struct span
            (owner.size == 0 || report->hold_s == CONSUMER_UNCHANGED);
 }
 
-const char *consumer_reports_explain(enum err err)
+const char *consumer_reports_explain(enum err err, uint64_t feature_level)
 {
-    return err != ERR_LIMIT ? table_explain(&consumers_table, err)
-                            : "this client has reached its limit of consumers, or the cluster has "
-                              "10000; remove some (`consumer list` shows which have been silent), "
-                              "or sign the certificate with --limit consumers=N";
+    if (err != ERR_LIMIT)
+        return table_explain(&consumers_table, err);
+    if (feature_level < SETTINGS_LEVEL_MANY_CONSUMERS)
+        return "this client has reached its limit of consumers, or the cluster has 10000; remove "
+               "some, or sign the certificate with --limit consumers=N; more than 10000 need "
+               "cluster.feature_level 10, so upgrade all servers";
+    return "this client has reached its limit of consumers, or the cluster has 500000; remove some "
+           "(`consumer list` shows which have been silent), or sign the certificate with --limit "
+           "consumers=N";
 }
 
 enum err consumer_reports_apply(struct consumer_set *set, struct span body,

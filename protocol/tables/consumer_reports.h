@@ -54,7 +54,7 @@ MUST_USE enum err consumer_reports_parse(struct span body, struct consumer_repor
 bool consumer_reports_may_send(const struct consumer_report *report, struct span owner);
 
 /* The message for an error of consumer_reports_apply(), or NULL. */
-const char *consumer_reports_explain(enum err err);
+const char *consumer_reports_explain(enum err err, uint64_t feature_level);
 
 /* Applies the body of an entry, and appends the updates of the rows. A consumer is not added if its
  * sender has reached its limit. That counts the names that a watcher's sender owns, from feature

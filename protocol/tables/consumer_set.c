@@ -2,6 +2,10 @@
 
 #include "common/hash.h"
 
+#include <assert.h>
+
+enum { BLOCK_ROWS_MAX = 512 };
+
 /* A saved row is this struct, little-endian, followed by the prefix and the failure. If it has
  * SAVED_EXTENSION, a struct saved_extension comes before the prefix. If it has SAVED_STATUS, a
  * struct saved_status and the detail come after that, and before the prefix. */
@@ -100,50 +104,27 @@ static struct consumer_row *copy_row(const struct consumer_row *row)
     return copy;
 }
 
-static bool has_name_at(const struct consumer_set *set, uint32_t slot, struct span name)
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+/* A search finds the first row that does not sort before the name or, with `skips_stem`, the first
+ * one after all that begin with it. */
+struct target {
+    struct span name;
+    bool skips_stem;
+};
+
+static bool is_before(const struct consumer_row *row, struct target target)
 {
-    return slot < set->count && span_equal(set->at[slot]->name, name);
+    return span_compare(row->name, target.name) < 0 ||
+           (target.skips_stem && span_starts_with(row->name, target.name));
 }
 
-static void free_row(struct consumer_set *set, uint32_t slot)
+static uint32_t list_seek(const struct consumer_order *list, struct target target)
 {
-    set->checksum -= checksum_of(set->at[slot]);
-    bytes_free(set->at[slot]);
-}
-
-static void insert_slot(struct consumer_set *set, uint32_t slot)
-{
-    if (set->count == set->capacity) {
-        set->capacity = set->capacity > 0 ? set->capacity * 2 : 16;
-        set->at = bytes_resize(set->at, set->capacity, sizeof(struct consumer_row *));
-    }
-    memmove(set->at + slot + 1, set->at + slot,
-            (set->count - slot) * sizeof(struct consumer_row *));
-    set->count++;
-}
-
-static void remove_slot(struct consumer_set *set, uint32_t slot)
-{
-    free_row(set, slot);
-    set->count--;
-    memmove(set->at + slot, set->at + slot + 1,
-            (set->count - slot) * sizeof(struct consumer_row *));
-}
-
-void consumer_set_close(struct consumer_set *set)
-{
-    for (uint32_t slot = 0; slot < set->count; slot++)
-        bytes_free(set->at[slot]);
-    bytes_free(set->at);
-    *set = (struct consumer_set){0};
-}
-
-uint32_t consumer_set_seek(const struct consumer_set *set, struct span name)
-{
-    uint32_t low = 0, high = set->count;
+    uint32_t low = 0, high = list->count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        if (span_compare(set->at[middle]->name, name) < 0)
+        if (is_before(list->at[middle], target))
             low = middle + 1;
         else
             high = middle;
@@ -151,21 +132,228 @@ uint32_t consumer_set_seek(const struct consumer_set *set, struct span name)
     return low;
 }
 
+/* Returns the row that it has replaced, or NULL. */
+static struct consumer_row *list_store(struct consumer_order *list, struct consumer_row *row)
+{
+    uint32_t at = list_seek(list, (struct target){.name = row->name});
+    if (at < list->count && span_equal(list->at[at]->name, row->name)) {
+        struct consumer_row *old = list->at[at];
+        list->at[at] = row;
+        return old;
+    }
+    if (list->count == list->capacity) {
+        list->capacity = list->capacity > 0 ? list->capacity * 2 : 16;
+        list->at = bytes_resize(list->at, list->capacity, sizeof(struct consumer_row *));
+    }
+    memmove(list->at + at + 1, list->at + at, (list->count++ - at) * sizeof(struct consumer_row *));
+    list->at[at] = row;
+    return NULL;
+}
+
+static void list_remove(struct consumer_order *list, uint32_t at)
+{
+    memmove(list->at + at, list->at + at + 1, (--list->count - at) * sizeof(struct consumer_row *));
+}
+
+/* ---- blocks ---------------------------------------------------------------------------------- */
+
+/* Returns the last block that begins before the target, or the first one. There must be one. */
+static struct consumer_block *block_before(const struct consumer_set *set, struct target target)
+{
+    uint32_t low = 1, high = set->block_count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (is_before(set->blocks[middle].rows.at[0], target))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return &set->blocks[low - 1];
+}
+
+/* Returns the block that has this slot. The last one also has the slot set->count. */
+static struct consumer_block *block_of(const struct consumer_set *set, uint32_t slot)
+{
+    uint32_t low = 1, high = set->block_count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (set->blocks[middle].first <= slot)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return &set->blocks[low - 1];
+}
+
+static uint32_t seek(const struct consumer_set *set, struct target target)
+{
+    if (set->count == 0)
+        return 0;
+    const struct consumer_block *block = block_before(set, target);
+    return block->first + list_seek(&block->rows, target);
+}
+
+static void insert_block(struct consumer_set *set, uint32_t at, struct consumer_block block)
+{
+    set->blocks = bytes_resize(set->blocks, set->block_count + 1, sizeof block);
+    memmove(set->blocks + at + 1, set->blocks + at, (set->block_count++ - at) * sizeof block);
+    set->blocks[at] = block;
+}
+
+/* Both halves keep the bounds of the whole. */
+static void split_block(struct consumer_set *set, struct consumer_block *block)
+{
+    enum { HALF = BLOCK_ROWS_MAX / 2 };
+    struct consumer_block upper = *block;
+    upper.first += HALF;
+    upper.rows.count = block->rows.count = HALF;
+    upper.rows.at = bytes_zeroed(upper.rows.capacity, sizeof(struct consumer_row *));
+    memcpy(upper.rows.at, block->rows.at + HALF, HALF * sizeof(struct consumer_row *));
+    insert_block(set, (uint32_t)(block - set->blocks) + 1, upper);
+}
+
+/* Follows the addition (1) or removal (-1) of a row of this block. */
+static void resize_block(struct consumer_set *set, struct consumer_block *block, int change)
+{
+    struct consumer_block *end = set->blocks + set->block_count;
+    set->count += (uint32_t)change;
+    for (struct consumer_block *later = block + 1; later < end; later++)
+        later->first += (uint32_t)change;
+    if (block->rows.count == BLOCK_ROWS_MAX) {
+        split_block(set, block);
+    } else if (block->rows.count == 0) {
+        bytes_free(block->rows.at);
+        memmove(block, block + 1, (size_t)(end - block - 1) * sizeof *block);
+        set->block_count--;
+    }
+}
+
+static uint64_t held_until(const struct consumer_row *row)
+{
+    return row->acked + row->hold_s * TABLE_NS_PER_S;
+}
+
+static void free_row(struct consumer_set *set, struct consumer_row *row)
+{
+    struct consumer_order *rejections = &set->rejections;
+    if (consumer_set_is_rejection(row))
+        list_remove(rejections, list_seek(rejections, (struct target){.name = row->name}));
+    set->checksum -= checksum_of(row);
+    bytes_free(row);
+}
+
+static void remove_slot(struct consumer_set *set, uint32_t slot)
+{
+    struct consumer_block *block = block_of(set, slot);
+    free_row(set, block->rows.at[slot - block->first]);
+    list_remove(&block->rows, slot - block->first);
+    resize_block(set, block, -1);
+}
+
+static bool has_name_at(const struct consumer_set *set, uint32_t slot, struct span name)
+{
+    return slot < set->count && span_equal(consumer_set_at(set, slot)->name, name);
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+void consumer_set_close(struct consumer_set *set)
+{
+    for (uint32_t i = 0; i < set->block_count; i++) {
+        const struct consumer_order *rows = &set->blocks[i].rows;
+        for (uint32_t at = 0; at < rows->count; at++)
+            bytes_free(rows->at[at]);
+        bytes_free(rows->at);
+    }
+    bytes_free(set->blocks);
+    bytes_free(set->rejections.at);
+    *set = (struct consumer_set){0};
+}
+
+const struct consumer_row *consumer_set_at(const struct consumer_set *set, uint32_t slot)
+{
+    assert(slot < set->count);
+    const struct consumer_block *block = block_of(set, slot);
+    return block->rows.at[slot - block->first];
+}
+
+uint32_t consumer_set_seek(const struct consumer_set *set, struct span name)
+{
+    return seek(set, (struct target){.name = name});
+}
+
+uint32_t consumer_set_seek_end(const struct consumer_set *set, struct span stem)
+{
+    return seek(set, (struct target){stem, true});
+}
+
+uint32_t consumer_set_next_rejection(const struct consumer_set *set, uint32_t slot)
+{
+    const struct consumer_order *list = &set->rejections;
+    if (slot >= set->count)
+        return set->count;
+    uint32_t at = list_seek(list, (struct target){.name = consumer_set_at(set, slot)->name});
+    return at < list->count ? consumer_set_seek(set, list->at[at]->name) : set->count;
+}
+
+uint32_t consumer_set_next_older_row(const struct consumer_set *set, uint32_t slot)
+{
+    while (slot < set->count) {
+        const struct consumer_block *block = block_of(set, slot);
+        if (block->has_older_rows && consumer_set_is_older_row(block->rows.at[slot - block->first]))
+            return slot;
+        slot = block->has_older_rows ? slot + 1 : block->first + block->rows.count;
+    }
+    return set->count;
+}
+
+uint32_t consumer_set_next_hold(const struct consumer_set *set, uint32_t slot, uint64_t ts)
+{
+    while (slot < set->count) {
+        const struct consumer_block *block = block_of(set, slot);
+        if (block->held_until > ts && held_until(block->rows.at[slot - block->first]) > ts)
+            return slot;
+        slot = block->held_until > ts ? slot + 1 : block->first + block->rows.count;
+    }
+    return set->count;
+}
+
+uint32_t consumer_set_count_owned(const struct consumer_set *set, struct span owner)
+{
+    SCOPED(bytes) stem = {0};
+    if (owner.size == 0)
+        return set->count - set->rejections.count;
+    bytes_append_span(&stem, owner);
+    bytes_append_span(&stem, SPAN_TEXT("."));
+    const struct target from = {.name = bytes_span(&stem)}, to = {from.name, true};
+    uint32_t rejected = list_seek(&set->rejections, to) - list_seek(&set->rejections, from);
+    const struct consumer_row *own = consumer_set_find(set, owner);
+    return seek(set, to) - seek(set, from) - rejected +
+           (own != NULL && !consumer_set_is_rejection(own));
+}
+
 const struct consumer_row *consumer_set_find(const struct consumer_set *set, struct span name)
 {
     uint32_t slot = consumer_set_seek(set, name);
-    return has_name_at(set, slot, name) ? set->at[slot] : NULL;
+    return has_name_at(set, slot, name) ? consumer_set_at(set, slot) : NULL;
 }
 
 void consumer_set_store(struct consumer_set *set, const struct consumer_row *row)
 {
     struct consumer_row *copy = copy_row(row); /* `row` may borrow from the row that it replaces */
-    uint32_t slot = consumer_set_seek(set, copy->name);
-    if (has_name_at(set, slot, copy->name))
-        free_row(set, slot);
+    if (set->count == 0)
+        insert_block(set, 0, (struct consumer_block){.sweep_at = UINT64_MAX});
+    struct consumer_block *block = block_of(set, consumer_set_seek(set, copy->name));
+    block->sweep_at = min_u64(block->sweep_at, consumer_set_expires_at(copy));
+    block->held_until = max_u64(block->held_until, held_until(copy));
+    block->has_older_rows = block->has_older_rows || consumer_set_is_older_row(copy);
+    struct consumer_row *old = list_store(&block->rows, copy);
+    if (old != NULL)
+        free_row(set, old);
     else
-        insert_slot(set, slot);
-    set->at[slot] = copy;
+        resize_block(set, block, 1);
+    if (consumer_set_is_rejection(copy))
+        list_store(&set->rejections, copy);
     set->checksum += checksum_of(copy);
 }
 
@@ -199,10 +387,8 @@ bool consumer_set_is_older_row(const struct consumer_row *row)
 
 bool consumer_set_export(const struct consumer_set *set, struct consumers *table)
 {
-    for (uint32_t slot = 0; slot < set->count; slot++) {
-        const struct consumer_row *row = set->at[slot];
-        if (!consumer_set_is_older_row(row))
-            continue;
+    for (uint32_t slot = 0; (slot = consumer_set_next_older_row(set, slot)) < set->count; slot++) {
+        const struct consumer_row *row = consumer_set_at(set, slot);
         if (table->count == CONSUMERS_MAX)
             return false;
         struct consumer *old = &table->at[table->count++];
@@ -216,11 +402,9 @@ bool consumer_set_export(const struct consumer_set *set, struct consumers *table
 uint64_t consumer_set_first_needed(const struct consumer_set *set, uint64_t ts, uint64_t first_id)
 {
     uint64_t floor = 0;
-    for (uint32_t slot = 0; slot < set->count; slot++) {
-        const struct consumer_row *row = set->at[slot];
-        uint64_t from = row->position + 1;
-        if (row->acked + row->hold_s * TABLE_NS_PER_S > ts && from >= first_id &&
-            (floor == 0 || from < floor))
+    for (uint32_t slot = 0; (slot = consumer_set_next_hold(set, slot, ts)) < set->count; slot++) {
+        uint64_t from = consumer_set_at(set, slot)->position + 1;
+        if (from >= first_id && (floor == 0 || from < floor))
             floor = from;
     }
     return floor;
@@ -300,7 +484,7 @@ void consumer_set_encode_update(const struct consumer_set *set, struct span name
 
 void consumer_set_drop(struct consumer_set *set, uint32_t slot, struct bytes *updates)
 {
-    encode_header(set->at[slot]->name, 0, updates);
+    encode_header(consumer_set_at(set, slot)->name, 0, updates);
     remove_slot(set, slot);
 }
 

@@ -9,7 +9,8 @@
 #include "protocol/tables/consumers.h"
 
 enum {
-    CONSUMER_SET_MAX = 10000,
+    CONSUMER_SET_MAX = 500000,
+    CONSUMER_SET_SMALL_MAX = 10000, /* below feature level 10 */
     CONSUMER_LONG_NAME_MAX = 128,
     CONSUMER_PREFIX_MAX = 1024,
     CONSUMER_FAILURE_MAX = 200,
@@ -50,17 +51,57 @@ static inline bool consumer_set_is_rejection(const struct consumer_row *row)
     return row->kind == CONSUMER_REJECTED || row->kind == CONSUMER_REJECTED_MANY;
 }
 
-/* A zeroed set is empty. */
-struct consumer_set {
+/* The log time at which the row expires unless consumer_expiry.h keeps it, or UINT64_MAX. */
+static inline uint64_t consumer_set_expires_at(const struct consumer_row *row)
+{
+    return row->expire_s == 0
+               ? UINT64_MAX
+               : max_u64(row->acked, row->reprieved) + row->expire_s * TABLE_NS_PER_S;
+}
+
+struct consumer_order {
     struct consumer_row **at; /* sorted by name */
     uint32_t count, capacity;
+};
+
+/* Up to a few hundred adjacent rows, and at least one. Its bounds let a search skip it. They are
+ * derived, and may be wider on one node than on another, so no result may depend on them. */
+struct consumer_block {
+    struct consumer_order rows;
+    uint64_t sweep_at;   /* no row is due before this log time, unless it is overdue */
+    uint64_t held_until; /* no row holds a change from this log time on */
+    uint32_t first;      /* the slot of its first row */
+    bool has_overdue;    /* a sweep has kept a row whose time was up */
+    bool has_older_rows;
+};
+
+/* The rows are sorted by name, and a slot is a position in that order. A zeroed set is empty. */
+struct consumer_set {
+    struct consumer_block *blocks;
+    uint32_t block_count, count;
+    struct consumer_order rejections; /* borrowed from the blocks */
+    uint64_t swept_history;           /* in which the overdue rows were kept */
     uint64_t checksum; /* of all rows, whatever the order in which they were stored */
 };
 
 void consumer_set_close(struct consumer_set *set);
 
+/* Returns the row in a slot below set->count. */
+const struct consumer_row *consumer_set_at(const struct consumer_set *set, uint32_t slot);
+
 /* Returns the slot of the first row whose name does not sort before `name`, or set->count. */
 uint32_t consumer_set_seek(const struct consumer_set *set, struct span name);
+
+/* Returns the slot after the last row whose name begins with `stem` or sorts before it. */
+uint32_t consumer_set_seek_end(const struct consumer_set *set, struct span stem);
+
+/* These return the first slot from `slot` on that has such a row, or set->count. */
+uint32_t consumer_set_next_rejection(const struct consumer_set *set, uint32_t slot);
+uint32_t consumer_set_next_older_row(const struct consumer_set *set, uint32_t slot);
+uint32_t consumer_set_next_hold(const struct consumer_set *set, uint32_t slot, uint64_t ts);
+
+/* Counts the consumers that `owner` owns, without rejections. */
+uint32_t consumer_set_count_owned(const struct consumer_set *set, struct span owner);
 
 /* Returns the row with this name, or NULL. */
 const struct consumer_row *consumer_set_find(const struct consumer_set *set, struct span name);

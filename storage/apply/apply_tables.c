@@ -51,8 +51,10 @@ enum err apply_tables_change(struct apply_tables *tables, const struct entry *en
                                       &tables->consumer_updates);
     /* Otherwise a revocation would bring back the expired names of its key. */
     const struct consumer_expiry expiry = {context->ts, context->history, &tables->revocations};
-    if (table == APPLY_TABLE_REVOCATIONS)
+    if (table == APPLY_TABLE_REVOCATIONS) {
         consumer_expiry_sweep(&expiry, &tables->consumer_set, &tables->consumer_updates);
+        consumer_expiry_reconsider(&tables->consumer_set);
+    }
     TRY(table_apply(members[table].def, (char *)tables + members[table].offset, entry->body,
                     context));
     tables->changed[table] = entry->index;
@@ -66,7 +68,8 @@ void apply_tables_move_consumers(struct apply_tables *tables, uint64_t index)
         return;
     consumer_set_import(set, &tables->consumers);
     for (uint32_t slot = 0; slot < set->count; slot++)
-        consumer_set_encode_update(set, set->at[slot]->name, &tables->consumer_updates);
+        consumer_set_encode_update(set, consumer_set_at(set, slot)->name,
+                                   &tables->consumer_updates);
     memset(&tables->consumers, 0, sizeof tables->consumers);
     tables->changed[APPLY_TABLE_CONSUMERS] = index;
 }

@@ -98,7 +98,7 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
 {
     const struct message_read_consumer_page *request = listing->request;
     for (uint32_t slot = consumer_set_seek(set, request->after); slot < set->count; slot++) {
-        const struct consumer_row *row = set->at[slot];
+        const struct consumer_row *row = consumer_set_at(set, slot);
         const char *state = NULL;
         if (!is_listed(listing, row))
             continue;

@@ -66,8 +66,9 @@ TEST(a_full_table_keeps_running_watchers_and_is_searched_in_steps)
     const struct key_prefixes readable = {.list = {.at = {SPAN_TEXT("z")}, .count = 1}};
     struct presence_query query = {.owner = SPAN_TEXT("tenant"), .readable = &readable};
     begin();
+    presence.names_max = 80000;
     hear("z", 0, 1, 1, 0);
-    for (uint32_t i = 1; i < PRESENCE_NAMES_MAX; i++)
+    for (uint32_t i = 1; i < presence.names_max; i++)
         hear((const char[]){(char)('a' + i % 8), 0}, i * 7919 % 1000000, 1, CONSUMER_SET_MAX, 0);
     hear("y", 0, 1, 1, 5);
     CHECK(count("y*") == 0 && presence.since_ms == 5);
@@ -77,9 +78,20 @@ TEST(a_full_table_keeps_running_watchers_and_is_searched_in_steps)
         query.resume = page.resume;
     }
     CHECK(page.count == 1 && page.at_end);
-    CHECK(pages == PRESENCE_NAMES_MAX / PRESENCE_PAGE_STEPS_MAX + 1);
+    CHECK(pages == presence.names_max / PRESENCE_PAGE_STEPS_MAX + 1);
     hear("y", 0, 1, 1, PRESENCE_SILENT_MS);
-    CHECK(count("y*") == 1 && presence.names.count == PRESENCE_NAMES_MAX);
+    CHECK(count("y*") == 1 && presence.names.count == presence.names_max);
+}
+
+TEST(a_large_table_grows_only_while_its_names_are_in_use)
+{
+    begin();
+    for (uint32_t number = 0; number < PRESENCE_NAMES_KEPT; number++)
+        hear("a", number, 1, CONSUMER_SET_MAX, 0);
+    hear("b", 0, 1, CONSUMER_SET_MAX, PRESENCE_FORGET_MS - 1);
+    CHECK(presence.names.count == PRESENCE_NAMES_KEPT + 1);
+    hear("b", 1, 1, CONSUMER_SET_MAX, PRESENCE_FORGET_MS);
+    CHECK(presence.names.count == PRESENCE_NAMES_KEPT + 1 && count("a.000000") == 0);
 }
 
 TEST(a_node_that_was_paused_has_not_been_listening)

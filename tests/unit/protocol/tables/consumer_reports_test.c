@@ -140,12 +140,12 @@ TEST(the_limit_of_a_client_counts_its_name_and_those_below_it)
 TEST(the_set_has_10000_rows_in_order)
 {
     char name[16];
-    for (uint32_t i = 0; i < CONSUMER_SET_MAX; i++) {
-        snprintf(name, sizeof name, "c%u", i * 37 % CONSUMER_SET_MAX);
+    for (uint32_t i = 0; i < CONSUMER_SET_SMALL_MAX; i++) {
+        snprintf(name, sizeof name, "c%u", i * 37 % CONSUMER_SET_SMALL_MAX);
         CHECK(report(name, "", 20) == ERR_NONE);
     }
-    for (uint32_t i = 1; i < CONSUMER_SET_MAX; i++)
-        CHECK(span_compare(set.at[i - 1]->name, set.at[i]->name) < 0);
+    for (uint32_t i = 1; i < CONSUMER_SET_SMALL_MAX; i++)
+        CHECK(span_compare(consumer_set_at(&set, i - 1)->name, consumer_set_at(&set, i)->name) < 0);
     CHECK(report("more", "", 20) == ERR_LIMIT && report("c5", "", 21) == ERR_NONE);
 }
 
@@ -215,8 +215,8 @@ TEST(the_rejections_of_a_client_are_bounded_and_still_match_its_names)
     }
     CHECK(set.count == CONSUMER_REJECTIONS_NAMED_MAX + 1);
     for (uint32_t slot = 0; slot < set.count; slot++) {
-        matches += consumer_listing_matches_row(SPAN_TEXT("e.600*"), set.at[slot]);
-        CHECK(!consumer_listing_matches_row(SPAN_TEXT("east.*"), set.at[slot]));
+        matches += consumer_listing_matches_row(SPAN_TEXT("e.600*"), consumer_set_at(&set, slot));
+        CHECK(!consumer_listing_matches_row(SPAN_TEXT("east.*"), consumer_set_at(&set, slot)));
     }
     CHECK(matches == 1);
 }
