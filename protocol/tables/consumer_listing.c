@@ -31,20 +31,30 @@ static bool is_in_unpaged(const struct consumer_row *row, struct span owner)
            consumers_is_owned(row->name, owner);
 }
 
+static struct consumer_slots slots_of(const struct consumer_set *set, struct span stem)
+{
+    return (struct consumer_slots){consumer_set_seek(set, stem), consumer_set_seek_end(set, stem)};
+}
+
+/* Stops at CONSUMERS_MAX + 1. */
 static uint32_t count_older_rows(const struct consumer_set *set, struct span owner)
 {
+    const struct consumer_slots owned = slots_of(set, owner);
     uint32_t count = 0;
-    for (uint32_t slot = 0; slot < set->count; slot++)
-        count += consumer_set_is_older_row(consumer_set_at(set, slot)) &&
-                 is_in_unpaged(consumer_set_at(set, slot), owner);
+    for (uint32_t slot = owned.first;
+         count <= CONSUMERS_MAX && (slot = consumer_set_next_older_row(set, slot)) < owned.end;
+         slot++)
+        count += is_in_unpaged(consumer_set_at(set, slot), owner);
     return count;
 }
 
 static uint32_t encode_all(const struct consumer_set *set, struct span owner, struct bytes *out)
 {
+    const struct consumer_slots owned = slots_of(set, owner);
     uint32_t count = 0;
     uint64_t room = CONSUMERS_MAX - min_u64(count_older_rows(set, owner), CONSUMERS_MAX);
-    for (uint32_t slot = 0; slot < set->count && count < CONSUMERS_MAX; slot++) {
+    for (uint32_t slot = owned.first; slot < owned.end && count < CONSUMERS_MAX;
+         slot = room > 0 ? slot + 1 : consumer_set_next_older_row(set, slot + 1)) {
         const struct consumer_row *row = consumer_set_at(set, slot);
         bool needs_room = !consumer_set_is_older_row(row);
         if (!is_in_unpaged(row, owner) || (needs_room && room == 0))
@@ -107,6 +117,34 @@ bool consumer_listing_matches_row(struct span pattern, const struct consumer_row
         return may_match_owned(pattern, consumer_rejections_client(row->name));
     return row->kind == CONSUMER_REJECTED &&
            consumer_listing_matches(pattern, consumer_rejections_name(row->name));
+}
+
+struct consumer_search consumer_listing_search(const struct consumer_set *set, struct span pattern)
+{
+    SCOPED(bytes) rejected = {0};
+    const struct span stem = consumer_listing_stem(pattern);
+    struct consumer_search search = {.names = slots_of(set, stem),
+                                     .shared =
+                                         slots_of(set, SPAN_TEXT(CONSUMER_REJECTIONS_SHARED_STEM))};
+    if (pattern.size == 0 || stem.size < pattern.size)
+        return search;
+    search.names.end = (uint32_t)min_u64(search.names.end, search.names.first + 1);
+    bytes_append_span(&rejected, pattern);
+    bytes_append_span(&rejected, SPAN_TEXT("@"));
+    search.rejected = slots_of(set, bytes_span(&rejected));
+    return search;
+}
+
+static uint64_t next_in(struct consumer_slots slots, uint32_t slot)
+{
+    uint64_t next = max_u64(slots.first, slot);
+    return next < slots.end ? next : UINT32_MAX;
+}
+
+uint32_t consumer_listing_next(const struct consumer_search *search, uint32_t slot)
+{
+    uint64_t rejection = min_u64(next_in(search->rejected, slot), next_in(search->shared, slot));
+    return (uint32_t)min_u64(next_in(search->names, slot), rejection);
 }
 
 void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,

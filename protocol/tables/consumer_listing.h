@@ -15,6 +15,20 @@ bool consumer_listing_matches_row(struct span pattern, const struct consumer_row
 /* Returns the part of a pattern before its first `*` or `?`. */
 struct span consumer_listing_stem(struct span pattern);
 
+struct consumer_slots {
+    uint32_t first, end;
+};
+
+/* The slots in which rows can match a pattern. It is valid until the set changes. */
+struct consumer_search {
+    struct consumer_slots names, rejected, shared;
+};
+
+struct consumer_search consumer_listing_search(const struct consumer_set *set, struct span pattern);
+
+/* Returns the first of those slots from `slot` on, or UINT32_MAX. */
+uint32_t consumer_listing_next(const struct consumer_search *search, uint32_t slot);
+
 /* Appends a row of `consumer_page_is`. `lockout` is that of consumer_expiry.h. It and `state` may
  * be NULL. */
 void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,

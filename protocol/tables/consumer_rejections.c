@@ -34,7 +34,8 @@ static struct span join(struct span name, struct span client, char text[NAME_SIZ
 static struct span shared_name(const struct consumer_rejection *rejection, char text[NAME_SIZE])
 {
     char name[16];
-    snprintf(name, sizeof name, "more-%08" PRIx32, hash_crc32c(0, rejection->prefix));
+    snprintf(name, sizeof name, CONSUMER_REJECTIONS_SHARED_STEM "%08" PRIx32,
+             hash_crc32c(0, rejection->prefix));
     return join(SPAN_TEXT(name), rejection->client, text);
 }
 

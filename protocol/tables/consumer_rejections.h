@@ -18,6 +18,9 @@ enum {
     CONSUMER_REJECTION_S = 600, /* the libraries repeat a rejected report every 180 s */
 };
 
+/* The name of a shared row begins with this. */
+#define CONSUMER_REJECTIONS_SHARED_STEM "more-"
+
 struct consumer_rejection {
     struct span name, prefix, client, cause;
     uint64_t ts;

@@ -287,15 +287,6 @@ uint32_t consumer_set_seek_end(const struct consumer_set *set, struct span stem)
     return seek(set, (struct target){stem, true});
 }
 
-uint32_t consumer_set_next_rejection(const struct consumer_set *set, uint32_t slot)
-{
-    const struct consumer_order *list = &set->rejections;
-    if (slot >= set->count)
-        return set->count;
-    uint32_t at = list_seek(list, (struct target){.name = consumer_set_at(set, slot)->name});
-    return at < list->count ? consumer_set_seek(set, list->at[at]->name) : set->count;
-}
-
 uint32_t consumer_set_next_older_row(const struct consumer_set *set, uint32_t slot)
 {
     while (slot < set->count) {
@@ -501,6 +492,11 @@ bool consumer_set_next_update(struct span *rest, struct consumer_update *update)
     update->saved = SPAN(update->name.data + header.name_size, header.saved_size);
     *rest = SPAN(rest->data + size, rest->size - size);
     return true;
+}
+
+uint32_t consumer_set_checksum_of_update(const struct consumer_update *update)
+{
+    return hash_crc32c(hash_crc32c(0, update->name), update->saved);
 }
 
 enum err consumer_set_apply_update(struct consumer_set *set, const struct consumer_update *update)

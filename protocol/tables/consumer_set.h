@@ -95,8 +95,8 @@ uint32_t consumer_set_seek(const struct consumer_set *set, struct span name);
 /* Returns the slot after the last row whose name begins with `stem` or sorts before it. */
 uint32_t consumer_set_seek_end(const struct consumer_set *set, struct span stem);
 
-/* These return the first slot from `slot` on that has such a row, or set->count. */
-uint32_t consumer_set_next_rejection(const struct consumer_set *set, uint32_t slot);
+/* These return the first slot from `slot` on with a row of consumer_set_is_older_row(), or with one
+ * whose hold has not ended at log time `ts`. If there is none, they return set->count. */
 uint32_t consumer_set_next_older_row(const struct consumer_set *set, uint32_t slot);
 uint32_t consumer_set_next_hold(const struct consumer_set *set, uint32_t slot, uint64_t ts);
 
@@ -141,6 +141,9 @@ void consumer_set_drop(struct consumer_set *set, uint32_t slot, struct bytes *up
 
 /* Takes the next update from `*rest`, and borrows its bytes. Returns false at the end. */
 bool consumer_set_next_update(struct span *rest, struct consumer_update *update);
+
+/* Returns what the row of this update adds to the checksum of a set. */
+uint32_t consumer_set_checksum_of_update(const struct consumer_update *update);
 
 /* Returns ERR_BAD_MESSAGE if the update is malformed. */
 MUST_USE enum err consumer_set_apply_update(struct consumer_set *set,

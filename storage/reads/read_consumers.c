@@ -1,11 +1,12 @@
 #include "storage/reads/read_consumers.h"
 
+#include "common/worker.h"
 #include "protocol/log/terms.h"
 #include "protocol/tables/consumer_expiry.h"
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_rejections.h"
 
-enum { PAGE_BYTES = 1 << 20 };
+enum { PAGE_BYTES = 1 << 20, ALIVE_ROWS = 4096 };
 
 struct listing {
     struct read_service *service;
@@ -97,9 +98,13 @@ static bool is_full(const struct listing *listing)
 static enum err fill_page(struct listing *listing, const struct consumer_set *set)
 {
     const struct message_read_consumer_page *request = listing->request;
-    for (uint32_t slot = consumer_set_seek(set, request->after); slot < set->count; slot++) {
+    const struct consumer_search search = consumer_listing_search(set, request->pattern);
+    for (uint32_t slot = consumer_set_seek(set, request->after);
+         (slot = consumer_listing_next(&search, slot)) < set->count; slot++) {
         const struct consumer_row *row = consumer_set_at(set, slot);
         const char *state = NULL;
+        if (slot % ALIVE_ROWS == 0)
+            worker_show_alive();
         if (!is_listed(listing, row))
             continue;
         if (is_full(listing))
@@ -111,8 +116,6 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
         consumer_listing_encode(row, consumer_expiry_lockout(&listing->expiry, row), state,
                                 &listing->rows);
         listing->reply->count++;
-        if (request->limit == 1 && span_equal(row->name, request->pattern))
-            return ERR_NONE; /* a watcher that reads its own row must not cost a scan */
     }
     listing->reply->at_end = true;
     return ERR_NONE;

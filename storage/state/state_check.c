@@ -169,11 +169,7 @@ static enum err check_tables(const struct state_check *check, struct state *stat
 {
     if (check->phase != STATE_CHECK_OUTCOMES || check->index != 0)
         return ERR_NONE;
-    struct apply_tables *tables = bytes_zeroed(1, sizeof *tables);
-    enum err err = state_tables_read(&state->store, tables);
-    apply_tables_close(tables);
-    bytes_free(tables);
-    return err;
+    return state_tables_check(&state->store);
 }
 
 /* ---- public ---------------------------------------------------------------------------------- */

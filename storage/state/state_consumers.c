@@ -1,7 +1,10 @@
 #include "storage/state/state_consumers.h"
 
+#include "common/worker.h"
 #include "protocol/tables/consumer_rejections.h"
 #include "storage/file/columns.h"
+
+enum { ALIVE_ROWS = 256 };
 
 static enum err write_row(struct store *store, sqlite3_stmt *replace, sqlite3_stmt *remove,
                           const struct consumer_update *update)
@@ -20,14 +23,17 @@ static enum err read_rows(struct store *store, sqlite3_stmt *read, struct consum
     if (!has_row || column_blob(read, 0).size != 0 || column_blob(read, 1).size != sizeof(uint64_t))
         return ERR_CORRUPT;
     uint64_t checksum = load_u64(column_blob(read, 1).data);
-    for (;;) {
+    for (uint32_t count = 0;; count++) {
         TRY(store_step(store, read, &has_row));
         if (!has_row)
-            return set->checksum == checksum ? ERR_NONE : ERR_CORRUPT;
+            return checksum == 0 ? ERR_NONE : ERR_CORRUPT;
         const struct consumer_update update = {column_blob(read, 0), column_blob(read, 1)};
-        if (set->count == CONSUMER_SET_MAX + CONSUMER_REJECTIONS_MAX ||
-            consumer_set_apply_update(set, &update) != ERR_NONE)
+        if (count == CONSUMER_SET_MAX + CONSUMER_REJECTIONS_MAX ||
+            (set != NULL && consumer_set_apply_update(set, &update) != ERR_NONE))
             return ERR_CORRUPT;
+        checksum -= consumer_set_checksum_of_update(&update);
+        if (count % ALIVE_ROWS == 0)
+            worker_show_alive();
     }
 }
 
@@ -41,8 +47,11 @@ enum err state_consumers_write(struct store *store, struct span updates, uint64_
                          " row BLOB NOT NULL) STRICT, WITHOUT ROWID"));
     TRY(store_prepare(store, "REPLACE INTO consumers VALUES(?1, ?2)", &replace));
     TRY(store_prepare(store, "DELETE FROM consumers WHERE name = ?1", &remove));
-    while (consumer_set_next_update(&updates, &update))
+    for (uint64_t count = 1; consumer_set_next_update(&updates, &update); count++) {
         TRY(write_row(store, replace, remove, &update));
+        if (count % YIELD_ROWS == 0)
+            worker_yield();
+    }
     update = (struct consumer_update){SPAN_TEXT(""), SPAN(&checksum, sizeof checksum)};
     return write_row(store, replace, remove, &update);
 }

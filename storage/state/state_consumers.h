@@ -13,7 +13,8 @@
 MUST_USE enum err state_consumers_write(struct store *store, struct span updates,
                                         uint64_t checksum);
 
-/* Reads all rows into an empty set. Returns ERR_CORRUPT if one is corrupt or missing, or ERR_IO. */
+/* Reads all rows into an empty set, or only checks them if `set` is NULL. Returns ERR_CORRUPT if
+ * one is corrupt or missing, or ERR_IO. */
 MUST_USE enum err state_consumers_read(struct store *store, struct consumer_set *set);
 
 #endif

@@ -35,12 +35,10 @@ static enum err read_row(struct store *store, sqlite3_stmt *read, struct apply_t
     return is_intact ? ERR_NONE : ERR_CORRUPT;
 }
 
-enum err state_tables_read(struct store *store, struct apply_tables *tables)
+static enum err read_rows(struct store *store, struct apply_tables *tables)
 {
     SCOPED_STATEMENT *read = NULL;
     bool row;
-    apply_tables_close(tables);
-    TRY(state_consumers_read(store, &tables->consumer_set));
     TRY(store_has_table(store, "tables", &row));
     if (!row)
         return ERR_NONE;
@@ -48,4 +46,20 @@ enum err state_tables_read(struct store *store, struct apply_tables *tables)
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         TRY(read_row(store, read, tables, (enum apply_table)table));
     return ERR_NONE;
+}
+
+enum err state_tables_read(struct store *store, struct apply_tables *tables)
+{
+    apply_tables_close(tables);
+    TRY(state_consumers_read(store, &tables->consumer_set));
+    return read_rows(store, tables);
+}
+
+enum err state_tables_check(struct store *store)
+{
+    TRY(state_consumers_read(store, NULL));
+    struct apply_tables *tables = bytes_zeroed(1, sizeof *tables);
+    enum err err = read_rows(store, tables);
+    bytes_free(tables);
+    return err;
 }

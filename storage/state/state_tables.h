@@ -17,4 +17,7 @@ MUST_USE enum err state_tables_write(struct store *store, const struct apply_tab
  * ERR_IO. */
 MUST_USE enum err state_tables_read(struct store *store, struct apply_tables *tables);
 
+/* Returns the same errors, without keeping the consumers in memory. */
+MUST_USE enum err state_tables_check(struct store *store);
+
 #endif

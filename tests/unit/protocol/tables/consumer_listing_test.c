@@ -3,6 +3,8 @@
 
 #include "tests/kit/test.h"
 
+#include <stdio.h>
+
 static bool matches(const char *pattern, const char *name)
 {
     return consumer_listing_matches(SPAN_TEXT(pattern), SPAN_TEXT(name));
@@ -27,6 +29,37 @@ TEST(a_long_name_is_in_the_unpaged_list_only_if_it_is_requested)
     CHECK(consumer_listing_encode_unpaged(&set, SPAN_TEXT("b"), name, &rows) == 0);
     consumer_set_store(&set, &(struct consumer_row){.name = SPAN(name.data, 39)});
     CHECK(consumer_listing_encode_unpaged(&set, all, all, &rows) == 1);
+}
+
+TEST(a_search_visits_every_match_and_few_other_rows)
+{
+    static const struct {
+        const char *pattern;
+        uint32_t visits;
+    } cases[] = {{"", 2002}, {"*7", 2002}, {"e.1*", 1113}, {"e.19?", 112},
+                 {"e.1", 3}, {"e.1@f", 2}, {"e.2000", 1},  {"z", 1}};
+    SCOPED(consumer_set) set = {0};
+    char name[16];
+    for (uint32_t i = 0; i < 2000; i++) {
+        snprintf(name, sizeof name, "e.%u", i);
+        consumer_set_store(&set, &(struct consumer_row){.name = SPAN_TEXT(name)});
+    }
+    consumer_set_store(
+        &set, &(struct consumer_row){.name = SPAN_TEXT("e.1@f"), .kind = CONSUMER_REJECTED});
+    consumer_set_store(&set, &(struct consumer_row){.name = SPAN_TEXT("more-00000000@e"),
+                                                    .kind = CONSUMER_REJECTED_MANY});
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        const struct span pattern = SPAN_TEXT(cases[i].pattern);
+        const struct consumer_search search = consumer_listing_search(&set, pattern);
+        uint32_t visits = 0;
+        for (uint32_t slot = 0; slot < set.count; slot++) {
+            bool is_visited = consumer_listing_next(&search, slot) == slot;
+            CHECK(is_visited ||
+                  !consumer_listing_matches_row(pattern, consumer_set_at(&set, slot)));
+            visits += is_visited;
+        }
+        CHECK(visits == cases[i].visits);
+    }
 }
 
 TEST_MAIN()

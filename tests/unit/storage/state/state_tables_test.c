@@ -120,7 +120,9 @@ TEST(only_the_changed_consumers_are_written_and_a_lost_one_is_noticed)
     uint64_t checksum = tables.consumer_set.checksum;
     CHECK(state_tables_read(&state.store, &tables) == ERR_NONE);
     CHECK(tables.consumer_set.count == 2 && tables.consumer_set.checksum == checksum);
+    CHECK(state_tables_check(&state.store) == ERR_NONE);
     CHECK(store_run(&state.store, "DELETE FROM consumers WHERE name = x'63'") == ERR_NONE);
+    CHECK(state_tables_check(&state.store) == ERR_CORRUPT);
     CHECK(state_tables_read(&state.store, &tables) == ERR_CORRUPT);
     apply_tables_close(&tables);
 }
