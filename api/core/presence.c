@@ -11,7 +11,7 @@ enum { NAMES_PER_CONSUMER = 2 };
 struct presence_sender {
     struct hash_link link;
     struct hash_table names; /* in the order in which they were heard */
-    struct bytes name;
+    uint8_t name[];
 };
 
 struct presence_process {
@@ -21,11 +21,11 @@ struct presence_process {
 struct presence_name {
     uint64_t id;
     struct span name; /* follows `next` in the same allocation */
-    struct bytes prefix;
+    uint8_t *prefix;
     struct presence_sender *sender;
     struct hash_link in_all, in_sender;
     struct presence_process processes[PRESENCE_PROCESSES_MAX]; /* the last one heard comes first */
-    uint32_t process_count, levels;
+    uint32_t process_count, levels, prefix_size;
     struct presence_name *next[];
 };
 
@@ -77,12 +77,11 @@ static void remove_entry(struct presence *presence, struct presence_name *entry)
     struct presence_sender *sender = entry->sender;
     toggle_order(presence, entry);
     unlink_entry(presence, entry);
-    bytes_close(&entry->prefix);
+    bytes_free(entry->prefix);
     bytes_free(entry);
     if (sender->names.count > 0)
         return;
     hash_table_remove(&presence->senders, &sender->link);
-    bytes_close(&sender->name);
     bytes_free(sender);
 }
 
@@ -91,9 +90,10 @@ static struct presence_sender *get_sender(struct presence *presence, struct span
     struct presence_sender *sender = hash_table_find(&presence->senders, name);
     if (sender != NULL)
         return sender;
-    sender = bytes_zeroed(1, sizeof *sender);
-    bytes_append_span(&sender->name, name);
-    hash_table_add(&presence->senders, &sender->link, bytes_span(&sender->name), sender);
+    sender = bytes_zeroed(1, sizeof *sender + name.size);
+    if (name.size > 0)
+        memcpy(sender->name, name.data, name.size);
+    hash_table_add(&presence->senders, &sender->link, SPAN(sender->name, name.size), sender);
     return sender;
 }
 
@@ -144,6 +144,16 @@ static bool make_room(struct presence *presence, const struct presence_heartbeat
     return false;
 }
 
+/* A struct bytes would double the size of an entry. */
+static void note_prefix(struct presence_name *entry, struct span prefix)
+{
+    if (prefix.size > entry->prefix_size)
+        entry->prefix = bytes_resize(entry->prefix, prefix.size, 1);
+    if (prefix.size > 0)
+        memcpy(entry->prefix, prefix.data, prefix.size);
+    entry->prefix_size = (uint32_t)prefix.size;
+}
+
 static void note_process(struct presence_name *entry, uint64_t id, uint64_t now_ms)
 {
     uint32_t slot = 0;
@@ -173,7 +183,7 @@ first_of_page(const struct presence *presence, const struct presence_query *quer
 static bool is_visible(const struct presence_query *query, const struct presence_name *entry)
 {
     return query->readable == NULL || consumers_is_owned(entry->name, query->owner) ||
-           key_prefixes_cover(query->readable, bytes_span(&entry->prefix));
+           key_prefixes_cover(query->readable, SPAN(entry->prefix, entry->prefix_size));
 }
 
 static void encode_rows(const struct presence_name *entry, uint64_t now_ms,
@@ -226,8 +236,7 @@ void presence_hear(struct presence *presence, const struct presence_heartbeat *h
     else
         return;
     link_newest(presence, entry);
-    bytes_clear(&entry->prefix);
-    bytes_append_span(&entry->prefix, heartbeat->prefix);
+    note_prefix(entry, heartbeat->prefix);
     note_process(entry, heartbeat->process, now_ms);
 }
 
