@@ -190,7 +190,7 @@ static enum err publish(struct apply_thread *thread, uint64_t first)
     thread->is_reported = false;
     bytes_clear(&thread->effects);
     bytes_clear(&thread->configs);
-    bytes_clear(&thread->consumers);
+    bytes_close(&thread->consumers);
     return err;
 }
 

@@ -7,6 +7,7 @@
 #include "storage/keys/tombstones.h"
 
 enum { YIELD_OUTCOMES = 256 }; /* they share one row (outcome_packs.h) */
+enum { ALIVE_UPDATES = 4096 };
 
 static void add_tag_use(struct state_buffer *buffer, struct span tag, uint64_t id)
 {
@@ -84,7 +85,7 @@ void state_buffer_clear(struct state_buffer *buffer)
 {
     bytes_clear(&buffer->outcomes);
     bytes_clear(&buffer->configs);
-    bytes_clear(&buffer->consumers);
+    bytes_close(&buffer->consumers);
     collection_clear(&buffer->collection, buffer->key);
     string_table_close(&buffer->tags);
     memcpy(buffer->tags.key, buffer->key, HASH_KEY_SIZE);
@@ -169,8 +170,11 @@ enum err state_buffer_update_consumers(struct state_buffer *buffer, struct span 
     struct consumer_update update;
     bytes_append_span(&buffer->consumers, updates);
     buffer->bytes += updates.size;
-    while (consumer_set_next_update(&updates, &update))
+    for (uint64_t count = 1; consumer_set_next_update(&updates, &update); count++) {
         TRY(consumer_set_apply_update(&buffer->tables.consumer_set, &update));
+        if (count % ALIVE_UPDATES == 0)
+            worker_show_alive();
+    }
     buffer->consumers_checksum = buffer->tables.consumer_set.checksum;
     return updates.size == 0 ? ERR_NONE : ERR_BAD_MESSAGE;
 }
