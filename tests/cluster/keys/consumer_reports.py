@@ -15,7 +15,7 @@ from kit.harness import check, run_tool, tool, wait_for, wait_leader
 from kit.keys import Model, expect, request, rows_of_keys, set_settings, trim, try_put
 from kit.members import add_node, words_to_add
 from kit.nodes import feature_level, one_node, wait_level
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import LEVEL7, PREVIOUS, older_programs, start_with
 from kit.retention import segments
 
 
@@ -70,7 +70,7 @@ def test_a_forgotten_deletion_leaves_a_watcher_behind(sandbox):
 
 
 def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
-    cluster, model, count = sandbox.cluster(1), Model(), 10000 if sandbox.long else 1200
+    cluster, model, count = sandbox.cluster(1), Model(), 30000 if sandbox.long else 1200
     node = wait_level(wait_leader(cluster.nodes))
     model.put(node, [("a/1", b"x")])
     report(node, "gone", position=1)
@@ -78,8 +78,6 @@ def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
     report(node, "x" * 128, prefix="a/", failure="\x1b[2J\nno", failed_at=1)
     expect_done(try_put(node, {"name": "gone"}, consumer=True))
     report_many(node, ["edge.%d" % number for number in range(count - 2)], prefix="a/", position=1)
-    if sandbox.long:
-        check(try_report(node, "more", position=1)["error"] == "E_LIMIT", "there are more than 10000")
     rows = consumer_rows(node)
     check(len(rows) == count and len(consumer_rows(node, pattern="e*.1?")) == 10, "%d rows" % len(rows))
     unpaged = expect(node, "consumers")["consumers"]
@@ -110,6 +108,32 @@ def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
     check(consumer_rows(new, **query)[0]["state"] == "behind", "it may be using changes that were lost")
     report(new, "edge.7", prefix="a/", position=1)
     check(consumer_rows(new, **query)[0]["state"] == "has", "after its report")
+
+
+def test_the_limit_of_10000_consumers_ends_when_the_last_server_is_upgraded(sandbox):
+    cluster = sandbox.cluster(start=False)
+    old, new = cluster.nodes[:2]
+    start_with(older_programs(LEVEL7), [old])
+    start_with(tool.BIN, cluster.nodes[1:])
+    wait_leader(cluster.nodes, 60)
+    for node in cluster.nodes:
+        wait_level(node, 7)
+    names = ["edge.%d" % number for number in range(10000)]
+    report_many(new, names[:5000], prefix="a/", position=0)
+    report_many(old, names[5000:], prefix="a/", position=0)
+    check(try_report(old, "edge.y", prefix="a/").get("error") == "E_LIMIT", "the older node accepts more")
+    reply = try_report(new, "edge.z", prefix="a/")
+    check(reply.get("error") == "E_LIMIT" and "upgrade all servers" in reply["detail"], "%r" % reply)
+    rows = consumer_rows(old)
+    check(len(rows) == 10002 and consumer_rows(new) == rows, "the releases have different rows")
+    old.stop()
+    old.start()
+    wait_level(old, 10)
+    report(old, "edge.y", prefix="a/")
+    report(new, "edge.z", prefix="a/")
+    for node in cluster.nodes:
+        check([row["name"] for row in consumer_rows(node) if "rejected" not in row] ==
+              sorted(names + ["edge.y", "edge.z"]), "the rows of %s" % node.name)
 
 
 def test_an_older_follower_fails_if_its_position_may_not_be_in_the_list(sandbox):
@@ -167,7 +191,7 @@ def test_a_follower_finds_its_position_while_processes_of_a_node_differ_in_relea
         check_follower(expected)
     restart("consensus")
     wait_for("feature level 5 or higher", 60,
-             lambda: re.search("event=feature_level level=[5-9]", harness.log_of(node)), every=0.02)
+             lambda: re.search("event=feature_level level=([5-9]|[1-9][0-9])", harness.log_of(node)), every=0.02)
     check_follower(4)
 
 
