@@ -1,15 +1,25 @@
 """The rows of fleet.py for the number of names, and scripts that stand in for many named watchers."""
 import contextlib
+import math
 import os
+import re
+import time
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any
 
 import msgpack
 import zmq
+from fleet_consumers import Bench
+from fleet_machines import cpu_seconds
 from table import harness
+from kit.consumers import consumer_rows
+from kit.nodes import wait_level
+from kit.releases import LEVEL
 
 PRESENCE = 1  # CA_REPORT_PRESENCE
 WINDOW = 500  # requests in flight on one connection
+SETTLE_S = 3  # storage has flushed by then
 Message = dict[str, Any]
 
 
@@ -64,3 +74,54 @@ def send_heartbeats(endpoints: Sequence[str], names: Sequence[str], prefix: str)
     """Sends one heartbeat for each name, to one of the endpoints. A name is silent 30 s later."""
     pipeline(endpoints, len(names),
              lambda number, _: {"verb": "heartbeat", "consumer": names[number], "prefix": prefix, "process": 1})
+
+
+class Growth:
+    """A cluster that gets more and more names. The figures are those of its leader at the start."""
+
+    def __init__(self, bench: Bench) -> None:
+        self.bench, self.node, self.count = bench, wait_level(bench.leader, LEVEL), 0
+        self.position = bench.write("web/", 1)
+
+    def pid(self, process: str) -> int:
+        return int(self.node.processes()[process]["pid"])
+
+    def memory_mb(self, process: str, field: str = "VmRSS") -> float:
+        status = Path("/proc/%d/status" % self.pid(process)).read_text()
+        return int(re.findall(field + r":\s*(\d+)", status)[0]) * 1024 / 1e6
+
+    def disk_bytes(self, pattern: str) -> int:
+        return sum(path.stat().st_size for path in Path(self.node.data).glob(pattern))
+
+    def grow_to(self, count: int) -> float:
+        """Returns the CPU seconds of `storage`, including its flush. This one node hears every name."""
+        names, before = host_names(self.count, count), cpu_seconds(self.pid("storage"))
+        create_names(self.bench.endpoints, names, "web/", self.position)
+        time.sleep(SETTLE_S)
+        self.count, used = count, cpu_seconds(self.pid("storage")) - before
+        send_heartbeats([self.node.places()["api"]], names, "web/")
+        return used
+
+    def describe(self) -> str:
+        return "peak %.0f MB; api %.0f MB; consensus %.0f MB; state.db and its WAL %.1f MB" % (
+            self.memory_mb("storage", "VmHWM"), self.memory_mb("api"), self.memory_mb("consensus"),
+            self.disk_bytes("state.db*") / 1e6)
+
+
+def many_names(bench: Bench) -> None:
+    growth = Growth(bench)
+    small, first, medium, large, full = (bench.scaled(count) for count in (3000, 10000, 30000, 100000, 300000))
+    used_s = {}
+    for count in small, first, medium, large, full:
+        used_s[count] = growth.grow_to(count)
+        if count in (small, medium, large):
+            bench.state("memory of storage with %d names" % count, growth.memory_mb("storage"), "MB", growth.describe())
+    bench.show("names in a cluster", len(consumer_rows(growth.node)), "", full, full, "as listed", at_least=True)
+    bench.show("memory of storage with %d names" % full, growth.memory_mb("storage"), "MB", math.inf, 200,
+               growth.describe())
+    early, late = (used_s[small] + used_s[first]) / first, used_s[full] / (full - large)
+    bench.show("CPU of storage for a new name above %d, against the first" % large, late / early, "x", 12, 7,
+               "%.1f us; the first %d: %.1f us" % (1e6 * late, first, 1e6 * early))
+    growth.node.stop()  # empties the write-ahead logs
+    bench.state("log for a report", growth.disk_bytes("log/*") // full, "B", "with names of 18 characters, unsigned")
+    bench.state("state.db with %d names" % full, growth.disk_bytes("state.db*") / 1e6, "MB", "with their outcomes")
