@@ -1,6 +1,7 @@
 #include "protocol/tables/consumer_expiry.h"
 
 #include "protocol/log/change.h"
+#include "protocol/tables/consumer_pack.h"
 
 static const char *lockout_at(const struct consumer_expiry *at, const struct consumer_row *row,
                               uint64_t ts)
@@ -18,13 +19,13 @@ static void sweep_block(const struct consumer_expiry *at, struct consumer_set *s
     block->sweep_at = UINT64_MAX;
     block->has_overdue = false;
     for (uint32_t i = block->rows.count; i-- > 0;) {
-        const struct consumer_row *row = block->rows.at[i];
-        if (consumer_expiry_is_due(at, row))
+        const struct consumer_row row = consumer_pack_row(block->rows.at[i]);
+        if (consumer_expiry_is_due(at, &row))
             consumer_set_drop(set, block->first + i, updates);
-        else if (consumer_set_expires_at(row) <= at->ts)
+        else if (consumer_set_expires_at(&row) <= at->ts)
             block->has_overdue = true;
         else
-            block->sweep_at = min_u64(block->sweep_at, consumer_set_expires_at(row));
+            block->sweep_at = min_u64(block->sweep_at, consumer_set_expires_at(&row));
     }
 }
 
@@ -66,12 +67,12 @@ void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
 {
     consumer_expiry_sweep(at, set, updates);
     for (uint32_t slot = 0; slot < set->count; slot++) {
-        struct consumer_row row = *consumer_set_at(set, slot);
+        struct consumer_row row = consumer_set_at(set, slot);
         uint64_t end = consumer_set_expires_at(&row);
         if (row.expire_s == 0 || end <= at->ts || end >= ts + row.expire_s * TABLE_NS_PER_S / 2)
             continue;
         row.reprieved = ts;
         consumer_set_store(set, &row);
-        consumer_set_encode_update(set, consumer_set_at(set, slot)->name, updates);
+        consumer_set_encode_update(set, consumer_set_at(set, slot).name, updates);
     }
 }

@@ -43,8 +43,10 @@ static uint32_t count_older_rows(const struct consumer_set *set, struct span own
     uint32_t count = 0;
     for (uint32_t slot = owned.first;
          count <= CONSUMERS_MAX && (slot = consumer_set_next_older_row(set, slot)) < owned.end;
-         slot++)
-        count += is_in_unpaged(consumer_set_at(set, slot), owner);
+         slot++) {
+        const struct consumer_row row = consumer_set_at(set, slot);
+        count += is_in_unpaged(&row, owner);
+    }
     return count;
 }
 
@@ -55,11 +57,11 @@ static uint32_t encode_all(const struct consumer_set *set, struct span owner, st
     uint64_t room = CONSUMERS_MAX - min_u64(count_older_rows(set, owner), CONSUMERS_MAX);
     for (uint32_t slot = owned.first; slot < owned.end && count < CONSUMERS_MAX;
          slot = room > 0 ? slot + 1 : consumer_set_next_older_row(set, slot + 1)) {
-        const struct consumer_row *row = consumer_set_at(set, slot);
-        bool needs_room = !consumer_set_is_older_row(row);
-        if (!is_in_unpaged(row, owner) || (needs_room && room == 0))
+        const struct consumer_row row = consumer_set_at(set, slot);
+        bool needs_room = !consumer_set_is_older_row(&row);
+        if (!is_in_unpaged(&row, owner) || (needs_room && room == 0))
             continue;
-        encode_position(row, 0, out);
+        encode_position(&row, 0, out);
         room -= needs_room;
         count++;
     }
@@ -185,10 +187,11 @@ uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct 
 {
     if (name.size == 0)
         return encode_all(set, owner, out);
-    const struct consumer_row *row = consumer_set_find(set, name);
-    if (row == NULL || consumer_set_is_rejection(row) || !consumers_is_owned(name, owner))
+    struct consumer_row row;
+    if (!consumer_set_find(set, name, &row) || consumer_set_is_rejection(&row) ||
+        !consumers_is_owned(name, owner))
         return 0;
-    encode_position(row, 0, out);
+    encode_position(&row, 0, out);
     return 1;
 }
 

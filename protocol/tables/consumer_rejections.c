@@ -1,6 +1,7 @@
 #include "protocol/tables/consumer_rejections.h"
 
 #include "common/hash.h"
+#include "protocol/tables/consumer_pack.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,8 +16,8 @@ static struct census count_rows(const struct consumer_set *set, struct span clie
 {
     struct census census = {.all = set->rejections.count};
     for (uint32_t i = 0; i < census.all; i++) {
-        const struct consumer_row *row = set->rejections.at[i];
-        if (!span_equal(consumer_rejections_client(row->name), client))
+        const struct consumer_pack *row = set->rejections.at[i];
+        if (!span_equal(consumer_rejections_client(consumer_pack_name(row)), client))
             continue;
         census.named += row->kind == CONSUMER_REJECTED;
         census.shared += row->kind == CONSUMER_REJECTED_MANY;
@@ -53,13 +54,12 @@ void consumer_rejections_add(struct consumer_set *set, const struct consumer_rej
                                .kind = CONSUMER_REJECTED};
     bool has_room =
         census.named < CONSUMER_REJECTIONS_NAMED_MAX && row.name.size <= CONSUMER_LONG_NAME_MAX;
-    if (!has_room && consumer_set_find(set, row.name) == NULL) {
+    if (!has_room && !consumer_set_has(set, row.name)) {
         row.name = shared_name(rejection, text);
         row.kind = CONSUMER_REJECTED_MANY;
         has_room = census.shared < CONSUMER_REJECTIONS_SHARED_MAX;
     }
-    if ((!has_room || census.all >= CONSUMER_REJECTIONS_MAX) &&
-        consumer_set_find(set, row.name) == NULL)
+    if ((!has_room || census.all >= CONSUMER_REJECTIONS_MAX) && !consumer_set_has(set, row.name))
         return;
     consumer_set_store(set, &row);
     consumer_set_encode_update(set, row.name, updates);
@@ -70,11 +70,12 @@ bool consumer_rejections_remove(struct consumer_set *set, struct span name, stru
     char text[NAME_SIZE];
     const struct span stem = join(name, SPAN_TEXT(""), text);
     uint32_t slot = consumer_set_seek(set, stem), count = set->count;
-    const struct consumer_row *known = consumer_set_find(set, name);
-    while (slot < set->count && span_starts_with(consumer_set_at(set, slot)->name, stem)) {
-        const struct consumer_row *row = consumer_set_at(set, slot);
-        if (consumers_is_owned(name, consumer_rejections_client(row->name)) ||
-            (known != NULL && known->has_prefix && span_equal(known->prefix, row->prefix)))
+    struct consumer_row known;
+    bool is_watcher = consumer_set_find(set, name, &known) && known.has_prefix;
+    while (slot < set->count && span_starts_with(consumer_set_at(set, slot).name, stem)) {
+        const struct consumer_row row = consumer_set_at(set, slot);
+        if (consumers_is_owned(name, consumer_rejections_client(row.name)) ||
+            (is_watcher && span_equal(known.prefix, row.prefix)))
             consumer_set_drop(set, slot, updates);
         else
             slot++;

@@ -203,8 +203,9 @@ static enum err reject(const struct step *step, enum err err, const char *cause)
 static enum err deny(const struct step *step)
 {
     sweep(step);
-    const struct consumer_row *known = consumer_set_find(step->set, step->report.name);
-    if (known != NULL && known->has_prefix && span_equal(known->prefix, step->report.prefix))
+    struct consumer_row known;
+    if (consumer_set_find(step->set, step->report.name, &known) && known.has_prefix &&
+        span_equal(known.prefix, step->report.prefix))
         return ERR_DENIED;
     return reject(step, ERR_DENIED,
                   consumers_is_owned(step->report.name, step->owner)
@@ -289,8 +290,9 @@ static enum err store(const struct step *step)
 {
     const struct consumer_report *report = &step->report;
     const struct table_context *log = step->log;
-    const struct consumer_row *known = consumer_set_find(step->set, report->name);
-    struct consumer_row row = known != NULL ? *known : (struct consumer_row){.name = report->name};
+    struct consumer_row row;
+    bool is_known = consumer_set_find(step->set, report->name, &row);
+    row.name = report->name;
     uint64_t history;
     if (!report->starting &&
         (!cursor_parse_history(report->history, &history) || history != log->history))
@@ -301,7 +303,7 @@ static enum err store(const struct step *step)
     merge(&row, report, log);
     if (!row.has_prefix && row.position + 1 < log->first_id)
         return ERR_TRUNCATED;
-    if (known == NULL)
+    if (!is_known)
         TRY(make_room(step));
     if (step->is_extended)
         extend(&row, step);

@@ -1,6 +1,7 @@
 #include "protocol/tables/consumer_set.h"
 
 #include "common/hash.h"
+#include "protocol/tables/consumer_pack.h"
 
 #include <assert.h>
 
@@ -81,29 +82,6 @@ static uint32_t checksum_of(const struct consumer_row *row)
     return hash_crc32c(hash_crc32c(crc, row->prefix), row->failure);
 }
 
-static struct span copy_string(uint8_t **to, struct span string)
-{
-    struct span copy = SPAN(*to, string.size);
-    if (string.size > 0)
-        memcpy(*to, string.data, string.size);
-    *to += string.size;
-    return copy;
-}
-
-/* The row and its strings are one allocation. */
-static struct consumer_row *copy_row(const struct consumer_row *row)
-{
-    struct consumer_row *copy = bytes_zeroed(1, sizeof *copy + row->name.size + row->prefix.size +
-                                                    row->failure.size + row->detail.size);
-    uint8_t *strings = (uint8_t *)(copy + 1);
-    *copy = *row;
-    copy->name = copy_string(&strings, row->name);
-    copy->prefix = copy_string(&strings, row->prefix);
-    copy->failure = copy_string(&strings, row->failure);
-    copy->detail = copy_string(&strings, row->detail);
-    return copy;
-}
-
 /* ---- lists ----------------------------------------------------------------------------------- */
 
 /* A search finds the first row that does not sort before the name or, with `skips_stem`, the first
@@ -113,10 +91,11 @@ struct target {
     bool skips_stem;
 };
 
-static bool is_before(const struct consumer_row *row, struct target target)
+static bool is_before(const struct consumer_pack *pack, struct target target)
 {
-    return span_compare(row->name, target.name) < 0 ||
-           (target.skips_stem && span_starts_with(row->name, target.name));
+    const struct span name = consumer_pack_name(pack);
+    return span_compare(name, target.name) < 0 ||
+           (target.skips_stem && span_starts_with(name, target.name));
 }
 
 static uint32_t list_seek(const struct consumer_order *list, struct target target)
@@ -133,26 +112,29 @@ static uint32_t list_seek(const struct consumer_order *list, struct target targe
 }
 
 /* Returns the row that it has replaced, or NULL. */
-static struct consumer_row *list_store(struct consumer_order *list, struct consumer_row *row)
+static struct consumer_pack *list_store(struct consumer_order *list, struct consumer_pack *pack)
 {
-    uint32_t at = list_seek(list, (struct target){.name = row->name});
-    if (at < list->count && span_equal(list->at[at]->name, row->name)) {
-        struct consumer_row *old = list->at[at];
-        list->at[at] = row;
+    const struct span name = consumer_pack_name(pack);
+    uint32_t at = list_seek(list, (struct target){.name = name});
+    if (at < list->count && span_equal(consumer_pack_name(list->at[at]), name)) {
+        struct consumer_pack *old = list->at[at];
+        list->at[at] = pack;
         return old;
     }
     if (list->count == list->capacity) {
         list->capacity = list->capacity > 0 ? list->capacity * 2 : 16;
-        list->at = bytes_resize(list->at, list->capacity, sizeof(struct consumer_row *));
+        list->at = bytes_resize(list->at, list->capacity, sizeof(struct consumer_pack *));
     }
-    memmove(list->at + at + 1, list->at + at, (list->count++ - at) * sizeof(struct consumer_row *));
-    list->at[at] = row;
+    memmove(list->at + at + 1, list->at + at,
+            (list->count++ - at) * sizeof(struct consumer_pack *));
+    list->at[at] = pack;
     return NULL;
 }
 
 static void list_remove(struct consumer_order *list, uint32_t at)
 {
-    memmove(list->at + at, list->at + at + 1, (--list->count - at) * sizeof(struct consumer_row *));
+    memmove(list->at + at, list->at + at + 1,
+            (--list->count - at) * sizeof(struct consumer_pack *));
 }
 
 /* ---- blocks ---------------------------------------------------------------------------------- */
@@ -207,8 +189,8 @@ static void split_block(struct consumer_set *set, struct consumer_block *block)
     struct consumer_block upper = *block;
     upper.first += HALF;
     upper.rows.count = block->rows.count = HALF;
-    upper.rows.at = bytes_zeroed(upper.rows.capacity, sizeof(struct consumer_row *));
-    memcpy(upper.rows.at, block->rows.at + HALF, HALF * sizeof(struct consumer_row *));
+    upper.rows.at = bytes_zeroed(upper.rows.capacity, sizeof(struct consumer_pack *));
+    memcpy(upper.rows.at, block->rows.at + HALF, HALF * sizeof(struct consumer_pack *));
     insert_block(set, (uint32_t)(block - set->blocks) + 1, upper);
 }
 
@@ -233,13 +215,14 @@ static uint64_t held_until(const struct consumer_row *row)
     return row->acked + row->hold_s * TABLE_NS_PER_S;
 }
 
-static void free_row(struct consumer_set *set, struct consumer_row *row)
+static void free_row(struct consumer_set *set, struct consumer_pack *pack)
 {
+    const struct consumer_row row = consumer_pack_row(pack);
     struct consumer_order *rejections = &set->rejections;
-    if (consumer_set_is_rejection(row))
-        list_remove(rejections, list_seek(rejections, (struct target){.name = row->name}));
-    set->checksum -= checksum_of(row);
-    bytes_free(row);
+    if (consumer_set_is_rejection(&row))
+        list_remove(rejections, list_seek(rejections, (struct target){.name = row.name}));
+    set->checksum -= checksum_of(&row);
+    bytes_free(pack);
 }
 
 static void remove_slot(struct consumer_set *set, uint32_t slot)
@@ -252,7 +235,7 @@ static void remove_slot(struct consumer_set *set, uint32_t slot)
 
 static bool has_name_at(const struct consumer_set *set, uint32_t slot, struct span name)
 {
-    return slot < set->count && span_equal(consumer_set_at(set, slot)->name, name);
+    return slot < set->count && span_equal(consumer_set_at(set, slot).name, name);
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
@@ -270,11 +253,11 @@ void consumer_set_close(struct consumer_set *set)
     *set = (struct consumer_set){0};
 }
 
-const struct consumer_row *consumer_set_at(const struct consumer_set *set, uint32_t slot)
+struct consumer_row consumer_set_at(const struct consumer_set *set, uint32_t slot)
 {
     assert(slot < set->count);
     const struct consumer_block *block = block_of(set, slot);
-    return block->rows.at[slot - block->first];
+    return consumer_pack_row(block->rows.at[slot - block->first]);
 }
 
 uint32_t consumer_set_seek(const struct consumer_set *set, struct span name)
@@ -291,7 +274,8 @@ uint32_t consumer_set_next_older_row(const struct consumer_set *set, uint32_t sl
 {
     while (slot < set->count) {
         const struct consumer_block *block = block_of(set, slot);
-        if (block->has_older_rows && consumer_set_is_older_row(block->rows.at[slot - block->first]))
+        const struct consumer_row row = consumer_pack_row(block->rows.at[slot - block->first]);
+        if (consumer_set_is_older_row(&row))
             return slot;
         slot = block->has_older_rows ? slot + 1 : block->first + block->rows.count;
     }
@@ -302,7 +286,8 @@ uint32_t consumer_set_next_hold(const struct consumer_set *set, uint32_t slot, u
 {
     while (slot < set->count) {
         const struct consumer_block *block = block_of(set, slot);
-        if (block->held_until > ts && held_until(block->rows.at[slot - block->first]) > ts)
+        const struct consumer_row row = consumer_pack_row(block->rows.at[slot - block->first]);
+        if (held_until(&row) > ts)
             return slot;
         slot = block->held_until > ts ? slot + 1 : block->first + block->rows.count;
     }
@@ -318,34 +303,41 @@ uint32_t consumer_set_count_owned(const struct consumer_set *set, struct span ow
     bytes_append_span(&stem, SPAN_TEXT("."));
     const struct target from = {.name = bytes_span(&stem)}, to = {from.name, true};
     uint32_t rejected = list_seek(&set->rejections, to) - list_seek(&set->rejections, from);
-    const struct consumer_row *own = consumer_set_find(set, owner);
+    struct consumer_row own;
     return seek(set, to) - seek(set, from) - rejected +
-           (own != NULL && !consumer_set_is_rejection(own));
+           (consumer_set_find(set, owner, &own) && !consumer_set_is_rejection(&own));
 }
 
-const struct consumer_row *consumer_set_find(const struct consumer_set *set, struct span name)
+bool consumer_set_find(const struct consumer_set *set, struct span name, struct consumer_row *row)
 {
     uint32_t slot = consumer_set_seek(set, name);
-    return has_name_at(set, slot, name) ? consumer_set_at(set, slot) : NULL;
+    bool is_found = has_name_at(set, slot, name);
+    *row = is_found ? consumer_set_at(set, slot) : (struct consumer_row){0};
+    return is_found;
+}
+
+bool consumer_set_has(const struct consumer_set *set, struct span name)
+{
+    return has_name_at(set, consumer_set_seek(set, name), name);
 }
 
 void consumer_set_store(struct consumer_set *set, const struct consumer_row *row)
 {
-    struct consumer_row *copy = copy_row(row); /* `row` may borrow from the row that it replaces */
+    struct consumer_pack *pack = consumer_pack_new(row);
     if (set->count == 0)
         insert_block(set, 0, (struct consumer_block){.sweep_at = UINT64_MAX});
-    struct consumer_block *block = block_of(set, consumer_set_seek(set, copy->name));
-    block->sweep_at = min_u64(block->sweep_at, consumer_set_expires_at(copy));
-    block->held_until = max_u64(block->held_until, held_until(copy));
-    block->has_older_rows = block->has_older_rows || consumer_set_is_older_row(copy);
-    struct consumer_row *old = list_store(&block->rows, copy);
+    struct consumer_block *block = block_of(set, consumer_set_seek(set, row->name));
+    block->sweep_at = min_u64(block->sweep_at, consumer_set_expires_at(row));
+    block->held_until = max_u64(block->held_until, held_until(row));
+    block->has_older_rows = block->has_older_rows || consumer_set_is_older_row(row);
+    set->checksum += checksum_of(row);
+    struct consumer_pack *old = list_store(&block->rows, pack);
     if (old != NULL)
-        free_row(set, old);
+        free_row(set, old); /* `row` may have borrowed its strings */
     else
         resize_block(set, block, 1);
-    if (consumer_set_is_rejection(copy))
-        list_store(&set->rejections, copy);
-    set->checksum += checksum_of(copy);
+    if (consumer_set_is_rejection(row))
+        list_store(&set->rejections, pack);
 }
 
 enum err consumer_set_remove(struct consumer_set *set, struct span name)
@@ -379,13 +371,13 @@ bool consumer_set_is_older_row(const struct consumer_row *row)
 bool consumer_set_export(const struct consumer_set *set, struct consumers *table)
 {
     for (uint32_t slot = 0; (slot = consumer_set_next_older_row(set, slot)) < set->count; slot++) {
-        const struct consumer_row *row = consumer_set_at(set, slot);
+        const struct consumer_row row = consumer_set_at(set, slot);
         if (table->count == CONSUMERS_MAX)
             return false;
         struct consumer *old = &table->at[table->count++];
-        *old = (struct consumer){
-            .position = row->position, .acked = row->acked, .hold_s = row->hold_s};
-        memcpy(old->name, row->name.data, row->name.size);
+        *old =
+            (struct consumer){.position = row.position, .acked = row.acked, .hold_s = row.hold_s};
+        memcpy(old->name, row.name.data, row.name.size);
     }
     return true;
 }
@@ -394,7 +386,7 @@ uint64_t consumer_set_first_needed(const struct consumer_set *set, uint64_t ts, 
 {
     uint64_t floor = 0;
     for (uint32_t slot = 0; (slot = consumer_set_next_hold(set, slot, ts)) < set->count; slot++) {
-        uint64_t from = consumer_set_at(set, slot)->position + 1;
+        uint64_t from = consumer_set_at(set, slot).position + 1;
         if (from >= first_id && (floor == 0 || from < floor))
             floor = from;
     }
@@ -452,8 +444,9 @@ static enum err take_status(struct span *rest, struct consumer_row *row)
 void consumer_set_encode_update(const struct consumer_set *set, struct span name,
                                 struct bytes *updates)
 {
-    const struct consumer_row *row = consumer_set_find(set, name);
-    if (row == NULL) {
+    struct consumer_row found;
+    const struct consumer_row *row = &found;
+    if (!consumer_set_find(set, name, &found)) {
         encode_header(name, 0, updates);
         return;
     }
@@ -475,7 +468,7 @@ void consumer_set_encode_update(const struct consumer_set *set, struct span name
 
 void consumer_set_drop(struct consumer_set *set, uint32_t slot, struct bytes *updates)
 {
-    encode_header(consumer_set_at(set, slot)->name, 0, updates);
+    encode_header(consumer_set_at(set, slot).name, 0, updates);
     remove_slot(set, slot);
 }
 
@@ -504,7 +497,8 @@ enum err consumer_set_apply_update(struct consumer_set *set, const struct consum
     struct saved_row saved;
     if (update->saved.size == 0)
         return consumer_set_remove(set, update->name) == ERR_NONE ? ERR_NONE : ERR_BAD_MESSAGE;
-    if (update->saved.size < sizeof saved || update->name.size > CONSUMER_LONG_NAME_MAX)
+    if (update->saved.size < sizeof saved || update->saved.size > UINT16_MAX ||
+        update->name.size > CONSUMER_LONG_NAME_MAX)
         return ERR_BAD_MESSAGE;
     memcpy(&saved, update->saved.data, sizeof saved);
     struct span strings =

@@ -60,7 +60,7 @@ static inline uint64_t consumer_set_expires_at(const struct consumer_row *row)
 }
 
 struct consumer_order {
-    struct consumer_row **at; /* sorted by name */
+    struct consumer_pack **at; /* sorted by name */
     uint32_t count, capacity;
 };
 
@@ -87,7 +87,7 @@ struct consumer_set {
 void consumer_set_close(struct consumer_set *set);
 
 /* Returns the row in a slot below set->count. */
-const struct consumer_row *consumer_set_at(const struct consumer_set *set, uint32_t slot);
+struct consumer_row consumer_set_at(const struct consumer_set *set, uint32_t slot);
 
 /* Returns the slot of the first row whose name does not sort before `name`, or set->count. */
 uint32_t consumer_set_seek(const struct consumer_set *set, struct span name);
@@ -103,8 +103,9 @@ uint32_t consumer_set_next_hold(const struct consumer_set *set, uint32_t slot, u
 /* Counts the consumers that `owner` owns, without rejections. */
 uint32_t consumer_set_count_owned(const struct consumer_set *set, struct span owner);
 
-/* Returns the row with this name, or NULL. */
-const struct consumer_row *consumer_set_find(const struct consumer_set *set, struct span name);
+/* Returns false, and zeroes `row`, if no row has this name. */
+bool consumer_set_find(const struct consumer_set *set, struct span name, struct consumer_row *row);
+bool consumer_set_has(const struct consumer_set *set, struct span name);
 
 /* Copies a row into the set, in place of the one with its name. */
 void consumer_set_store(struct consumer_set *set, const struct consumer_row *row);

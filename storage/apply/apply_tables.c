@@ -68,8 +68,7 @@ void apply_tables_move_consumers(struct apply_tables *tables, uint64_t index)
         return;
     consumer_set_import(set, &tables->consumers);
     for (uint32_t slot = 0; slot < set->count; slot++)
-        consumer_set_encode_update(set, consumer_set_at(set, slot)->name,
-                                   &tables->consumer_updates);
+        consumer_set_encode_update(set, consumer_set_at(set, slot).name, &tables->consumer_updates);
     memset(&tables->consumers, 0, sizeof tables->consumers);
     tables->changed[APPLY_TABLE_CONSUMERS] = index;
 }

@@ -80,13 +80,13 @@ static void log_lost_consumers(const struct apply_tables *tables, uint64_t old_f
     SCOPED(consumer_set) copy = {0};
     const struct consumer_set *set = apply_tables_consumers(tables, &copy);
     for (uint32_t slot = 0; (slot = consumer_set_next_hold(set, slot, ts)) < set->count; slot++) {
-        const struct consumer_row *consumer = consumer_set_at(set, slot);
-        if (consumer->position + 1 < old_first_id || consumer->position + 1 >= first_id)
+        const struct consumer_row consumer = consumer_set_at(set, slot);
+        if (consumer.position + 1 < old_first_id || consumer.position + 1 >= first_id)
             continue;
         char name[CONSUMER_LONG_NAME_MAX + 1] = {0};
-        memcpy(name, consumer->name.data, consumer->name.size);
+        memcpy(name, consumer.name.data, consumer.name.size);
         log_warn("consumer_overridden", kv_text("consumer", name),
-                 kv_u64("position", consumer->position), kv_u64("first_id", first_id));
+                 kv_u64("position", consumer.position), kv_u64("first_id", first_id));
     }
 }
 

@@ -101,19 +101,19 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
     const struct consumer_search search = consumer_listing_search(set, request->pattern);
     for (uint32_t slot = consumer_set_seek(set, request->after);
          (slot = consumer_listing_next(&search, slot)) < set->count; slot++) {
-        const struct consumer_row *row = consumer_set_at(set, slot);
+        const struct consumer_row row = consumer_set_at(set, slot);
         const char *state = NULL;
         if (slot % ALIVE_ROWS == 0)
             worker_show_alive();
-        if (!is_listed(listing, row))
+        if (!is_listed(listing, &row))
             continue;
         if (is_full(listing))
             return ERR_NONE;
         if (request->change > 0)
-            TRY(decide(listing, row, &state));
+            TRY(decide(listing, &row, &state));
         if (request->change > 0 && state == NULL)
             return listing->reply->count > 0 ? ERR_NONE : ERR_BUSY;
-        consumer_listing_encode(row, consumer_expiry_lockout(&listing->expiry, row), state,
+        consumer_listing_encode(&row, consumer_expiry_lockout(&listing->expiry, &row), state,
                                 &listing->rows);
         listing->reply->count++;
     }

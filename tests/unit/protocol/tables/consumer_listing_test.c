@@ -54,8 +54,8 @@ TEST(a_search_visits_every_match_and_few_other_rows)
         uint32_t visits = 0;
         for (uint32_t slot = 0; slot < set.count; slot++) {
             bool is_visited = consumer_listing_next(&search, slot) == slot;
-            CHECK(is_visited ||
-                  !consumer_listing_matches_row(pattern, consumer_set_at(&set, slot)));
+            const struct consumer_row row = consumer_set_at(&set, slot);
+            CHECK(is_visited || !consumer_listing_matches_row(pattern, &row));
             visits += is_visited;
         }
         CHECK(visits == cases[i].visits);

@@ -74,7 +74,8 @@ static enum err report_failure(const char *prefix, const char *failure, uint64_t
 
 static const struct consumer_row *row(void)
 {
-    return consumer_set_find(&copy, SPAN_TEXT("a"));
+    static struct consumer_row row;
+    return consumer_set_find(&copy, SPAN_TEXT("a"), &row) ? &row : NULL;
 }
 
 TEST(a_position_goes_back_only_if_moved_or_for_another_prefix_or_history)
@@ -145,7 +146,7 @@ TEST(the_set_has_10000_rows_in_order)
         CHECK(report(name, "", 20) == ERR_NONE);
     }
     for (uint32_t i = 1; i < CONSUMER_SET_SMALL_MAX; i++)
-        CHECK(span_compare(consumer_set_at(&set, i - 1)->name, consumer_set_at(&set, i)->name) < 0);
+        CHECK(span_compare(consumer_set_at(&set, i - 1).name, consumer_set_at(&set, i).name) < 0);
     CHECK(report("more", "", 20) == ERR_LIMIT && report("c5", "", 21) == ERR_NONE);
 }
 
@@ -175,7 +176,7 @@ static enum err report_as(const char *sender, const char *name, uint64_t expire_
 
 static bool has(const char *name)
 {
-    return consumer_set_find(&copy, SPAN_TEXT(name)) != NULL;
+    return consumer_set_has(&copy, SPAN_TEXT(name));
 }
 
 TEST(the_fields_of_level_7_are_rejected_below_it)
@@ -215,8 +216,9 @@ TEST(the_rejections_of_a_client_are_bounded_and_still_match_its_names)
     }
     CHECK(set.count == CONSUMER_REJECTIONS_NAMED_MAX + 1);
     for (uint32_t slot = 0; slot < set.count; slot++) {
-        matches += consumer_listing_matches_row(SPAN_TEXT("e.600*"), consumer_set_at(&set, slot));
-        CHECK(!consumer_listing_matches_row(SPAN_TEXT("east.*"), consumer_set_at(&set, slot)));
+        const struct consumer_row row = consumer_set_at(&set, slot);
+        matches += consumer_listing_matches_row(SPAN_TEXT("e.600*"), &row);
+        CHECK(!consumer_listing_matches_row(SPAN_TEXT("east.*"), &row));
     }
     CHECK(matches == 1);
 }

@@ -52,15 +52,15 @@ static struct walk walk(struct span owner)
     const struct consumer_expiry at = expiry();
     struct walk found = {0};
     for (uint32_t slot = 0; slot < set->count; slot++) {
-        const struct consumer_row *row = consumer_set_at(set, slot);
-        bool is_due = consumer_expiry_is_due(&at, row);
-        bool counts = !is_due && !consumer_set_is_rejection(row);
+        const struct consumer_row row = consumer_set_at(set, slot);
+        bool is_due = consumer_expiry_is_due(&at, &row);
+        bool counts = !is_due && !consumer_set_is_rejection(&row);
         found.due += is_due;
         found.all += counts;
-        found.owned += counts && consumers_is_owned(row->name, owner);
-        if (row->acked + row->hold_s * TABLE_NS_PER_S > at_log.ts &&
-            (found.first_needed == 0 || row->position + 1 < found.first_needed))
-            found.first_needed = row->position + 1;
+        found.owned += counts && consumers_is_owned(row.name, owner);
+        if (row.acked + row.hold_s * TABLE_NS_PER_S > at_log.ts &&
+            (found.first_needed == 0 || row.position + 1 < found.first_needed))
+            found.first_needed = row.position + 1;
     }
     return found;
 }
@@ -118,7 +118,7 @@ static void report(void)
         body.hold_s = draw(100);
     const struct walk before = walk(limited);
     bool is_denied = !consumers_is_owned(body.name, body.sender);
-    bool is_new = consumer_set_find(set, body.name) == NULL;
+    bool is_new = !consumer_set_has(set, body.name);
     enum err err = send_report(body, LIMIT);
     CHECK(err == (is_denied ? ERR_DENIED : is_new && before.owned >= LIMIT ? ERR_LIMIT : ERR_NONE));
     seen.limited += err == ERR_LIMIT;
@@ -138,7 +138,7 @@ static void remove_name(void)
                                                 draw_name(owners[draw(COUNT_OF(owners))], name)};
     consumer_reports_encode(&removal, &body);
     (void)change(ENTRY_CONSUMER, &body, LIMIT, 0);
-    CHECK(consumer_set_find(set, removal.name) == NULL);
+    CHECK(!consumer_set_has(set, removal.name));
 }
 
 /* The table is full, so a revocation drops earlier ones, whose names can expire again. */
@@ -165,7 +165,7 @@ static void restart(void)
     struct consumer_update update;
     uint64_t checksum = set->checksum;
     for (uint32_t slot = 0; slot < set->count; slot++)
-        consumer_set_encode_update(set, consumer_set_at(set, slot)->name, &rows);
+        consumer_set_encode_update(set, consumer_set_at(set, slot).name, &rows);
     consumer_set_close(set);
     for (struct span rest = bytes_span(&rows); consumer_set_next_update(&rest, &update);)
         CHECK(consumer_set_apply_update(set, &update) == ERR_NONE);
@@ -247,7 +247,8 @@ static enum err add(const char *name)
 
 static bool is_rejected_with(const char *name, const char *cause)
 {
-    return span_is(consumer_set_find(set, SPAN_TEXT(name))->failure, cause);
+    struct consumer_row row;
+    return consumer_set_find(set, SPAN_TEXT(name), &row) && span_is(row.failure, cause);
 }
 
 TEST(the_limit_of_the_cluster_rises_at_level_10_and_does_not_count_rejections)

@@ -1,0 +1,29 @@
+/* consumer_pack.h - PURE: a row of consumer_set.h as it is kept in memory.
+ *
+ * Most numbers of a row are zero. A pack leaves those out, which halves the size of a large set. It
+ * is never stored or sent. */
+#ifndef PROTOCOL_TABLES_CONSUMER_PACK_H
+#define PROTOCOL_TABLES_CONSUMER_PACK_H
+
+#include "protocol/tables/consumer_set.h"
+
+struct consumer_pack {
+    uint16_t name_size, prefix_size, failure_size, detail_size;
+    uint16_t numbers; /* one bit for each number that is not zero */
+    uint8_t kind;
+    bool has_prefix;
+    uint8_t data[]; /* the four strings, followed by those numbers */
+};
+
+static inline struct span consumer_pack_name(const struct consumer_pack *pack)
+{
+    return SPAN(pack->data, pack->name_size);
+}
+
+/* Copies a row whose strings have at most UINT16_MAX bytes. The caller calls bytes_free(). */
+struct consumer_pack *consumer_pack_new(const struct consumer_row *row);
+
+/* The strings are borrowed from the pack. */
+struct consumer_row consumer_pack_row(const struct consumer_pack *pack);
+
+#endif
