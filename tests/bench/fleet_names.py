@@ -11,7 +11,6 @@ from typing import Any
 import msgpack
 import zmq
 from fleet_consumers import Bench
-from fleet_machines import cpu_seconds
 from table import harness
 from kit.consumers import consumer_rows
 from kit.nodes import wait_level
@@ -86,6 +85,10 @@ class Growth:
     def pid(self, process: str) -> int:
         return int(self.node.processes()[process]["pid"])
 
+    def cpu_s(self, process: str) -> float:
+        """Reads the clock of clock_getcpuclockid(3), which includes the threads that have exited."""
+        return time.clock_gettime(~self.pid(process) << 3 | 2)
+
     def memory_mb(self, process: str, field: str = "VmRSS") -> float:
         status = Path("/proc/%d/status" % self.pid(process)).read_text()
         return int(re.findall(field + r":\s*(\d+)", status)[0]) * 1024 / 1e6
@@ -95,10 +98,10 @@ class Growth:
 
     def grow_to(self, count: int) -> float:
         """Returns the CPU seconds of `storage`, including its flush. This one node hears every name."""
-        names, before = host_names(self.count, count), cpu_seconds(self.pid("storage"))
+        names, before = host_names(self.count, count), self.cpu_s("storage")
         create_names(self.bench.endpoints, names, "web/", self.position)
         time.sleep(SETTLE_S)
-        self.count, used = count, cpu_seconds(self.pid("storage")) - before
+        self.count, used = count, self.cpu_s("storage") - before
         send_heartbeats([self.node.places()["api"]], names, "web/")
         return used
 
