@@ -29,6 +29,21 @@ static void sweep_block(const struct consumer_expiry *at, struct consumer_set *s
     }
 }
 
+/* Replacing a row does not move the blocks. */
+static void reprieve_block(const struct consumer_expiry *at, uint64_t ts, struct consumer_set *set,
+                           const struct consumer_block *block, struct bytes *updates)
+{
+    for (uint32_t i = 0; i < block->rows.count; i++) {
+        struct consumer_row row = consumer_pack_row(block->rows.at[i]);
+        uint64_t end = consumer_set_expires_at(&row);
+        if (row.expire_s == 0 || end <= at->ts || end >= ts + row.expire_s * TABLE_NS_PER_S / 2)
+            continue;
+        row.reprieved = ts;
+        consumer_set_store(set, &row);
+        consumer_set_encode_update(set, consumer_pack_name(block->rows.at[i]), updates);
+    }
+}
+
 const char *consumer_expiry_lockout(const struct consumer_expiry *at,
                                     const struct consumer_row *row)
 {
@@ -66,13 +81,7 @@ void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
                                 struct consumer_set *set, struct bytes *updates)
 {
     consumer_expiry_sweep(at, set, updates);
-    for (uint32_t slot = 0; slot < set->count; slot++) {
-        struct consumer_row row = consumer_set_at(set, slot);
-        uint64_t end = consumer_set_expires_at(&row);
-        if (row.expire_s == 0 || end <= at->ts || end >= ts + row.expire_s * TABLE_NS_PER_S / 2)
-            continue;
-        row.reprieved = ts;
-        consumer_set_store(set, &row);
-        consumer_set_encode_update(set, consumer_set_at(set, slot).name, updates);
-    }
+    for (uint32_t i = 0; i < set->block_count; i++)
+        if (set->blocks[i].sweep_at != UINT64_MAX)
+            reprieve_block(at, ts, set, &set->blocks[i], updates);
 }
