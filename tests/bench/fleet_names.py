@@ -3,6 +3,7 @@ import contextlib
 import math
 import os
 import re
+import sqlite3
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -96,6 +97,13 @@ class Growth:
     def disk_bytes(self, pattern: str) -> int:
         return sum(path.stat().st_size for path in Path(self.node.data).glob(pattern))
 
+    def checkpoint(self) -> None:
+        """Stops the node, and moves its write-ahead logs into their files."""
+        self.node.stop()
+        for path in Path(self.node.data).glob("**/*.db-wal"):
+            with contextlib.closing(sqlite3.connect(path.with_suffix(".db"))) as database:
+                database.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+
     def grow_to(self, count: int) -> float:
         """Returns the CPU seconds of `storage`, including its flush. This one node hears every name."""
         names, before = host_names(self.count, count), self.cpu_s("storage")
@@ -125,6 +133,6 @@ def many_names(bench: Bench) -> None:
     early, late = (used_s[small] + used_s[first]) / first, used_s[full] / (full - large)
     bench.show("CPU of storage for a new name above %d, against the first" % large, late / early, "x", 12, 7,
                "%.1f us; the first %d: %.1f us" % (1e6 * late, first, 1e6 * early))
-    growth.node.stop()  # empties the write-ahead logs
+    growth.checkpoint()
     bench.state("log for a report", growth.disk_bytes("log/*") // full, "B", "with names of 18 characters, unsigned")
     bench.state("state.db with %d names" % full, growth.disk_bytes("state.db*") / 1e6, "MB", "with their outcomes")
