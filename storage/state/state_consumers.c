@@ -47,11 +47,8 @@ enum err state_consumers_write(struct store *store, struct span updates, uint64_
                          " row BLOB NOT NULL) STRICT, WITHOUT ROWID"));
     TRY(store_prepare(store, "REPLACE INTO consumers VALUES(?1, ?2)", &replace));
     TRY(store_prepare(store, "DELETE FROM consumers WHERE name = ?1", &remove));
-    for (uint64_t count = 1; consumer_set_next_update(&updates, &update); count++) {
+    while (consumer_set_next_update(&updates, &update))
         TRY(write_row(store, replace, remove, &update));
-        if (count % YIELD_ROWS == 0)
-            worker_yield();
-    }
     update = (struct consumer_update){SPAN_TEXT(""), SPAN(&checksum, sizeof checksum)};
     return write_row(store, replace, remove, &update);
 }
