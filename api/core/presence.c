@@ -11,7 +11,7 @@ enum { NAMES_PER_CONSUMER = 2 };
 struct presence_sender {
     struct hash_link link;
     struct hash_table names; /* in the order in which they were heard */
-    struct bytes name;
+    uint8_t name[];
 };
 
 struct presence_process {
@@ -21,11 +21,11 @@ struct presence_process {
 struct presence_name {
     uint64_t id;
     struct span name; /* follows `next` in the same allocation */
-    struct bytes prefix;
+    uint8_t *prefix;
     struct presence_sender *sender;
     struct hash_link in_all, in_sender;
     struct presence_process processes[PRESENCE_PROCESSES_MAX]; /* the last one heard comes first */
-    uint32_t process_count, levels;
+    uint32_t process_count, levels, prefix_size;
     struct presence_name *next[];
 };
 
@@ -77,12 +77,11 @@ static void remove_entry(struct presence *presence, struct presence_name *entry)
     struct presence_sender *sender = entry->sender;
     toggle_order(presence, entry);
     unlink_entry(presence, entry);
-    bytes_close(&entry->prefix);
+    bytes_free(entry->prefix);
     bytes_free(entry);
     if (sender->names.count > 0)
         return;
     hash_table_remove(&presence->senders, &sender->link);
-    bytes_close(&sender->name);
     bytes_free(sender);
 }
 
@@ -91,9 +90,10 @@ static struct presence_sender *get_sender(struct presence *presence, struct span
     struct presence_sender *sender = hash_table_find(&presence->senders, name);
     if (sender != NULL)
         return sender;
-    sender = bytes_zeroed(1, sizeof *sender);
-    bytes_append_span(&sender->name, name);
-    hash_table_add(&presence->senders, &sender->link, bytes_span(&sender->name), sender);
+    sender = bytes_zeroed(1, sizeof *sender + name.size);
+    if (name.size > 0)
+        memcpy(sender->name, name.data, name.size);
+    hash_table_add(&presence->senders, &sender->link, SPAN(sender->name, name.size), sender);
     return sender;
 }
 
@@ -115,12 +115,12 @@ static struct presence_name *add_entry(struct presence *presence,
     return entry;
 }
 
-/* Returns false if the oldest of these names is not silent. */
+/* Returns false if the oldest of these names has not been silent for this long. */
 static bool remove_silent(struct presence *presence, const struct hash_table *names,
-                          uint64_t now_ms)
+                          uint64_t silent_ms, uint64_t now_ms)
 {
     struct presence_name *oldest = hash_table_oldest(names);
-    if (oldest == NULL || now_ms < oldest->processes[0].last_ms + PRESENCE_SILENT_MS)
+    if (oldest == NULL || now_ms < oldest->processes[0].last_ms + silent_ms)
         return false;
     remove_entry(presence, oldest);
     return true;
@@ -134,12 +134,24 @@ static bool make_room(struct presence *presence, const struct presence_heartbeat
     const struct presence_sender *sender = hash_table_find(&presence->senders, heartbeat->sender);
     uint64_t limit = NAMES_PER_CONSUMER * min_u64(heartbeat->limit, CONSUMER_SET_MAX);
     if (sender != NULL && sender->names.count >= limit)
-        return remove_silent(presence, &sender->names, now_ms);
-    if (presence->names.count < PRESENCE_NAMES_MAX ||
-        remove_silent(presence, &presence->names, now_ms))
+        return remove_silent(presence, &sender->names, PRESENCE_SILENT_MS, now_ms);
+    if (presence->names.count >= PRESENCE_NAMES_KEPT)
+        remove_silent(presence, &presence->names, PRESENCE_FORGET_MS, now_ms);
+    if (presence->names.count < presence->names_max ||
+        remove_silent(presence, &presence->names, PRESENCE_SILENT_MS, now_ms))
         return true;
     presence->since_ms = now_ms;
     return false;
+}
+
+/* A struct bytes would double the size of an entry. */
+static void note_prefix(struct presence_name *entry, struct span prefix)
+{
+    if (prefix.size > entry->prefix_size)
+        entry->prefix = bytes_resize(entry->prefix, prefix.size, 1);
+    if (prefix.size > 0)
+        memcpy(entry->prefix, prefix.data, prefix.size);
+    entry->prefix_size = (uint32_t)prefix.size;
 }
 
 static void note_process(struct presence_name *entry, uint64_t id, uint64_t now_ms)
@@ -158,16 +170,6 @@ static void note_process(struct presence_name *entry, uint64_t id, uint64_t now_
 
 /* ---- pages ----------------------------------------------------------------------------------- */
 
-/* Every name that matches the pattern begins with this. */
-static struct span stem_of(struct span pattern)
-{
-    struct span stem = SPAN(pattern.data, 0);
-    while (stem.size < pattern.size && pattern.data[stem.size] != '*' &&
-           pattern.data[stem.size] != '?')
-        stem.size++;
-    return stem;
-}
-
 static const struct presence_name *
 first_of_page(const struct presence *presence, const struct presence_query *query, struct span stem)
 {
@@ -181,7 +183,7 @@ first_of_page(const struct presence *presence, const struct presence_query *quer
 static bool is_visible(const struct presence_query *query, const struct presence_name *entry)
 {
     return query->readable == NULL || consumers_is_owned(entry->name, query->owner) ||
-           key_prefixes_cover(query->readable, bytes_span(&entry->prefix));
+           key_prefixes_cover(query->readable, SPAN(entry->prefix, entry->prefix_size));
 }
 
 static void encode_rows(const struct presence_name *entry, uint64_t now_ms,
@@ -202,7 +204,8 @@ static void encode_rows(const struct presence_name *entry, uint64_t now_ms,
 
 void presence_open(struct presence *presence, const uint8_t key[HASH_KEY_SIZE], uint64_t now_ms)
 {
-    *presence = (struct presence){.since_ms = now_ms, .tick_ms = now_ms};
+    *presence =
+        (struct presence){.since_ms = now_ms, .tick_ms = now_ms, .names_max = PRESENCE_NAMES_MAX};
     memcpy(presence->key, key, sizeof presence->key);
 }
 
@@ -233,15 +236,14 @@ void presence_hear(struct presence *presence, const struct presence_heartbeat *h
     else
         return;
     link_newest(presence, entry);
-    bytes_clear(&entry->prefix);
-    bytes_append_span(&entry->prefix, heartbeat->prefix);
+    note_prefix(entry, heartbeat->prefix);
     note_process(entry, heartbeat->process, now_ms);
 }
 
 void presence_list(const struct presence *presence, const struct presence_query *query,
                    uint64_t now_ms, struct presence_page *page)
 {
-    const struct span stem = stem_of(query->pattern);
+    const struct span stem = consumer_listing_stem(query->pattern);
     const struct presence_name *entry = first_of_page(presence, query, stem);
     uint64_t room =
         query->limit > 0 ? min_u64(query->limit, PRESENCE_PAGE_NAMES_MAX) : PRESENCE_PAGE_NAMES_MAX;

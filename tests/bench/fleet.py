@@ -27,6 +27,7 @@ These rows use no credentials:
   rollout   2000 named watchers: `publish --wait-for` of a few bytes, beside one watcher. Then the same fleet idle:
             log entries a second and CPU of the busiest node, beside no watchers.
   stages    200 `sync` processes: three stages without a bake beside `publish --wait-for`, both less health intervals
+  names     300,000 names, reported by a script: memory, disk, and the CPU of `storage` for a new name
   reads     a read from a Python and a Node mirror of 1000 keys, beside the language's own dictionary
   switch    one changed file among 10,000, from the put until `sync` has switched, beside `cp -al` and sync(1)
   memory    peak resident memory of `sync` for a million keys and one later change, beside one key. The directory needs
@@ -65,6 +66,7 @@ import fleet_consumers
 import fleet_delivery
 import fleet_large
 import fleet_machines
+import fleet_names
 import fleet_stages
 import fleet_syncs
 from fleet_meters import enter_namespace
@@ -76,7 +78,7 @@ SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.c
                "growth": fleet_delivery.growth, "cold-cpu": fleet_capacity.cold_cpu,
                "one-file": fleet_capacity.one_file, "one-node": fleet_capacity.one_node, "syncs": fleet_syncs.syncs}
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
-              "stages": fleet_stages.stages,
+              "stages": fleet_stages.stages, "names": fleet_names.many_names,
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
               "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines}
