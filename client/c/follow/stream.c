@@ -479,6 +479,7 @@ enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *optio
     struct ca_follow *follow = calloc(1, sizeof *follow);
     if (follow == NULL)
         return client_fail(ca, CA_NOMEM, ERR_NOMEM, NULL);
+    home_end(ca); /* a follower moves among the streams of all nodes */
     follow->ca = ca;
     follow->slot = CLIENT_ANY;
     follow->tried = ca->endpoints.count - 1;

@@ -56,6 +56,9 @@ static void on_up(void *owner, struct conn *conn)
     struct ca *ca = owner;
     struct node *node = conn->user;
     node->hello_ms = node->hello_repeats = 0;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
+        if (ca->endpoints.at[slot].is_closed) /* the cluster key may have been replaced */
+            memcpy(ca->nodes[slot].conn.server_key, conn->server_key, KEY_SIZE);
     ca->progress_ms = conn->received_ms;
     ca->tick_due_ms = 0;
 }

@@ -12,6 +12,7 @@
 #include "client/c/nodes/endpoints.h"
 #include "client/c/nodes/fallback.h"
 #include "client/c/nodes/history_survey.h"
+#include "client/c/nodes/home.h"
 #include "client/c/nodes/node_list.h"
 #include "client/c/handle/patience.h"
 #include "client/c/nodes/srv_name.h"
@@ -20,6 +21,7 @@
 #include "client/c/handle/txid.h"
 #include "client/c/handle/log_limit.h"
 #include "client/c/handle/wait_log.h"
+#include "common/hash.h"
 #include "protocol/log/change.h"
 #include "protocol/net/rpc.h"
 #include "protocol/net/sub_socket.h"
@@ -60,6 +62,7 @@ struct client_request {
     uint64_t patience_ms;
     struct patience patience;
     uint64_t first_deadline_ms; /* when its time was first over while it was unsent; 0: never */
+    uint64_t retried_ms;        /* when it first wanted another node; see home.h */
     bool is_held;               /* it is unsent, and its time was extended at the last look */
     bool is_background;         /* no call waits for it, so its timeout always counts silence */
     uint32_t *page_bytes;       /* of its watch or follower; see page_size.h. NULL: it has none */
@@ -86,6 +89,10 @@ struct node {
     uint32_t hello_repeats;           /* since the last answer */
     uint64_t used_ms, asked_ms;       /* see standby.h */
     bool is_standby;
+    /* These four are for home.h. */
+    uint64_t waiting_ms; /* when it was opened, or last ready */
+    uint64_t avoided_until_ms, needed_until_ms;
+    bool has_watched;              /* on this connection */
     char cluster[36], history[20]; /* from its last reply to hello */
     bool is_retired;
 };
@@ -109,6 +116,8 @@ struct ca {
     struct node *nodes; /* in the order given to ca_open, as `endpoints`; then those found later */
     struct srv_name srv;
     struct endpoints endpoints;
+    struct home home;
+    uint8_t seed[HASH_KEY_SIZE]; /* for the order of the endpoints */
     struct curve_keys_text keys; /* the keys as texts, which key_texts contains; then as bytes */
     char key_texts[3][48];
     struct keys own_keys;

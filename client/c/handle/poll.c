@@ -98,7 +98,7 @@ static uint64_t due_ms_of(const struct ca *ca, const struct client_request *requ
     const struct attempt *attempt = &request->attempt;
     uint64_t due_ms = attempt->due_ms;
     if (attempt->state == ATTEMPT_READY) {
-        bool is_resolving = ca->srv.lookup != NULL || ca->nodes[0].fallback != NULL;
+        bool is_resolving = ca->srv.lookup != NULL || fallback_is_pending(&ca->nodes[0]);
         due_ms = now + (is_resolving ? TICK_MS : unsent_wait_ms(ca, now));
     }
     if (attempt->state != ATTEMPT_SENT && attempt->end_ms > now)
@@ -110,6 +110,9 @@ static void tick_request(struct ca *ca, struct client_request *request, const bo
                          uint64_t now)
 {
     bool was_sent = request->attempt.state == ATTEMPT_SENT;
+    bool was_ready = request->attempt.state == ATTEMPT_READY;
+    if (request->pinned)
+        home_need(ca, request->preferred, now);
     if (is_disconnected(ca, request, disconnected))
         on_lost(ca, request);
     else if (was_sent)
@@ -121,6 +124,8 @@ static void tick_request(struct ca *ca, struct client_request *request, const bo
             endpoints_silent(&ca->endpoints, request->slot, now);
             pipeline_lost(ca, request);
         }
+        if (!was_ready)
+            home_on_retry(ca, request, now);
         requests_enqueue(ca, request);
     } else if (request->attempt.state == ATTEMPT_FAILED) {
         requests_finish(ca, request, NULL);
@@ -186,6 +191,7 @@ static void tick(struct ca *ca)
     bool disconnected[ENDPOINTS_MAX];
     if (now >= ca->socket.due_ms)
         zmtp_socket_tick(&ca->socket);
+    home_tick(ca, now);
     if (now < ca->tick_due_ms)
         return;
     ca->tick_due_ms = now + TICK_MS;
@@ -197,6 +203,7 @@ static void tick(struct ca *ca)
     ca->denied = is_denied(ca);
     find_disconnected(ca, disconnected, now);
     tick_requests(ca, disconnected, now);
+    home_tick(ca, now); /* before the requests that want another node are sent again */
     wait_log_tick(ca, now);
     pipeline_tick(ca);
     send_hellos(ca, now);
@@ -290,7 +297,7 @@ static uint32_t shortest_wait_of_nodes(const struct ca *ca, uint64_t wait_ms, ui
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         const struct endpoint *endpoint = &ca->endpoints.at[slot];
-        if (ca->nodes[slot].fallback != NULL)
+        if (fallback_is_pending(&ca->nodes[slot]))
             wait_ms = min_u64(wait_ms, SLOW_TICK_MS);
         if (endpoint->state == ENDPOINT_UNKNOWN && ca->nodes[slot].conn.up)
             wait_ms = min_u64(wait_ms, max_u64(sub_or_zero(endpoint->hello_due_ms, now), TICK_MS));
@@ -316,6 +323,8 @@ static uint32_t longest_wait(const struct ca *ca, uint64_t now)
     }
     has_timers |= ca->srv.lookup != NULL;
     uint32_t wait_ms = shortest_wait_of_nodes(ca, has_timers ? SLOW_TICK_MS : quiet_ms, now);
+    if (ca->home.is_on)
+        wait_ms = (uint32_t)min_u64(wait_ms, sub_or_zero(ca->home.due_ms, now));
     if (ca->request_count <= long_polls)
         return wait_ms;
     uint64_t due_ms = ca->has_changed ? 0 : ca->requests_due_ms;

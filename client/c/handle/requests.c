@@ -283,12 +283,6 @@ static bool has_deadline(struct ca *ca, struct client_request *request)
     return true;
 }
 
-static bool awaits_drawn(struct ca *ca)
-{
-    return ca->endpoints.is_drawn && ca->nodes[ca->endpoints.current].conn.failure == NULL &&
-           endpoints_awaits_drawn(&ca->endpoints, clock_now_ms());
-}
-
 static bool choose_slot(struct ca *ca, struct client_request *request, uint32_t *slot)
 {
     bool is_ready = request->preferred < ca->endpoints.count && !request->attempt.other_node &&
@@ -303,7 +297,7 @@ static bool choose_slot(struct ca *ca, struct client_request *request, uint32_t 
         *slot = request->slot;
         return true;
     }
-    if (srv_name_awaits_preferred(ca) || awaits_drawn(ca))
+    if (ca->home.is_on ? home_delays(ca, request) : srv_name_awaits_preferred(ca))
         return false;
     uint32_t avoid = request->attempt.other_node ? request->slot : CLIENT_ANY;
     bool spread = ca->options.spread && request->message.type == MESSAGE_PUT;
@@ -322,10 +316,13 @@ static enum err send_to(struct ca *ca, struct client_request *request, uint32_t 
         uint64_t now = ca_log_time(ca);
         request->began = now > ca->born ? now : ca->born;
     }
+    home_on_send(ca, request, slot);
     TRY(rpc_send(&ca->nodes[slot].conn, &request->message));
     request->slot = slot;
     ca->nodes[slot].used_ms = clock_now_ms();
     time_limits_on_sent(ca, request, ca->nodes[slot].used_ms);
+    if (ca->home.is_on)
+        conn_set_quiet(&ca->nodes[slot].conn, true);
     return ERR_NONE;
 }
 

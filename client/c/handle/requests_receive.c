@@ -144,7 +144,10 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
     node_list_update(ca, ENDPOINT_FROM_HELLO, members.at, members.count);
     note_born(ca, hello->born);
     note_log_now(ca, hello->now);
+    uint32_t current = ca->endpoints.current;
     endpoints_ready(&ca->endpoints, slot);
+    if (ca->home.is_on) /* home_tick decides whether to move */
+        ca->endpoints.current = current;
 }
 
 /* The file may have a new certificate by now, which the next hello shows. */

@@ -21,7 +21,7 @@ static void log_reason(struct ca *ca, enum err error)
             node->conn.refusals > 0 ? "the key is not accepted" : node->conn.failure;
         if (ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
             failure = node_list_describe_foreign(ca, slot, foreign);
-        if (failure != NULL || error == ERR_NONE)
+        if (failure != NULL || (error == ERR_NONE && !ca->endpoints.at[slot].is_closed))
             used +=
                 (size_t)snprintf(text + used, sizeof text - used, "%s%s: %s", used > 0 ? "; " : "",
                                  node->endpoint, failure != NULL ? failure : "no reply");

@@ -148,6 +148,10 @@ static void connect_again(struct ca *ca, uint64_t now_ms)
         struct node *node = &ca->nodes[slot];
         uint8_t server_key[KEY_SIZE];
         memcpy(server_key, ca->renewal->credentials.server_keys[0], KEY_SIZE);
+        if (ca->endpoints.at[slot].is_closed) {
+            memcpy(node->conn.server_key, server_key, KEY_SIZE);
+            continue;
+        }
         conn_close(&node->conn);
         node->conn = (struct conn){.user = node};
         enum err err = conn_connect(&ca->socket, &node->conn, node->endpoint, server_key);

@@ -19,7 +19,8 @@ void endpoints_hello_sent(struct endpoints *endpoints, uint32_t slot, uint64_t n
 static bool are_all_ready(const struct endpoints *endpoints)
 {
     for (uint32_t slot = 0; slot < endpoints->count; slot++)
-        if (endpoints->at[slot].state == ENDPOINT_UNKNOWN && endpoints->at[slot].sources != 0)
+        if (endpoints->at[slot].state == ENDPOINT_UNKNOWN && endpoints->at[slot].sources != 0 &&
+            !endpoints->at[slot].is_closed)
             return false;
     return true;
 }
@@ -107,28 +108,52 @@ static bool is_ready(const struct endpoints *endpoints, uint32_t slot)
     return slot < endpoints->count && endpoints->at[slot].state == ENDPOINT_READY;
 }
 
-void endpoints_draw(struct endpoints *endpoints, uint32_t random)
+/* Lower is better. */
+static uint32_t priority_of(const struct endpoints *endpoints, uint32_t slot)
 {
-    if (endpoints->has_chosen || endpoints->count == 0)
-        return;
-    uint32_t slot = random % endpoints->count;
-    for (uint32_t each = 0; each < endpoints->count; each++)
+    uint32_t sources = endpoints->at[slot].sources;
+    if (sources == 0)
+        return UINT32_MAX;
+    if ((sources & ENDPOINT_FROM_DNS) != 0)
+        return endpoints->at[slot].priority;
+    for (uint32_t each = 0; each < endpoints->count && sources == ENDPOINT_FROM_HELLO; each++)
         if ((endpoints->at[each].sources & ENDPOINT_FROM_DNS) != 0)
-            return;
-    if ((endpoints->at[slot].sources & ENDPOINT_FROM_PROGRAM) == 0)
-        return;
-    endpoints->current = slot;
-    endpoints->is_drawn = true;
+            return UINT32_MAX - 1;
+    return 0;
 }
 
-bool endpoints_awaits_drawn(struct endpoints *endpoints, uint64_t now_ms)
+static uint64_t position_of(const struct endpoint *endpoint)
 {
-    uint32_t other;
-    if (!endpoints->is_drawn || endpoints->at[endpoints->current].state != ENDPOINT_UNKNOWN)
-        return false;
-    if (endpoints->drawn_due_ms == 0 && endpoints_next(endpoints, endpoints->current, &other))
-        endpoints->drawn_due_ms = now_ms + ENDPOINTS_DRAWN_MS;
-    return now_ms < endpoints->drawn_due_ms;
+    return (endpoint->sources & ENDPOINT_FROM_DNS) != 0 ? endpoint->rank : endpoint->hash;
+}
+
+static bool is_before(const struct endpoints *endpoints, uint32_t a, uint32_t b)
+{
+    if (priority_of(endpoints, a) != priority_of(endpoints, b))
+        return priority_of(endpoints, a) < priority_of(endpoints, b);
+    return position_of(&endpoints->at[a]) < position_of(&endpoints->at[b]);
+}
+
+bool endpoints_first(const struct endpoints *endpoints, uint64_t set, uint32_t *slot)
+{
+    bool is_found = false;
+    for (uint32_t each = 0; each < endpoints->count; each++)
+        if ((set >> each & 1) != 0 && (!is_found || is_before(endpoints, each, *slot))) {
+            *slot = each;
+            is_found = true;
+        }
+    return is_found;
+}
+
+bool endpoints_is_better(const struct endpoints *endpoints, uint32_t slot, int64_t further_ms,
+                         bool is_returning)
+{
+    uint32_t current = endpoints->current;
+    if (priority_of(endpoints, slot) != priority_of(endpoints, current))
+        return is_returning && is_before(endpoints, slot, current);
+    if (further_ms >= ENDPOINTS_FURTHER_MS || further_ms <= -ENDPOINTS_FURTHER_MS)
+        return further_ms < 0;
+    return is_returning && is_before(endpoints, slot, current);
 }
 
 bool endpoints_choose(struct endpoints *endpoints, bool spread, uint32_t avoid, uint32_t *slot)
@@ -142,8 +167,6 @@ bool endpoints_choose(struct endpoints *endpoints, bool spread, uint32_t avoid, 
             return false;
         endpoints->current = next;
     }
-    endpoints->has_chosen = true;
-    endpoints->is_drawn = false;
     *slot = endpoints->current;
     return true;
 }

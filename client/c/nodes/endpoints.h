@@ -21,8 +21,8 @@ enum {
     ENDPOINTS_REFRESH_CALM_MS = 160000,
 };
 
-/* An endpoint that was drawn is passed over if it replies this much later than another. */
-enum { ENDPOINTS_DRAWN_MS = 20 };
+/* A watcher does not move to a node whose round trip is this much longer. */
+enum { ENDPOINTS_FURTHER_MS = 20 };
 
 enum endpoint_source { ENDPOINT_FROM_PROGRAM = 1, ENDPOINT_FROM_DNS = 2, ENDPOINT_FROM_HELLO = 4 };
 
@@ -31,6 +31,9 @@ struct endpoint {
     uint64_t hello_due_ms; /* unknown: when to send the next hello */
     uint32_t sources;      /* that list it at present, as bits; 0: none does */
     uint32_t rank;         /* from DNS: its position in the order of preference */
+    uint32_t priority;     /* from DNS */
+    uint64_t hash;         /* of the endpoint and a random seed of the handle */
+    bool is_closed;        /* on purpose; see home.h */
 };
 
 struct endpoints {
@@ -38,9 +41,6 @@ struct endpoints {
     uint32_t count, current;
     uint32_t refreshed; /* the slot that was last asked for the members */
     uint64_t refresh_due_ms, refresh_pause_ms;
-    bool has_chosen;
-    bool is_drawn;         /* `current` is from endpoints_draw, and has not been used yet */
-    uint64_t drawn_due_ms; /* 0: no other endpoint is ready yet */
 };
 
 /* The first slot, from `from` on, that needs a hello now; `count`: none. Call endpoints_hello_sent
@@ -65,12 +65,16 @@ void endpoints_silent(struct endpoints *endpoints, uint32_t slot, uint64_t now_m
 /* Its connection is lost. The next one may reach another node, also after a foreign one. */
 void endpoints_disconnected(struct endpoints *endpoints, uint32_t slot, uint64_t now_ms);
 
-/* Makes a random endpoint the current one, so that clients with the same list use different nodes.
- * It does nothing if an endpoint has been chosen, or if DNS decides. */
-void endpoints_draw(struct endpoints *endpoints, uint32_t random);
+/* Finds the first endpoint of a set, which has a bit for each slot. Returns false if it is empty.
+ * The targets of SRV records are in the order of DNS, and the others in that of their hashes. If
+ * there are such targets, members that only a hello has named come last. */
+bool endpoints_first(const struct endpoints *endpoints, uint64_t set, uint32_t *slot);
 
-/* Returns true if endpoints_choose should be put off, because that endpoint may still reply. */
-bool endpoints_awaits_drawn(struct endpoints *endpoints, uint64_t now_ms);
+/* Returns true if a watcher should leave the current endpoint for this one, whose round trip is
+ * longer by `further_ms`. The priority decides first, then the distance, and then, only with
+ * `is_returning`, the order. */
+bool endpoints_is_better(const struct endpoints *endpoints, uint32_t slot, int64_t further_ms,
+                         bool is_returning);
 
 /* Chooses a ready endpoint; false: there is none. With `spread` they take turns, else the current
  * one is kept while it is ready. `avoid` (a slot, or `count`) is chosen only if it is alone. */

@@ -55,7 +55,7 @@ enum ca_code fallback_add(struct ca *ca, const char *endpoint, const char *other
 void fallback_tick(struct ca *ca, uint64_t now_ms)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
-        if (ca->nodes[slot].fallback != NULL)
+        if (fallback_is_pending(&ca->nodes[slot]))
             tick_node(ca, &ca->nodes[slot], now_ms);
 }
 
@@ -65,6 +65,20 @@ void fallback_close(struct node *node)
         conn_close(&node->fallback->conn);
     free(node->fallback);
     node->fallback = NULL;
+}
+
+void fallback_restart(struct node *node, uint64_t now_ms)
+{
+    if (node->fallback == NULL)
+        return;
+    conn_close(&node->fallback->conn);
+    node->fallback->conn = (struct conn){.user = node};
+    node->fallback->due_ms = now_ms + HEAD_START_MS;
+}
+
+bool fallback_is_pending(const struct node *node)
+{
+    return node->fallback != NULL && node->conn.socket != NULL;
 }
 
 const struct conn *fallback_most_rejected(const struct node *node)

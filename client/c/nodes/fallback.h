@@ -19,6 +19,12 @@ struct fallback {
 void fallback_tick(struct ca *ca, uint64_t now_ms);
 void fallback_close(struct node *node);
 
+/* Call this when the connection of the node is opened or closed. */
+void fallback_restart(struct node *node, uint64_t now_ms);
+
+/* Returns true while a node with a second endpoint is connecting. */
+bool fallback_is_pending(const struct node *node);
+
 /* Returns the connection of the node whose handshakes were rejected more often in a row. */
 const struct conn *fallback_most_rejected(const struct node *node);
 

@@ -33,6 +33,11 @@ static void on_head(struct ca *ca, struct client_request *request, const struct 
         survey->histories[request->preferred] = history_of(reply->head_is.cursor, (struct span){0});
 }
 
+static uint64_t allowance_ms(const struct ca *ca)
+{
+    return client_allowance_ms(&ca->nodes[ca->endpoints.current]);
+}
+
 /* Returns false if the handle has too many requests to ask any endpoint. */
 static bool begin(struct ca *ca, uint32_t except, uint64_t now_ms)
 {
@@ -50,7 +55,8 @@ static bool begin(struct ca *ca, uint32_t except, uint64_t now_ms)
         request->pinned = request->is_background = true;
         request->patience_ms = SURVEY_MS;
         requests_start(ca, request, on_head, NULL);
-        request->attempt.deadline_ms = now_ms + SURVEY_MS;
+        request->attempt.deadline_ms =
+            now_ms + SURVEY_MS + (endpoint->is_closed ? allowance_ms(ca) : 0);
         ca->survey.pending++;
     }
     return true;
@@ -137,6 +143,5 @@ void history_survey_on_hello(struct ca *ca, uint32_t slot, const struct message_
 
 uint64_t history_survey_delay_ms(const struct ca *ca)
 {
-    uint64_t allowance_ms = client_allowance_ms(&ca->nodes[ca->endpoints.current]);
-    return ca->survey.began_ms != 0 ? SURVEY_MS + PAUSE_MAX_MS + allowance_ms : 0;
+    return ca->survey.began_ms != 0 ? SURVEY_MS + PAUSE_MAX_MS + 2 * allowance_ms(ca) : 0;
 }

@@ -2,6 +2,7 @@
 
 #include "client/c/handle/client.h"
 #include "client/private.h"
+#include "common/clock.h"
 #include "common/text.h"
 
 #include <stdio.h>
@@ -17,10 +18,12 @@ static enum err connect_node(struct ca *ca, uint32_t slot, const char *endpoint)
     conn_close(&node->conn);
     *node = (struct node){.conn.user = node};
     span_to_string(node->endpoint, sizeof node->endpoint, SPAN_TEXT(endpoint));
-    ca->endpoints.at[slot] = (struct endpoint){0};
+    ca->endpoints.at[slot] = (struct endpoint){.hash = hash_keyed(ca->seed, SPAN_TEXT(endpoint))};
     TRY(conn_connect(&ca->socket, &node->conn, node->endpoint, server));
     ca->endpoints.count += slot == ca->endpoints.count;
     ca->socket.is_patient = ca->endpoints.count > 1;
+    if (ca->home.is_on)
+        home_close(ca, slot);
     return ERR_NONE;
 }
 
@@ -69,8 +72,10 @@ void node_list_update(struct ca *ca, enum endpoint_source source, const struct s
         if (find_slot(ca, endpoints[i]) == ca->endpoints.count)
             add_node(ca, source, endpoints[i]);
         uint32_t slot = find_slot(ca, endpoints[i]);
-        if (source == ENDPOINT_FROM_DNS && slot < ca->endpoints.count)
+        if (source == ENDPOINT_FROM_DNS && slot < ca->endpoints.count) {
             at[slot].rank = i;
+            at[slot].priority = ca->srv.priorities[i];
+        }
     }
 }
 
@@ -157,12 +162,12 @@ enum ca_code node_list_open(struct ca *ca, const char *const *endpoints, size_t 
     ca->nodes = calloc(ENDPOINTS_MAX, sizeof *ca->nodes); /* connections must stay where they are */
     if (ca->nodes == NULL)
         return CA_NOMEM;
+    random_fill(ca->seed, sizeof ca->seed);
     for (size_t i = 0; i < count; i++) {
         enum ca_code code = add_given(ca, endpoints[i]);
         if (code != CA_OK)
             return code;
     }
-    zmtp_socket_tick(&ca->socket); /* begins to connect, in the background */
     return CA_OK;
 }
 

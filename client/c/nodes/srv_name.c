@@ -42,8 +42,10 @@ static void take_answer(struct srv_name *srv, const struct srv_answer *answer, u
 {
     uint32_t order[SRV_TARGETS_MAX];
     draw_order(answer, order);
-    for (uint32_t i = 0; i < answer->count; i++)
+    for (uint32_t i = 0; i < answer->count; i++) {
         endpoints[i] = SPAN_TEXT(answer->at[order[i]].endpoint);
+        srv->priorities[i] = answer->at[order[i]].priority;
+    }
     srv->ttl_ms = min_u64(answer->ttl_s * 1000ull, TTL_MAX_MS);
     if (!answer->is_fallback)
         srv->fallback_port = 0;

@@ -18,6 +18,7 @@ struct srv_name {
     uint64_t ttl_ms;           /* how long its answer is valid */
     uint64_t found_ms;         /* when servers were first found; 0: never */
     uint16_t fallback_port;    /* for the addresses of a name without SRV records; 0: it had some */
+    uint16_t priorities[SRV_TARGETS_MAX]; /* of the endpoints that srv_name_tick has returned */
 };
 
 /* Begins the first lookup. Returns false if the name is invalid, or if one is already open. */

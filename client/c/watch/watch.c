@@ -187,9 +187,7 @@ enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options
     span_to_string(watch->step.cursor, sizeof watch->step.cursor, client_text(cursor));
     watch->step.prefix = watch->prefix;
     watch->received.soft = true;
-    uint32_t random;
-    txid_draw(ca->txids, (uint8_t *)&random, sizeof random);
-    endpoints_draw(&ca->endpoints, random);
+    home_begin(ca);
     watch->ca = ca;
     watch->next = ca->watches;
     ca->watches = watch;

@@ -1,6 +1,7 @@
 #include "client/c/watch/watch_step.h"
 
 #include "client/c/watch/page_decoder.h"
+#include "common/clock.h"
 #include "common/text.h"
 #include "protocol/log/cursor.h"
 
@@ -64,8 +65,10 @@ enum err watch_step_accept(struct ca *ca, const struct client_request *request,
     for (uint32_t i = 0; i < ca_page_count(*page); i++)
         client_note_seen(ca, ca_page_row(*page, i)->id);
     uint32_t other;
-    if (reply->stale)
+    if (reply->stale) {
+        home_avoid(ca, request->slot, clock_now_ms());
         endpoints_choose(&ca->endpoints, false, request->slot, &other);
+    }
     return ERR_NONE;
 }
 

@@ -127,21 +127,48 @@ TEST(the_members_are_rarely_refreshed_only_while_all_endpoints_are_ready)
     }
 }
 
-TEST(a_drawn_endpoint_is_used_unless_it_replies_much_later)
+static struct endpoints three_members(void)
 {
-    for (uint32_t is_late = 0; is_late < 2; is_late++) {
-        struct endpoints endpoints = {.count = 3, .at[2].sources = ENDPOINT_FROM_PROGRAM};
-        uint32_t slot;
-        endpoints_draw(&endpoints, 5);
-        endpoints_ready(&endpoints, 0);
-        CHECK(endpoints_awaits_drawn(&endpoints, 100));
-        if (!is_late)
-            endpoints_ready(&endpoints, 2);
-        CHECK(!endpoints_awaits_drawn(&endpoints, 100 + is_late * ENDPOINTS_DRAWN_MS));
-        CHECK(endpoints_choose(&endpoints, false, 3, &slot) && slot == (is_late ? 0 : 2));
-        endpoints_draw(&endpoints, 2);
-        CHECK(endpoints.current == slot);
-    }
+    return (struct endpoints){.count = 3,
+                              .at = {{.sources = ENDPOINT_FROM_PROGRAM, .hash = 300},
+                                     {.sources = ENDPOINT_FROM_HELLO, .hash = 100},
+                                     {.sources = ENDPOINT_FROM_PROGRAM, .hash = 200}}};
+}
+
+TEST(members_are_ordered_by_their_hashes)
+{
+    struct endpoints endpoints = three_members();
+    uint32_t slot;
+    CHECK(endpoints_first(&endpoints, 7, &slot) && slot == 1);
+    CHECK(endpoints_first(&endpoints, 5, &slot) && slot == 2);
+    CHECK(!endpoints_first(&endpoints, 0, &slot));
+    endpoints.at[1].sources = 0;
+    CHECK(endpoints_first(&endpoints, 7, &slot) && slot == 2);
+}
+
+TEST(a_watcher_returns_unless_the_node_is_much_further_away)
+{
+    struct endpoints endpoints = three_members();
+    endpoints.current = 2;
+    CHECK(endpoints_is_better(&endpoints, 1, ENDPOINTS_FURTHER_MS - 1, true));
+    CHECK(!endpoints_is_better(&endpoints, 1, ENDPOINTS_FURTHER_MS, true));
+    CHECK(!endpoints_is_better(&endpoints, 1, 0, false));
+    CHECK(!endpoints_is_better(&endpoints, 0, 1 - ENDPOINTS_FURTHER_MS, true));
+    CHECK(endpoints_is_better(&endpoints, 0, -ENDPOINTS_FURTHER_MS, false));
+}
+
+TEST(the_priorities_of_srv_records_outweigh_hashes_and_distances)
+{
+    struct endpoints endpoints = three_members();
+    uint32_t slot;
+    endpoints.at[0] = (struct endpoint){.sources = ENDPOINT_FROM_DNS, .priority = 1, .hash = 300};
+    endpoints.at[2] = (struct endpoint){.sources = ENDPOINT_FROM_DNS, .priority = 2, .rank = 1};
+    CHECK(endpoints_first(&endpoints, 7, &slot) && slot == 0);
+    CHECK(endpoints_first(&endpoints, 6, &slot) && slot == 2);
+    CHECK(!endpoints_is_better(&endpoints, 2, -100, true));
+    endpoints.current = 2;
+    CHECK(endpoints_is_better(&endpoints, 0, 100, true));
+    CHECK(!endpoints_is_better(&endpoints, 1, -100, true));
 }
 
 TEST_MAIN()

@@ -1,0 +1,329 @@
+#include "client/c/nodes/home.h"
+
+#include "client/c/handle/client.h"
+#include "common/clock.h"
+
+enum {
+    BUSY_MS = 10000, /* for a node that has greeted; more handshakes would only add to its work */
+    UNUSED_MS = 10000,
+    AVOID_MS = 10000,
+    RETURN_MS = 300000, /* plus a random part of the same length */
+};
+
+static uint64_t bit_of(uint32_t slot)
+{
+    return UINT64_C(1) << slot;
+}
+
+static void wake_at(struct ca *ca, uint64_t due_ms)
+{
+    ca->home.due_ms = min_u64(ca->home.due_ms, due_ms);
+}
+
+/* ---- connections ----------------------------------------------------------------------------- */
+
+/* What earlier attempts have shown decides about the address, the server key and E_DENIED. */
+static void open_node(struct ca *ca, uint32_t slot, uint64_t now_ms)
+{
+    struct node *node = &ca->nodes[slot];
+    struct conn *conn = &node->conn;
+    node->waiting_ms = now_ms;
+    if (!ca->endpoints.at[slot].is_closed)
+        return;
+    const struct conn last = *conn;
+    if (conn_connect(&ca->socket, conn, node->endpoint,
+                     ca->keys.server != NULL ? last.server_key : NULL) != ERR_NONE) {
+        *conn = last;
+        conn->due_ms = now_ms + ca->handlers.retry_max_ms;
+        return;
+    }
+    conn->failure = last.failure;
+    conn->tries = last.tries;
+    conn->retry_ms = last.retry_ms;
+    conn->timeouts = last.timeouts;
+    conn->unproven = last.unproven;
+    conn->refusals = last.refusals;
+    ca->endpoints.at[slot].is_closed = false;
+    fallback_restart(node, now_ms);
+    zmtp_socket_tick(&ca->socket);
+    wake_at(ca, now_ms); /* it may have failed already */
+}
+
+void home_close(struct ca *ca, uint32_t slot)
+{
+    struct node *node = &ca->nodes[slot];
+    struct endpoint *endpoint = &ca->endpoints.at[slot];
+    if (node->conn.up) {
+        node->conn.tries--; /* this address of its name works */
+        endpoint->state = ENDPOINT_UNKNOWN;
+    }
+    conn_close(&node->conn);
+    fallback_restart(node, 0);
+    node->denials = 0;
+    node->is_standby = node->has_watched = false;
+    endpoint->is_closed = true;
+    ca->home.due_ms = ca->tick_due_ms = 0;
+}
+
+static bool has_ended(const struct node *node)
+{
+    const struct fallback *fallback = node->fallback;
+    return node->conn.state == CONN_CLOSED && (fallback == NULL || fallback->conn.failure != NULL);
+}
+
+static uint64_t busy_ms(const struct ca *ca)
+{
+    return max_u64(min_u64(BUSY_MS, ca->options.timeout_ms / 3), ca->options.patience_ms);
+}
+
+/* Returns until when a node that is not ready is waited for. */
+static uint64_t patience_end_ms(const struct ca *ca, uint32_t slot)
+{
+    const struct node *node = &ca->nodes[slot];
+    if (node->denials > 0 || ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
+        return 0;
+    bool has_greeted = node->conn.state == CONN_OPEN && node->conn.zmtp.step != ZMTP_GREETING;
+    uint64_t allowance_ms =
+        max_u64(client_allowance_ms(node), client_allowance_ms(&ca->nodes[ca->endpoints.current]));
+    return node->waiting_ms + (has_greeted ? busy_ms(ca) : ca->options.patience_ms) + allowance_ms;
+}
+
+/* ---- the search ------------------------------------------------------------------------------ */
+
+static void begin_search(struct ca *ca)
+{
+    ca->home.is_searching = true;
+    ca->home.tried = ca->home.unvisited = 0;
+    ca->home.visited = CLIENT_ANY;
+}
+
+static void search(struct ca *ca, uint64_t now_ms)
+{
+    uint64_t closed = 0, due = 0;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        const struct endpoint *endpoint = &ca->endpoints.at[slot];
+        const struct node *node = &ca->nodes[slot];
+        if (endpoint->is_closed && endpoint->sources != 0) {
+            closed |= bit_of(slot);
+            due |= now_ms >= node->conn.due_ms ? bit_of(slot) : 0;
+            wake_at(ca, node->conn.due_ms > now_ms ? node->conn.due_ms : UINT64_MAX);
+        } else if (!endpoint->is_closed && endpoint->state != ENDPOINT_READY && !has_ended(node) &&
+                   now_ms >= node->avoided_until_ms && now_ms < patience_end_ms(ca, slot)) {
+            wake_at(ca, patience_end_ms(ca, slot));
+            return;
+        }
+    }
+    if ((closed & ~ca->home.tried) == 0)
+        ca->home.tried = 0;
+    uint32_t slot;
+    if (!endpoints_first(&ca->endpoints, due & ~ca->home.tried, &slot))
+        return;
+    ca->home.tried |= bit_of(slot);
+    open_node(ca, slot, now_ms);
+}
+
+/* ---- visits ---------------------------------------------------------------------------------- */
+
+static uint32_t distance_ms(const struct node *node)
+{
+    return client_allowance_ms(node) / MOTION_ROUND_TRIPS;
+}
+
+static bool is_better(const struct ca *ca, uint32_t slot, uint32_t its_distance_ms)
+{
+    int64_t further_ms = (int64_t)its_distance_ms - distance_ms(&ca->nodes[ca->endpoints.current]);
+    return endpoints_is_better(&ca->endpoints, slot, further_ms, ca->home.is_returning);
+}
+
+static void plan_visits(struct ca *ca, bool is_returning, uint64_t now_ms)
+{
+    ca->home.is_returning = is_returning;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
+        if (now_ms >= ca->nodes[slot].avoided_until_ms && slot != ca->endpoints.current)
+            ca->home.unvisited |= bit_of(slot);
+}
+
+static void plan_return(struct ca *ca, uint64_t now_ms)
+{
+    uint32_t random;
+    txid_draw(ca->txids, (uint8_t *)&random, sizeof random);
+    ca->home.return_ms = now_ms + RETURN_MS + random % RETURN_MS;
+}
+
+/* Returns true if the visit is over. The round trip of TCP can end it before the handshake. */
+static bool advance_visit(struct ca *ca, uint32_t slot, uint64_t now_ms)
+{
+    const struct node *node = &ca->nodes[slot], *current = &ca->nodes[ca->endpoints.current];
+    if (ca->endpoints.at[slot].state != ENDPOINT_READY) {
+        wake_at(ca, patience_end_ms(ca, slot));
+        return now_ms >= patience_end_ms(ca, slot) ||
+               !is_better(ca, slot, node->conn.motion.kernel_round_trip_ms);
+    }
+    if (!node->is_retired && strcmp(node->history, current->history) == 0 &&
+        is_better(ca, slot, distance_ms(node))) {
+        ca->endpoints.current = slot;
+        client_log(ca, "moving to", node->endpoint);
+    }
+    return true;
+}
+
+static void visit(struct ca *ca, uint64_t now_ms)
+{
+    struct home *home = &ca->home;
+    if (now_ms >= home->return_ms) {
+        plan_return(ca, now_ms);
+        plan_visits(ca, true, now_ms);
+    }
+    if (home->visited != CLIENT_ANY && !advance_visit(ca, home->visited, now_ms))
+        return;
+    home->visited = CLIENT_ANY;
+    for (uint32_t slot; endpoints_first(&ca->endpoints, home->unvisited, &slot);) {
+        home->unvisited &= ~bit_of(slot);
+        if (ca->endpoints.at[slot].sources != 0 && is_better(ca, slot, 0)) {
+            home->visited = slot;
+            open_node(ca, slot, now_ms);
+            return;
+        }
+    }
+}
+
+/* Only the round trip of TCP counts here, because every node is slow while a fleet connects. */
+static void end_search(struct ca *ca, uint64_t now_ms)
+{
+    ca->home.is_searching = false;
+    if (ca->nodes[ca->endpoints.current].conn.motion.kernel_round_trip_ms >= ENDPOINTS_FURTHER_MS)
+        plan_visits(ca, false, now_ms);
+}
+
+/* ---- ticks ----------------------------------------------------------------------------------- */
+
+/* Returns the nodes that can serve the handle. A connection that has ended is closed, so that the
+ * search decides which node is tried next. */
+static uint64_t inspect_nodes(struct ca *ca, uint64_t now_ms)
+{
+    uint64_t usable = 0;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        struct node *node = &ca->nodes[slot];
+        const struct endpoint *endpoint = &ca->endpoints.at[slot];
+        bool keeps_trying =
+            slot == ca->home.visited || now_ms < node->needed_until_ms || node->fallback != NULL;
+        if (endpoint->is_closed)
+            continue;
+        if (has_ended(node) && !keeps_trying)
+            home_close(ca, slot);
+        if (endpoint->state != ENDPOINT_READY || !node->conn.up)
+            continue;
+        node->waiting_ms = now_ms;
+        usable |= now_ms >= node->avoided_until_ms ? bit_of(slot) : 0;
+    }
+    return usable;
+}
+
+static void close_unused(struct ca *ca, uint64_t now_ms)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        struct node *node = &ca->nodes[slot];
+        bool is_used = node->conn.up && node->used_ms != 0 && now_ms < node->used_ms + UNUSED_MS;
+        if (is_used || now_ms < node->needed_until_ms || slot == ca->endpoints.current ||
+            slot == ca->home.visited)
+            continue;
+        if (!ca->endpoints.at[slot].is_closed)
+            home_close(ca, slot);
+        node->conn.failure = NULL; /* it may be back when it is needed */
+        node->conn.refusals = 0;
+    }
+}
+
+void home_tick(struct ca *ca, uint64_t now_ms)
+{
+    if (!ca->home.is_on)
+        return;
+    uint64_t usable = inspect_nodes(ca, now_ms);
+    ca->home.due_ms = UINT64_MAX;
+    if (usable == 0) {
+        if (!ca->home.is_searching)
+            begin_search(ca);
+        search(ca, now_ms);
+        return;
+    }
+    if ((usable & bit_of(ca->endpoints.current)) == 0)
+        (void)endpoints_first(&ca->endpoints, usable, &ca->endpoints.current);
+    if (ca->home.is_searching)
+        end_search(ca, now_ms);
+    visit(ca, now_ms);
+    close_unused(ca, now_ms);
+}
+
+void home_begin(struct ca *ca)
+{
+    if (ca->home.is_on || ca->last_number != 0 || ca->follows != NULL || ca->options.spread)
+        return;
+    ca->home.is_on = true;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
+        home_close(ca, slot);
+    begin_search(ca);
+    plan_return(ca, clock_now_ms());
+}
+
+void home_end(struct ca *ca)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count && ca->home.is_on; slot++)
+        open_node(ca, slot, clock_now_ms());
+    ca->home.is_on = false;
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+void home_need(struct ca *ca, uint32_t slot, uint64_t now_ms)
+{
+    ca->nodes[slot].needed_until_ms = now_ms + UNUSED_MS;
+    if (ca->endpoints.at[slot].is_closed)
+        open_node(ca, slot, now_ms);
+}
+
+void home_avoid(struct ca *ca, uint32_t slot, uint64_t now_ms)
+{
+    ca->nodes[slot].avoided_until_ms = now_ms + AVOID_MS;
+    ca->home.due_ms = 0;
+}
+
+/* A report that meets an election, or a request that a busy node is late with, must not make a
+ * whole fleet move. */
+void home_on_retry(struct ca *ca, struct client_request *request, uint64_t now_ms)
+{
+    struct attempt *attempt = &request->attempt;
+    if (!ca->home.is_on || request->pinned || request->slot >= ca->endpoints.count)
+        return;
+    bool is_refused_watch = request->push != NULL && attempt->has_error;
+    attempt->other_node |= is_refused_watch && attempt->error == ERR_BUSY;
+    if (!attempt->other_node || !ca->nodes[request->slot].conn.up)
+        return;
+    if (request->retried_ms == 0)
+        request->retried_ms = now_ms;
+    if (is_refused_watch || !request->is_background || now_ms >= request->retried_ms + busy_ms(ca))
+        home_avoid(ca, request->slot, now_ms);
+}
+
+bool home_delays(const struct ca *ca, const struct client_request *request)
+{
+    if (!ca->home.is_on || !request->attempt.other_node ||
+        ca->received_ms >= request->retried_ms + ca->options.patience_ms)
+        return false;
+    for (uint32_t slot = 0; slot < ca->endpoints.count && ca->home.is_searching; slot++)
+        if (ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN && !has_ended(&ca->nodes[slot]))
+            return true;
+    return false;
+}
+
+/* The page shows immediately whether the node is stale, and tells a trial that it has contact. */
+void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
+{
+    struct node *node = &ca->nodes[slot];
+    if (!ca->home.is_on || request->push == NULL)
+        return;
+    if (!node->has_watched || (request->attempt.count > 0 && !request->attempt.has_error)) {
+        request->patience_ms -= request->message.watch_keys.block_ms;
+        request->message.watch_keys.block_ms = 0;
+    }
+    node->has_watched = true;
+}

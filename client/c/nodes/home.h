@@ -1,0 +1,55 @@
+/* home.h - a handle whose first use is a watch connects to one node at a time.
+ *
+ * It tries the endpoints in an order of its own (endpoints.h), so that a fleet spreads over the
+ * members. While no node serves it, it searches: it opens one connection after the other, and
+ * keeps the slow ones open, so a distant node is still reached. Every few minutes it visits the
+ * nodes that it would prefer, and moves only after one of them has answered. */
+#ifndef CLIENT_C_NODES_HOME_H
+#define CLIENT_C_NODES_HOME_H
+
+#include "client/c/nodes/endpoints.h"
+
+struct ca;
+struct client_request;
+
+/* The sets have a bit for each slot. */
+struct home {
+    bool is_on;
+    bool is_searching;
+    bool is_returning;  /* otherwise the visits only look for a nearer node */
+    uint64_t tried;     /* in this round of the search */
+    uint64_t unvisited; /* nodes that may be better than the current one */
+    uint32_t visited;   /* the slot that is being visited, or CLIENT_ANY */
+    uint64_t return_ms;
+    uint64_t due_ms; /* of the next call of home_tick */
+};
+
+/* Does nothing if the handle has been used for something else. */
+void home_begin(struct ca *ca);
+
+/* Connects to all nodes, as other handles do. */
+void home_end(struct ca *ca);
+
+/* Opens and closes connections, and chooses the current endpoint. Call it after each tick of the
+ * socket. */
+void home_tick(struct ca *ca, uint64_t now_ms);
+
+/* Closes the connection of a slot until it is needed. */
+void home_close(struct ca *ca, uint32_t slot);
+
+/* Opens the connection for a pinned request, and keeps it open for a while. */
+void home_need(struct ca *ca, uint32_t slot, uint64_t now_ms);
+
+/* Looks for another node, because this one cannot serve the handle at present. */
+void home_avoid(struct ca *ca, uint32_t slot, uint64_t now_ms);
+
+/* Call this when a request must be sent again. Decides whether that is a reason to move. */
+void home_on_retry(struct ca *ca, struct client_request *request, uint64_t now_ms);
+
+/* Returns true if the retry of a request should wait for the connection that is being opened. */
+bool home_delays(const struct ca *ca, const struct client_request *request);
+
+/* Call this before a request is sent. After a move, a watch asks for a page without waiting. */
+void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot);
+
+#endif
