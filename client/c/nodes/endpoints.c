@@ -25,6 +25,14 @@ static bool are_all_ready(const struct endpoints *endpoints)
     return true;
 }
 
+static uint64_t calm_pause_ms(const struct endpoints *endpoints)
+{
+    for (uint32_t slot = 0; slot < endpoints->count; slot++)
+        if (endpoints->at[slot].is_closed)
+            return ENDPOINTS_REFRESH_BLIND_MS;
+    return ENDPOINTS_REFRESH_CALM_MS;
+}
+
 bool endpoints_refresh_due(struct endpoints *endpoints, uint64_t now_ms, uint32_t *slot)
 {
     if (now_ms < endpoints->refresh_due_ms ||
@@ -34,7 +42,7 @@ bool endpoints_refresh_due(struct endpoints *endpoints, uint64_t now_ms, uint32_
     bool is_calm = are_all_ready(endpoints);
     bool is_settled = is_calm && endpoints->refresh_pause_ms >= ENDPOINTS_REFRESH_FIRST_MS;
     uint64_t pause_ms = (is_settled ? 16 : 2) * endpoints->refresh_pause_ms;
-    uint64_t pause_max_ms = is_calm ? ENDPOINTS_REFRESH_CALM_MS : ENDPOINTS_REFRESH_MAX_MS;
+    uint64_t pause_max_ms = is_calm ? calm_pause_ms(endpoints) : ENDPOINTS_REFRESH_MAX_MS;
     if (is_first)
         pause_ms = ENDPOINTS_REFRESH_FIRST_MS;
     if (pause_ms < ENDPOINTS_REFRESH_MIN_MS)

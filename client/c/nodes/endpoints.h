@@ -18,6 +18,7 @@ enum {
     ENDPOINTS_REFRESH_MIN_MS = 250,
     ENDPOINTS_REFRESH_FIRST_MS = 5000, /* after the handle has connected */
     ENDPOINTS_REFRESH_MAX_MS = 10000,
+    ENDPOINTS_REFRESH_BLIND_MS = 20000, /* without connections that show when a member moves */
     ENDPOINTS_REFRESH_CALM_MS = 160000,
 };
 

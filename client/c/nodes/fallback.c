@@ -18,6 +18,7 @@ static void adopt(struct ca *ca, struct node *node)
     if (conn_connect(&ca->socket, &node->conn, node->endpoint, fallback->conn.server_key) !=
         ERR_NONE)
         client_log(ca, "cannot connect to", node->endpoint);
+    zmtp_socket_tick(&ca->socket); /* or home.c would take it for a connection that has ended */
 }
 
 static void tick_node(struct ca *ca, struct node *node, uint64_t now_ms)

@@ -295,7 +295,8 @@ void home_on_retry(struct ca *ca, struct client_request *request, uint64_t now_m
     if (!ca->home.is_on || request->pinned || request->slot >= ca->endpoints.count)
         return;
     bool is_refused_watch = request->push != NULL && attempt->has_error;
-    attempt->other_node |= is_refused_watch && attempt->error == ERR_BUSY;
+    if (is_refused_watch && attempt->error == ERR_BUSY && client_is_long_poll(&request->message))
+        attempt->other_node = true;
     if (!attempt->other_node || !ca->nodes[request->slot].conn.up)
         return;
     if (request->retried_ms == 0)
@@ -310,7 +311,7 @@ bool home_delays(const struct ca *ca, const struct client_request *request)
         ca->received_ms >= request->retried_ms + ca->options.patience_ms)
         return false;
     for (uint32_t slot = 0; slot < ca->endpoints.count && ca->home.is_searching; slot++)
-        if (ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN && !has_ended(&ca->nodes[slot]))
+        if (ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN && !ca->endpoints.at[slot].is_closed)
             return true;
     return false;
 }

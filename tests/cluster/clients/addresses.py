@@ -12,13 +12,16 @@ import urllib.request
 
 import msgpack
 import zmq
+from kit.buffering_proxy import BufferingProxy
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
 from kit.credentials import Authority
+from kit.connections import port_of
 from kit.files import write_file
 from kit.harness import ROOT, check, long_only, tool, wait_for, wait_leader
 from kit.machine import isolate, need_program
 from kit.network import CLIENTS, ip
 from kit.node_library import need_library
+from kit.nodes import one_node, wait_level
 from kit.servers import Servers
 
 CONFORMANCE = os.path.join(ROOT, "tests", "conformance")
@@ -259,6 +262,17 @@ def test_the_client_prefers_the_srv_record_with_the_lowest_priority(sandbox):
     wait_for("a request at the best node", 30, lambda: clients.count() or nodes[1].reads, every=0.01)
     nodes[1].close()
     clients.count()
+
+
+def test_a_watch_connects_only_to_the_best_srv_record_that_is_reachable(sandbox):
+    use_own_network(sandbox)
+    node = wait_level(one_node(sandbox))
+    proxies = [BufferingProxy(node.places()["api"], 10 ** 8) for _ in range(3)]
+    records = [("log", port_of(proxy.endpoint), priority) for proxy, priority in zip(proxies, (20, 10, 30))]
+    start_dns(sandbox, ("log", 7004, 0), *records)
+    for _ in range(4):
+        execute(CHANGEAGENT, "watch", "app/", "--once", "-e", "srv://log.test", code=0)
+    check(proxies[1].connections == 4, [proxy.connections for proxy in proxies])
 
 
 def test_a_name_without_srv_records_is_used_as_a_host(sandbox):

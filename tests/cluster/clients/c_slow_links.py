@@ -98,7 +98,7 @@ def test_c_library_watches_with_little_idle_traffic_and_still_fails_over(sandbox
     command(nodes[0], "put", "on", "--key", "app/flag")
     output = start_far(sandbox, link, nodes, "watch", "app/")
     wait_for("the first state", 60, lambda: count_in(output, b"synced") > 0)
-    time.sleep(2)  # the other connections finish their handshakes
+    time.sleep(2)  # so that the next 5 s contain one reply
     before, began = link.counters(), time.monotonic()
     time.sleep(5)  # one long poll
     per_day = (link.counters() - before).down * 86400 / (time.monotonic() - began)
@@ -126,10 +126,12 @@ def test_c_library_keeps_its_connection_to_a_node_that_is_only_silent(sandbox: S
     proxies = [BufferingProxy(node.places()["api"], 10 ** 8) for _ in range(2)]
     target, log = os.path.join(sandbox.dir, "live"), os.path.join(sandbox.dir, "sync.log")
     command(node, "put", "old", "--key", "app/a")
-    sandbox.run([CHANGEAGENT, "sync", "app/", target, "-e", ",".join(proxy.endpoint for proxy in proxies)], stderr=log)
-    wait_for("the first state", 60, lambda: os.path.exists(target) and all(proxy.connections for proxy in proxies))
+    sync = sandbox.run([CHANGEAGENT, "sync", "app/", target, "-e", ",".join(proxy.endpoint for proxy in proxies)],
+                       stderr=log)
+    wait_for("the first state", 60, lambda: os.path.exists(target))
     with Paused([node.processes()["api"]]):
         wait_for("the node to count as lost", 25, lambda: "no reply" in text_of(log))
     command(node, "put", "new", "--key", "app/a")
     wait_for("the change", 60, lambda: read_tree(target) == {"a": b"new"})
-    check([proxy.connections for proxy in proxies] == [1, 1], "sync has connected again")
+    sync.kill()
+    check(max(proxy.connections for proxy in proxies) == 1, "sync has connected again")

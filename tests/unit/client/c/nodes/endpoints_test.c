@@ -135,6 +135,17 @@ static struct endpoints three_members(void)
                                      {.sources = ENDPOINT_FROM_PROGRAM, .hash = 200}}};
 }
 
+TEST(a_watcher_with_one_connection_asks_for_the_members_more_often)
+{
+    struct endpoints endpoints = three_members();
+    uint32_t slot;
+    endpoints.at[1].is_closed = endpoints.at[2].is_closed = true;
+    endpoints_ready(&endpoints, 0);
+    for (uint32_t i = 0; i < 5; i++)
+        CHECK(endpoints_refresh_due(&endpoints, endpoints.refresh_due_ms, &slot) == (i > 0));
+    CHECK(endpoints.refresh_pause_ms == ENDPOINTS_REFRESH_BLIND_MS);
+}
+
 TEST(members_are_ordered_by_their_hashes)
 {
     struct endpoints endpoints = three_members();

@@ -1,0 +1,151 @@
+"""`sync` keeps one connection, and moves to another node without harm."""
+import json
+import os
+import signal
+import struct
+import time
+from collections.abc import Callable
+
+from kit.buffering_proxy import BufferingProxy
+from kit.commands import endpoints_of
+from kit.connections import LongPolls, connections_of, port_of
+from kit.harness import ROOT, Sandbox, check, long_only, tool, wait_for
+from kit.nodes import Paused, cluster_and_leader, one_node, wait_level
+from kit.releases import LEVEL
+from kit.slow_link import SlowLink
+from kit.stages import Fleet, Machine, staged, version
+
+SILENCE_S = 30  # after which a trial is reverted, and a machine is silent
+CLOCK = os.path.join(ROOT, "build/plain/tests/bench/fleet_clock.so")
+
+
+def start_machine(sandbox: Sandbox, node: tool.Node, endpoints: str) -> Machine:
+    fleet = Fleet(sandbox, wait_level(node, LEVEL))
+    fleet.machine_connection, fleet.interval = ["--endpoints", endpoints], "1s"
+    fleet.publish(version("v1"))
+    return fleet.add("edge.canary")
+
+
+def node_of(machine: Machine, nodes: list[tool.Node]) -> tool.Node:
+    """Waits until the machine has only one connection."""
+    def only_port() -> int:
+        assert machine.process
+        ports = [connection.port for connection in connections_of([machine.process.pid])]
+        return ports[0] if len(ports) == 1 else 0
+    port = wait_for("a single connection", 60, only_port, every=0.1)
+    return next(node for node in nodes if port_of(node.places()["api"]) == port)
+
+
+def test_sync_with_two_consumers_makes_one_handshake(sandbox: Sandbox) -> None:
+    node = one_node(sandbox)
+    proxies = [BufferingProxy(node.places()["api"], 10 ** 8) for _ in range(3)]
+    machine = start_machine(sandbox, node, ",".join(proxy.endpoint for proxy in proxies)).start()
+    machine.check_reloads("v1")
+    machine.fleet.publish(version("v2"), "--wait-for", "edge.*")
+    machine.end(signal.SIGKILL)
+    check(sum(proxy.connections for proxy in proxies) == 1, [proxy.connections for proxy in proxies])
+
+
+def test_sync_leaves_a_node_that_has_no_long_poll_left(sandbox: Sandbox) -> None:
+    cluster, leader = cluster_and_leader(sandbox)
+    machine = start_machine(sandbox, leader, endpoints_of(cluster.nodes))
+    full = [LongPolls(node.places()["api"]) for node in cluster.nodes if node is not leader]
+    machine.start().check_reloads("v1")
+    machine.fleet.publish(version("v2"), "--wait-for", "edge.*")
+    machine.fleet.publish(version("v3"), "--wait-for", "edge.*")
+    check(all(polls.is_rejected() for polls in full), "the nodes are not full")
+
+
+@long_only
+def test_sync_moves_to_the_nearest_node(sandbox: Sandbox) -> None:
+    link = SlowLink(sandbox, rtt_ms=40)
+    nodes = link.cluster([link.near_home, link.far_home, link.far_home]).nodes
+    fleet = start_machine(sandbox, nodes[0], endpoints_of(nodes)).fleet
+    for number in range(5):
+        fleet.add("edge.%d" % number)
+    pids = [machine.start().process.pid for machine in fleet.machines]
+    near = [port_of(nodes[0].places()["api"])] * len(pids)
+    wait_for("one near connection each", 60, lambda: [each.port for each in connections_of(pids)] == near, every=0.2)
+
+
+class Trial:
+    """A machine in a trial that does not end. It knows three nodes."""
+
+    def __init__(self, sandbox: Sandbox) -> None:
+        cluster, leader = cluster_and_leader(sandbox)
+        self.nodes, self.machine = cluster.nodes, start_machine(sandbox, leader, endpoints_of(cluster.nodes))
+        self.machine.fleet.endpoint = endpoints_of(self.nodes)
+
+    def start(self) -> tool.Node:
+        """Returns the node of the machine, which has run long enough to call a machine silent."""
+        begin = time.monotonic()
+        self.machine.start().check_reloads("v1")
+        self.machine.fleet.start_publisher(version("v2"), *staged(1, bake="1h"))
+        self.machine.wait_event("healthy", "v2")
+        time.sleep(max(0, begin + SILENCE_S - time.monotonic()))
+        return node_of(self.machine, self.nodes)
+
+    def state(self) -> str:
+        state = json.loads(self.machine.fleet.run("machines", "-o", "json", code=None).stdout)["machines"][0]["state"]
+        check(state != "silent", "the machine is silent")
+        self.machine.check_reloads("v1", "v2")
+        return str(state)
+
+    def check_undisturbed(self, left: tool.Node, step: Callable[[], object] = lambda: None) -> None:
+        for _ in range(SILENCE_S + 5):
+            time.sleep(1)
+            step()
+            self.state()
+        check(self.state() == "trying", self.state())
+        check(node_of(self.machine, self.nodes) is not left, "it has not moved")
+
+
+@long_only
+def test_a_trial_continues_when_its_node_is_killed(sandbox: Sandbox) -> None:
+    trial = Trial(sandbox)
+    node = trial.start()
+    node.kill()
+    trial.check_undisturbed(node)
+
+
+@long_only
+def test_a_trial_continues_when_its_node_is_frozen(sandbox: Sandbox) -> None:
+    trial = Trial(sandbox)
+    node = trial.start()
+    with Paused(list(node.processes().values())):
+        trial.check_undisturbed(node)
+
+
+@long_only
+def test_a_trial_continues_when_its_node_is_full(sandbox: Sandbox) -> None:
+    trial = Trial(sandbox)
+    node = trial.start()
+    assert trial.machine.process
+    trial.machine.process.send_signal(signal.SIGSTOP)
+    time.sleep(5.5)  # until its own long polls have ended
+    polls = LongPolls(node.places()["api"])
+    trial.machine.process.send_signal(signal.SIGCONT)
+    trial.check_undisturbed(node, polls.is_rejected)
+
+
+@long_only
+def test_a_trial_continues_when_sync_returns_to_its_first_node(sandbox: Sandbox) -> None:
+    """The clock of sync advances in steps that are shorter than the silence that ends a trial."""
+    trial, clock = Trial(sandbox), os.path.join(sandbox.dir, "clock")
+    with open(clock, "w+b", buffering=0) as file:
+        file.write(struct.pack("q", 0))
+        trial.machine.environment = {"LD_PRELOAD": CLOCK, "CLOCK_FILE": clock}
+        first = trial.start()
+        first.kill()
+        first.start()
+        second = node_of(trial.machine, trial.nodes)
+        check(second is not first, "it has not moved")
+        for ahead_s in range(10, 2000, 10):
+            os.pwrite(file.fileno(), struct.pack("q", ahead_s), 0)
+            time.sleep(0.5)
+            trial.state()
+            assert trial.machine.process
+            if [each.port for each in connections_of([trial.machine.process.pid])] == [port_of(first.places()["api"])]:
+                break
+    check(node_of(trial.machine, trial.nodes) is first, "it has not returned")
+    trial.check_undisturbed(second)
