@@ -9,6 +9,9 @@ In these rows, 2000 watchers of the C library, each with its own certificate, ge
   idle      the bytes sent to a watcher while nothing changes
   growth    both events of `delivery` with 10,000 watchers against 1000
 
+The row `connections` counts the connections and packets of watchers with certificates: with 8 members once their clocks
+have advanced by ten minutes, while they are idle, after a rolling restart, and when a node vanishes or is full.
+
 These rows use no credentials:
 
   rollout   2000 named watchers: `publish --wait-for` of a few bytes, beside one watcher. Then the same fleet idle:
@@ -45,6 +48,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+import fleet_connections
 import fleet_consumers
 import fleet_delivery
 import fleet_large
@@ -62,6 +66,7 @@ PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
               "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines}
+SIGNED_ROWS["connections"] = fleet_connections.connections
 CONTROLS = ["nginx", "etcd"]
 
 

@@ -16,6 +16,7 @@ $(OUT)/tests/cluster/clock.so: tests/cluster/kit/clock.c
 RUN_CLUSTER = LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run
 
 .PHONY: cluster-quick cluster cluster-long
+cluster-long: $(OUT)/tests/bench/fleet_clock.so
 cluster-quick cluster cluster-long: all $(CLUSTER_CLIENTS) $(OUT)/tests/cluster/clock.so $(OUT)/libinternal.a \
 	$(OUT)/tests/conformance/driver node-library node-tools
 cluster-quick:

@@ -50,6 +50,7 @@ class Machine:
         self.process: Optional[subprocess.Popen[bytes]] = None
         self.program, self.before_health = CHANGEAGENT, ""
         self.flags: list[str] = []  # for every start
+        self.environment: dict[str, str] = {}
         self.home.mkdir(parents=True, exist_ok=True)
 
     def start(self, *flags: str) -> "Machine":
@@ -60,7 +61,8 @@ class Machine:
             [self.program, "sync", fleet.prefix, "live", "--consumer", self.name, "--check", HOOK % "check",
              "--reload", HOOK % "reload" + self.after_reload, *health, *self.connection, *self.flags, *flags],
             cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-            env={"PATH": "/usr/bin:/bin", "MACHINE": self.name, "EVENTS": str(fleet.home / "events")})
+            env={"PATH": "/usr/bin:/bin", "MACHINE": self.name, "EVENTS": str(fleet.home / "events")}
+            | self.environment)
         return self
 
     def end(self, number: int) -> None:
