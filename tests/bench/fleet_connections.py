@@ -112,6 +112,8 @@ def show_return(run: Run, site: Site) -> None:
     """The clocks advance one after the other, because a real fleet does not return at one moment."""
     site.start_watchers(run.scaled(800, least=PER_PROCESS))
     before = site.busiest()[0]
+    harness.wait_for("all watchers to know all members", 120, every=0.5, ask=lambda: site.count * (
+        len(site.nodes) - GIVEN) <= sum(path.read_text().count("another node:") for path in site.home.glob("*.log")))
     for clock in site.clocks:
         with open(clock, "r+b", buffering=0) as file:
             file.write(struct.pack("q", RETURN_S))

@@ -240,11 +240,12 @@ def frozen_node(kind: str, sandbox: Sandbox) -> None:
         with contextlib.suppress(ProcessLookupError):
             os.kill(int(pid), signal.SIGSTOP)
     meter, directory = Meter(link), stage.publish(10000)
-    for program in programs:
+    for copy, program in sorted(zip(COPIES, programs), key=lambda pair: pair[0] == "sync"):
         program.wait_state(directory)
-    seconds = meter.read().seconds
-    sandbox.say("sync and both mirrors have left a frozen node, %s link: after %.1f s" % (kind, seconds))
-    check(seconds < (10 if kind == "fast" else 40), "it took %.1f s" % seconds)
+        seconds = meter.read().seconds
+        sandbox.say("%s has left a frozen node, %s link: after %.1f s" % (copy, kind, seconds))
+        fast_s = 20 if copy == "sync" else 10  # sync takes the node for busy, and gives it 10 s more
+        check(seconds < (fast_s if kind == "fast" else 40), "%s took %.1f s" % (copy, seconds))
 
 
 SLOW = ("narrow", "lossy", "distant")

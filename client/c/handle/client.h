@@ -89,9 +89,10 @@ struct node {
     uint32_t hello_repeats;           /* since the last answer */
     uint64_t used_ms, asked_ms;       /* see standby.h */
     bool is_standby;
-    /* These four are for home.h. */
+    /* These five are for home.h. */
     uint64_t waiting_ms; /* when it was opened, or last ready */
     uint64_t avoided_until_ms, needed_until_ms;
+    uint32_t distance_ms;          /* the shortest round trip of this connection */
     bool has_watched;              /* on this connection */
     char cluster[36], history[20]; /* from its last reply to hello */
     bool is_retired;

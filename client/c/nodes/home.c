@@ -7,6 +7,8 @@ enum {
     BUSY_MS = 10000, /* for a node that has greeted; more handshakes would only add to its work */
     UNUSED_MS = 10000,
     AVOID_MS = 10000,
+    PROBES = 5,
+    PROBE_MS = 200,
     RETURN_MS = 300000, /* plus a random part of the same length */
 };
 
@@ -60,6 +62,7 @@ void home_close(struct ca *ca, uint32_t slot)
     conn_close(&node->conn);
     fallback_restart(node, 0);
     node->denials = 0;
+    node->distance_ms = MOTION_ROUND_TRIP_MAX_MS;
     node->is_standby = node->has_watched = false;
     endpoint->is_closed = true;
     ca->home.due_ms = ca->tick_due_ms = 0;
@@ -124,14 +127,9 @@ static void search(struct ca *ca, uint64_t now_ms)
 
 /* ---- visits ---------------------------------------------------------------------------------- */
 
-static uint32_t distance_ms(const struct node *node)
-{
-    return client_allowance_ms(node) / MOTION_ROUND_TRIPS;
-}
-
 static bool is_better(const struct ca *ca, uint32_t slot, uint32_t its_distance_ms)
 {
-    int64_t further_ms = (int64_t)its_distance_ms - distance_ms(&ca->nodes[ca->endpoints.current]);
+    int64_t further_ms = (int64_t)its_distance_ms - ca->nodes[ca->endpoints.current].distance_ms;
     return endpoints_is_better(&ca->endpoints, slot, further_ms, ca->home.is_returning);
 }
 
@@ -150,20 +148,35 @@ static void plan_return(struct ca *ca, uint64_t now_ms)
     ca->home.return_ms = now_ms + RETURN_MS + random % RETURN_MS;
 }
 
+/* A slow reply may only mean that either end was busy, so a few more round trips are measured.
+ * Returns false after the last one. */
+static bool measure_again(struct ca *ca, struct conn *conn, uint64_t now_ms)
+{
+    if (now_ms >= conn->probed_ms + PROBE_MS) {
+        if (ca->home.probes++ == PROBES)
+            return false;
+        conn_probe(conn, now_ms);
+    }
+    wake_at(ca, conn->probed_ms + PROBE_MS);
+    return true;
+}
+
 /* Returns true if the visit is over. The round trip of TCP can end it before the handshake. */
 static bool advance_visit(struct ca *ca, uint32_t slot, uint64_t now_ms)
 {
-    const struct node *node = &ca->nodes[slot], *current = &ca->nodes[ca->endpoints.current];
-    if (ca->endpoints.at[slot].state != ENDPOINT_READY) {
+    struct node *node = &ca->nodes[slot];
+    if (!is_better(ca, slot, node->conn.motion.kernel_round_trip_ms))
+        return true;
+    if (ca->endpoints.at[slot].state != ENDPOINT_READY || !node->conn.up) {
         wake_at(ca, patience_end_ms(ca, slot));
-        return now_ms >= patience_end_ms(ca, slot) ||
-               !is_better(ca, slot, node->conn.motion.kernel_round_trip_ms);
+        return now_ms >= patience_end_ms(ca, slot);
     }
-    if (!node->is_retired && strcmp(node->history, current->history) == 0 &&
-        is_better(ca, slot, distance_ms(node))) {
-        ca->endpoints.current = slot;
-        client_log(ca, "moving to", node->endpoint);
-    }
+    if (node->is_retired || strcmp(node->history, ca->nodes[ca->endpoints.current].history) != 0)
+        return true;
+    if (!is_better(ca, slot, node->distance_ms))
+        return !measure_again(ca, &node->conn, now_ms);
+    ca->endpoints.current = slot;
+    client_log(ca, "moving to", node->endpoint);
     return true;
 }
 
@@ -181,6 +194,7 @@ static void visit(struct ca *ca, uint64_t now_ms)
         home->unvisited &= ~bit_of(slot);
         if (ca->endpoints.at[slot].sources != 0 && is_better(ca, slot, 0)) {
             home->visited = slot;
+            home->probes = 0;
             open_node(ca, slot, now_ms);
             return;
         }
@@ -214,6 +228,8 @@ static uint64_t inspect_nodes(struct ca *ca, uint64_t now_ms)
         if (endpoint->state != ENDPOINT_READY || !node->conn.up)
             continue;
         node->waiting_ms = now_ms;
+        node->distance_ms =
+            (uint32_t)min_u64(node->distance_ms, client_allowance_ms(node) / MOTION_ROUND_TRIPS);
         usable |= now_ms >= node->avoided_until_ms ? bit_of(slot) : 0;
     }
     return usable;
@@ -316,6 +332,15 @@ bool home_delays(const struct ca *ca, const struct client_request *request)
     return false;
 }
 
+/* A hello that leaves together with a long poll saves two packets. */
+static void refresh_early(struct ca *ca, uint64_t block_ms)
+{
+    uint32_t slot;
+    if (ca->endpoints.refresh_pause_ms == ENDPOINTS_REFRESH_BLIND_MS &&
+        endpoints_refresh_due(&ca->endpoints, clock_now_ms() + block_ms, &slot))
+        (void)requests_send_hello(ca, slot);
+}
+
 /* The page shows immediately whether the node is stale, and tells a trial that it has contact. */
 void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
 {
@@ -327,4 +352,5 @@ void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
         request->message.watch_keys.block_ms = 0;
     }
     node->has_watched = true;
+    refresh_early(ca, request->message.watch_keys.block_ms);
 }

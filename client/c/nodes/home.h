@@ -20,6 +20,7 @@ struct home {
     uint64_t tried;     /* in this round of the search */
     uint64_t unvisited; /* nodes that may be better than the current one */
     uint32_t visited;   /* the slot that is being visited, or CLIENT_ANY */
+    uint32_t probes;    /* sent during that visit */
     uint64_t return_ms;
     uint64_t due_ms; /* of the next call of home_tick */
 };

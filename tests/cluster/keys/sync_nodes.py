@@ -101,14 +101,6 @@ class Trial:
 
 
 @long_only
-def test_a_trial_continues_when_its_node_is_killed(sandbox: Sandbox) -> None:
-    trial = Trial(sandbox)
-    node = trial.start()
-    node.kill()
-    trial.check_undisturbed(node)
-
-
-@long_only
 def test_a_trial_continues_when_its_node_is_frozen(sandbox: Sandbox) -> None:
     trial = Trial(sandbox)
     node = trial.start()
@@ -129,7 +121,7 @@ def test_a_trial_continues_when_its_node_is_full(sandbox: Sandbox) -> None:
 
 
 @long_only
-def test_a_trial_continues_when_sync_returns_to_its_first_node(sandbox: Sandbox) -> None:
+def test_a_trial_continues_when_its_node_is_killed_and_when_sync_returns_to_it(sandbox: Sandbox) -> None:
     """The clock of sync advances in steps that are shorter than the silence that ends a trial."""
     trial, clock = Trial(sandbox), os.path.join(sandbox.dir, "clock")
     with open(clock, "w+b", buffering=0) as file:
@@ -137,9 +129,9 @@ def test_a_trial_continues_when_sync_returns_to_its_first_node(sandbox: Sandbox)
         trial.machine.environment = {"LD_PRELOAD": CLOCK, "CLOCK_FILE": clock}
         first = trial.start()
         first.kill()
-        first.start()
+        trial.check_undisturbed(first)
         second = node_of(trial.machine, trial.nodes)
-        check(second is not first, "it has not moved")
+        first.start()
         for ahead_s in range(10, 2000, 10):
             os.pwrite(file.fileno(), struct.pack("q", ahead_s), 0)
             time.sleep(0.5)
