@@ -37,6 +37,8 @@ class Site:
             cluster.write_config(node, cluster.members(), {"node": {"credentials": authority / (node.name + ".cred")},
                                                            "api": {"keyed_listen": api, "keyed_stream": stream}})
         wait_level(cluster.up(), LEVEL)
+        for node, api in zip(self.nodes, self.endpoints):  # members from a fixed list do not announce it
+            cli("member", "set", node.places()["node"], "api=" + api, "-e", endpoints_of(self.nodes))
         self.processes: list[subprocess.Popen[bytes]] = []
         self.outputs: list[Path] = []
         self.clocks: list[Path] = []
@@ -113,7 +115,7 @@ def show_return(run: Run, site: Site) -> None:
     site.start_watchers(run.scaled(800, least=PER_PROCESS))
     before = site.busiest()[0]
     harness.wait_for("all watchers to know all members", 120, every=0.5, ask=lambda: site.count * (
-        len(site.nodes) - GIVEN) <= sum(path.read_text().count("another node:") for path in site.home.glob("*.log")))
+        len(site.nodes) - GIVEN) <= sum(path.read_text().count(": another node: ") for path in site.home.glob("*.log")))
     for clock in site.clocks:
         with open(clock, "r+b", buffering=0) as file:
             file.write(struct.pack("q", RETURN_S))
