@@ -304,6 +304,15 @@ static bool choose_slot(struct ca *ca, struct client_request *request, uint32_t 
     return endpoints_choose(&ca->endpoints, spread, avoid, slot);
 }
 
+/* A hello that leaves together with a long poll saves two packets. */
+static void refresh_early(struct ca *ca, uint64_t block_ms)
+{
+    uint32_t slot;
+    if (ca->endpoints.refresh_pause_ms == ENDPOINTS_REFRESH_BLIND_MS &&
+        endpoints_refresh_due(&ca->endpoints, clock_now_ms() + block_ms, &slot))
+        (void)requests_send_hello(ca, slot);
+}
+
 /* A reply repeats the number of the request, and in the last byte that of the send. */
 static enum err send_to(struct ca *ca, struct client_request *request, uint32_t slot)
 {
@@ -317,6 +326,8 @@ static enum err send_to(struct ca *ca, struct client_request *request, uint32_t 
         request->began = now > ca->born ? now : ca->born;
     }
     home_on_send(ca, request, slot);
+    if (ca->home.is_on && request->push != NULL)
+        refresh_early(ca, request->message.watch_keys.block_ms);
     TRY(rpc_send(&ca->nodes[slot].conn, &request->message));
     request->slot = slot;
     ca->nodes[slot].used_ms = clock_now_ms();

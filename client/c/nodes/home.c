@@ -332,15 +332,6 @@ bool home_delays(const struct ca *ca, const struct client_request *request)
     return false;
 }
 
-/* A hello that leaves together with a long poll saves two packets. */
-static void refresh_early(struct ca *ca, uint64_t block_ms)
-{
-    uint32_t slot;
-    if (ca->endpoints.refresh_pause_ms == ENDPOINTS_REFRESH_BLIND_MS &&
-        endpoints_refresh_due(&ca->endpoints, clock_now_ms() + block_ms, &slot))
-        (void)requests_send_hello(ca, slot);
-}
-
 /* The page shows immediately whether the node is stale, and tells a trial that it has contact. */
 void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
 {
@@ -352,5 +343,4 @@ void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
         request->message.watch_keys.block_ms = 0;
     }
     node->has_watched = true;
-    refresh_early(ca, request->message.watch_keys.block_ms);
 }
