@@ -150,6 +150,7 @@ def show_silent_loss(run: Run, site: Site) -> None:
     """The loss follows a change, so each watcher has a whole long poll ahead of it."""
     port = port_of(site.endpoints[0])
     affected = sum(connection.port == port for connection in site.connections())
+    time.sleep(2)  # a report that is held back would notice the loss earlier
     site.check_change()
     time.sleep(0.2)  # for the reports
     with dropping(port):
