@@ -283,12 +283,6 @@ static bool has_deadline(struct ca *ca, struct client_request *request)
     return true;
 }
 
-static bool awaits_drawn(struct ca *ca)
-{
-    return ca->endpoints.is_drawn && ca->nodes[ca->endpoints.current].conn.failure == NULL &&
-           endpoints_awaits_drawn(&ca->endpoints, clock_now_ms());
-}
-
 static bool choose_slot(struct ca *ca, struct client_request *request, uint32_t *slot)
 {
     bool is_ready = request->preferred < ca->endpoints.count && !request->attempt.other_node &&
@@ -303,11 +297,20 @@ static bool choose_slot(struct ca *ca, struct client_request *request, uint32_t 
         *slot = request->slot;
         return true;
     }
-    if (srv_name_awaits_preferred(ca) || awaits_drawn(ca))
+    if (ca->home.is_on ? home_delays(ca, request) : srv_name_awaits_preferred(ca))
         return false;
     uint32_t avoid = request->attempt.other_node ? request->slot : CLIENT_ANY;
     bool spread = ca->options.spread && request->message.type == MESSAGE_PUT;
     return endpoints_choose(&ca->endpoints, spread, avoid, slot);
+}
+
+/* A hello that leaves together with a long poll saves two packets. */
+static void refresh_early(struct ca *ca, uint64_t block_ms)
+{
+    uint32_t slot;
+    if (ca->endpoints.refresh_pause_ms == ENDPOINTS_REFRESH_BLIND_MS &&
+        endpoints_refresh_due(&ca->endpoints, clock_now_ms() + block_ms, &slot))
+        (void)requests_send_hello(ca, slot);
 }
 
 /* A reply repeats the number of the request, and in the last byte that of the send. */
@@ -322,10 +325,15 @@ static enum err send_to(struct ca *ca, struct client_request *request, uint32_t 
         uint64_t now = ca_log_time(ca);
         request->began = now > ca->born ? now : ca->born;
     }
+    home_on_send(ca, request, slot);
+    if (ca->home.is_on && request->push != NULL)
+        refresh_early(ca, request->message.watch_keys.block_ms);
     TRY(rpc_send(&ca->nodes[slot].conn, &request->message));
     request->slot = slot;
     ca->nodes[slot].used_ms = clock_now_ms();
     time_limits_on_sent(ca, request, ca->nodes[slot].used_ms);
+    if (ca->home.is_on)
+        conn_set_quiet(&ca->nodes[slot].conn, true);
     return ERR_NONE;
 }
 
