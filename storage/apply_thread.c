@@ -148,7 +148,8 @@ static bool slice_full(const struct apply_thread *thread, uint64_t first)
 static void yield_to_urgent(const struct apply_thread *thread, uint64_t next, uint64_t target)
 {
     bool is_near = target - next < NEAR_ENTRIES;
-    if (next % YIELD_ENTRIES == 0 && is_near && !watchers_are_urgent(&thread->watchers))
+    worker_set_urgent(!is_near || watchers_are_urgent(&thread->watchers)); /* for key reads too */
+    if (next % YIELD_ENTRIES == 0)
         worker_yield();
 }
 
@@ -307,6 +308,7 @@ static enum err on_question(void *owner, uint32_t neighbour, const struct messag
 {
     struct apply_thread *thread = owner;
     enum err err = ERR_NONE;
+    worker_set_urgent(true); /* a client waits */
     if (thread->ready)
         err =
             apply_replies_send(&thread->apply, &thread->source, message, &thread->link, neighbour);

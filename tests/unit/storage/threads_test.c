@@ -251,6 +251,33 @@ TEST(view_gives_way_where_nobody_waits_for_it_and_it_is_near)
     kit_threads_close(&threads);
 }
 
+/* On a busy machine, a yield for every few keys would delay this put by seconds. */
+TEST(apply_does_not_yield_between_the_keys_of_a_put_that_a_client_waits_for)
+{
+    enum { KEYS = 750 };
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    SCOPED(bytes) keys = {0};
+    char key[16];
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    kit_store(&threads, kit_bootstrap(&kit));
+    kit_fill(&threads, &kit, 1);
+    (void)yields_until(&threads, 1);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        wire_pack_text(&keys, SPAN_TEXT(key));
+    }
+    uint32_t before = atomic_load(&apply_yields);
+    struct message lookup = {.type = MESSAGE_KEY_TAGS, .key_tags.keys = bytes_span(&keys)};
+    CHECK(link_send(&threads.to_apply, 0, &lookup) == ERR_NONE);
+    (void)yields_until(&threads, 2); /* this commit comes after the lookup */
+    CHECK(atomic_load(&apply_yields) == before);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+}
+
 static uint64_t size_of(const char *path, const char *behind)
 {
     char name[160];
