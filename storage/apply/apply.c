@@ -66,6 +66,8 @@ static enum err apply_change(struct apply *apply, const struct apply_source *sou
         struct key_version version = {id, change->removes, private_mark_is_in(change->headers)};
         recent_keys_add(&apply->keys, change->key, version, &change->tags, apply->at.index + 1);
         key_ranges_add(&apply->ranges, change->key, id);
+        if (version.is_private)
+            private_keys_add(&apply->private_keys, change->key);
     }
     effect_link_append(links, apply->at.hash, previous, (uint16_t)change->tags.count);
     return ERR_NONE;
@@ -437,6 +439,7 @@ void apply_close(struct apply *apply)
     recent_keys_close(&apply->keys);
     recent_keys_close(&apply->tags);
     key_ranges_close(&apply->ranges);
+    private_keys_close(&apply->private_keys);
     *apply = (struct apply){0};
 }
 

@@ -18,6 +18,7 @@
 #include "storage/apply/key_ranges.h"
 #include "storage/apply/outcomes.h"
 #include "storage/apply/pending_outcomes.h"
+#include "storage/apply/private_keys.h"
 #include "storage/apply/recent_keys.h"
 
 /* See apply_tags.h. All are 0 until retention.tags_s is set. */
@@ -66,6 +67,7 @@ struct apply {
     struct outcomes outcomes;
     struct recent_keys keys, tags;
     struct key_ranges ranges;
+    struct private_keys private_keys;
     uint8_t hash_key[HASH_KEY_SIZE];
     struct apply_prefetched prefetched[2]; /* by the last bit of the log index */
 };

@@ -43,6 +43,8 @@ static enum err check_change(const struct apply *apply, const struct apply_sourc
     bool was_private;
     if (key_tags_find(earlier, change->key, &replaced))
         was_private = key_tags_is_private(earlier, change->key);
+    else if (!is_heir && !private_keys_may_contain(&apply->private_keys, change->key))
+        return ERR_NONE;
     else
         TRY(find_tags(apply, source, change->key, &replaced, &was_private));
     if (keeps_mark && was_private)

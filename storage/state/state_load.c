@@ -96,6 +96,34 @@ static enum err walk_keys(struct state_keys *keys, struct span from, key_visitor
     }
 }
 
+/* The scan does not read a large row, so that one counts as private. */
+static bool may_be_private(const struct state_key *row)
+{
+    struct texts tags;
+    bool is_private = false;
+    return row->row.size == 0 || read_tags(row, &tags, &is_private) != ERR_NONE || is_private;
+}
+
+static enum err scan_private_keys(struct state_keys *keys, struct bytes *from, uint64_t rows,
+                                  struct private_keys *found)
+{
+    struct span key;
+    struct state_key row;
+    TRY(state_keys_scan_begin(keys, bytes_span(from), (struct state_keys_skip){.values = true}));
+    for (uint64_t count = 1;; count++) {
+        TRY(state_keys_scan_next(keys, &key, &row));
+        if (key.size == 0 || count > rows)
+            break;
+        if (may_be_private(&row))
+            private_keys_add(found, key);
+        if (count % YIELD_ROWS == 0)
+            worker_show_alive();
+    }
+    found->is_complete = key.size == 0;
+    bytes_assign(from, key);
+    return ERR_NONE;
+}
+
 enum err state_load_from(const char *home, struct state *state, struct apply *apply)
 {
     char path[PATH_MAX];
@@ -136,6 +164,14 @@ enum err state_load_keys(struct state *state, struct span from, key_visitor *vis
     enum err err = walk_keys(&state->keys, from, visit, visitor);
     state_keys_scan_end(&state->keys);
     return state_damage_on_corrupt(state->store.path, err);
+}
+
+enum err state_load_private_keys(struct state *state, struct bytes *from, uint64_t rows,
+                                 struct private_keys *found)
+{
+    enum err err = scan_private_keys(&state->keys, from, rows, found);
+    state_keys_scan_end(&state->keys);
+    return err;
 }
 
 enum err state_load_tag(struct state *state, struct span tag, uint64_t *id)

@@ -3,6 +3,9 @@
 #include "common/worker.h"
 #include "storage/state/state_load.h"
 
+/* A row of a scan costs a fraction of the read of a key. */
+enum { SCAN_ROWS_PER_READ = 2, SCAN_ROWS_MIN = 64 };
+
 static enum err begin(struct state_source *source)
 {
     if (source->is_reading)
@@ -31,6 +34,7 @@ static enum err find_key(void *owner, struct span key, struct key_version *versi
     TRY(begin(source));
     if (++source->key_reads % YIELD_ROWS == 0)
         worker_yield(); /* one put can name a thousand keys with large rows */
+    source->scan_rows += tags != NULL ? SCAN_ROWS_PER_READ : 0;
     return state_load_key(&source->state, key, version, tags);
 }
 
@@ -50,11 +54,26 @@ static enum err find_tag(void *owner, struct span tag, uint64_t *id)
     return state_load_tag(&source->state, tag, id);
 }
 
+/* Scans in proportion to the reads that the filter could save, so a node that never reads private
+ * marks does not scan. A corrupt row ends the scan, and is left to the scrub. */
+static enum err continue_scan(struct state_source *source)
+{
+    if (source->private_keys == NULL || source->scan_rows < SCAN_ROWS_MIN)
+        return ERR_NONE;
+    enum err err = state_load_private_keys(&source->state, &source->scan_from, source->scan_rows,
+                                           source->private_keys);
+    source->scan_rows = 0;
+    if (err == ERR_CORRUPT || source->private_keys->is_complete)
+        source->private_keys = NULL;
+    return err == ERR_CORRUPT ? ERR_NONE : err;
+}
+
 /* ---- public, in header order ---------------------------------------------------------------- */
 
 enum err state_source_open(struct state_source *source, const char *home, struct apply *apply)
 {
     TRY(state_load(home, &source->state, apply));
+    source->private_keys = &apply->private_keys;
     TRY(store_prepare(&source->state.store, "BEGIN", &source->begin));
     return store_prepare(&source->state.store, "COMMIT", &source->commit);
 }
@@ -65,6 +84,7 @@ void state_source_close(struct state_source *source)
     sqlite3_finalize(source->commit);
     state_close(&source->state);
     pending_outcomes_close(&source->pending);
+    bytes_close(&source->scan_from);
     *source = (struct state_source){0};
 }
 
@@ -77,6 +97,7 @@ enum err state_source_end(struct state_source *source)
 {
     if (!source->is_reading)
         return ERR_NONE;
+    TRY(continue_scan(source));
     source->is_reading = false;
     return store_step(&source->state.store, source->commit, NULL);
 }

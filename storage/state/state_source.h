@@ -16,9 +16,12 @@ struct state_source {
     sqlite3_stmt *begin, *commit;
     bool is_reading;
     uint64_t key_reads;
+    struct private_keys *private_keys; /* those of apply; NULL when the scan for them has ended */
+    struct bytes scan_from;            /* the next key of that scan */
+    uint64_t scan_rows;                /* the size of its next step */
 };
 
-/* Opens HOME/state.db and fills `apply` from it. Errors: state_load(). */
+/* Opens HOME/state.db and fills `apply` from it, which stays borrowed. Errors: state_load(). */
 MUST_USE enum err state_source_open(struct state_source *source, const char *home,
                                     struct apply *apply);
 void state_source_close(struct state_source *source);
@@ -27,7 +30,8 @@ void state_source_close(struct state_source *source);
 struct apply_source state_source_for_apply(struct state_source *source);
 
 /* Ends the transaction, if there is one. It keeps the file from being checkpointed, and hides what
- * was written after it began. */
+ * was written after it began. Reads of private marks also advance the scan for private keys here.
+ */
 MUST_USE enum err state_source_end(struct state_source *source);
 
 #endif

@@ -136,6 +136,19 @@ TEST(a_change_that_would_lose_the_private_mark_is_stale_from_level_9_on)
     bench_close(&bench);
 }
 
+TEST(the_filter_of_private_keys_learns_of_each_private_change)
+{
+    struct bench bench;
+    begin(&bench, 9);
+    bench.apply.private_keys.is_complete = true;
+    CHECK(write_key(&bench, 1, ENTRY_KEEPS_MARKS, false, false) == ERR_NONE);
+    CHECK(write_key(&bench, 2, 0, true, false) == ERR_NONE);
+    CHECK(write_key(&bench, 3, ENTRY_KEEPS_MARKS, false, false) == EFFECT_STALE);
+    CHECK(write_key(&bench, 4, 0, false, false) == ERR_NONE);
+    CHECK(write_key(&bench, 5, ENTRY_KEEPS_MARKS, false, false) == ERR_NONE);
+    bench_close(&bench);
+}
+
 TEST(all_copies_of_a_deletion_get_the_first_outcome)
 {
     struct bench bench;

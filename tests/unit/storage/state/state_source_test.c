@@ -2,6 +2,7 @@
  * slice, and the newest one after it. */
 #include "storage/state/state_source.h"
 
+#include "protocol/log/private_mark.h"
 #include "tests/kit/storage_kit.h"
 
 static void write_key(struct state *state, uint64_t id)
@@ -39,6 +40,64 @@ TEST(a_slice_sees_one_state_and_the_next_slice_the_newest_one)
     CHECK(state_source_end(&reader) == ERR_NONE); /* there is none */
     write_key(&state, 3);
     CHECK(store_checkpoint(&state.store) == ERR_NONE);
+    state_source_close(&reader);
+    apply_close(&apply);
+    state_close(&state);
+    kit_drop(&kit);
+}
+
+enum { KEYS = 300, PRIVATE_EVERY = 7, LARGE_EVERY = 21 };
+
+static struct span key_of(uint32_t number, char text[16])
+{
+    snprintf(text, 16, "key%03u", number);
+    return SPAN_TEXT(text);
+}
+
+/* Some of the private keys are large, and some are deleted. */
+static void write_keys(struct state *state)
+{
+    static const uint8_t data[4096], hash[HASH_SIZE];
+    SCOPED(bytes) headers = {0};
+    char text[16];
+    private_mark_set((struct span){0}, &headers);
+    CHECK(state_begin(state) == ERR_NONE);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        SCOPED(bytes) encoded = {0};
+        struct change change = {.has_key = true, .key = key_of(i, text), .removes = i % 2 == 1};
+        change.data = SPAN(data, i % LARGE_EVERY == 0 && !change.removes ? sizeof data : 0);
+        change.headers = i % PRIVATE_EVERY == 0 ? bytes_span(&headers) : (struct span){0};
+        change_row_encode(i + 1, 1, hash, &change, &encoded);
+        struct state_key row = {i + 1, change.removes, bytes_span(&encoded)};
+        CHECK(state_keys_put(&state->keys, change.key, &row) == ERR_NONE);
+    }
+    CHECK(store_commit(&state->store) == ERR_NONE);
+}
+
+TEST(reads_of_private_marks_fill_the_filter_that_replaces_them)
+{
+    struct kit kit = kit_make();
+    struct state state = {0};
+    struct state_source reader = {0};
+    struct apply apply = {0};
+    struct apply_source source = state_source_for_apply(&reader);
+    struct key_version version;
+    struct texts tags;
+    char text[16];
+    apply_open(&apply, (const uint8_t[HASH_KEY_SIZE]){1});
+    CHECK(state_open(&state, kit_path(&kit, "state.db")) == ERR_NONE);
+    write_keys(&state);
+    CHECK(state_source_open(&reader, kit.dir, &apply) == ERR_NONE);
+    uint32_t reads = 0;
+    for (; private_keys_may_contain(&apply.private_keys, SPAN_TEXT("new")); reads++) {
+        CHECK(reads < KEYS);
+        CHECK(source.key(source.owner, SPAN_TEXT("new"), &version, &tags) == ERR_NONE);
+        CHECK(state_source_end(&reader) == ERR_NONE);
+    }
+    CHECK(reads > KEYS / 4); /* no read has paid for the whole scan */
+    for (uint32_t i = 0; i < KEYS; i++)
+        CHECK(private_keys_may_contain(&apply.private_keys, key_of(i, text)) ==
+              (i % PRIVATE_EVERY == 0));
     state_source_close(&reader);
     apply_close(&apply);
     state_close(&state);

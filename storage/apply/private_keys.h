@@ -1,0 +1,41 @@
+/* private_keys.h - PURE: a filter that shows that a key is not private, without reading state.db.
+ *
+ * It is a bit set of hashes that is kept only in memory. Apply adds the key of each private change,
+ * and state_source.h adds the keys that were private at the start. No key is ever removed, so the
+ * filter only saves reads and never changes a result. */
+#ifndef STORAGE_APPLY_PRIVATE_KEYS_H
+#define STORAGE_APPLY_PRIVATE_KEYS_H
+
+#include "common/hash.h"
+
+enum { PRIVATE_KEYS_BITS = 1 << 20 };
+
+/* Zeroed, any key may be private. */
+struct private_keys {
+    uint8_t *bits;    /* NULL: no key was added */
+    bool is_complete; /* the private keys of state.db have been added */
+};
+
+static inline void private_keys_close(struct private_keys *keys)
+{
+    bytes_free(keys->bits);
+    *keys = (struct private_keys){0};
+}
+
+static inline void private_keys_add(struct private_keys *keys, struct span key)
+{
+    uint32_t bit = hash_crc32c(0, key) % PRIVATE_KEYS_BITS;
+    if (keys->bits == NULL)
+        keys->bits = bytes_zeroed(PRIVATE_KEYS_BITS / 8, 1);
+    keys->bits[bit / 8] |= (uint8_t)(1u << bit % 8);
+}
+
+static inline bool private_keys_may_contain(const struct private_keys *keys, struct span key)
+{
+    if (!keys->is_complete || keys->bits == NULL)
+        return !keys->is_complete;
+    uint32_t bit = hash_crc32c(0, key) % PRIVATE_KEYS_BITS;
+    return (keys->bits[bit / 8] & 1u << bit % 8) != 0;
+}
+
+#endif
