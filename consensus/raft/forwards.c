@@ -29,13 +29,14 @@ static struct forwarded *find(struct forwards *forwards, struct span record)
     return NULL;
 }
 
-/* In a new epoch the api proposes everything again, because messages may have been lost. */
+/* In a new epoch the api proposes everything again, because messages may have been lost. It also
+ * repeats a write whose entry was stale, and can do so before storage reports that as applied. */
 static void remove_finished(struct raft *raft)
 {
     struct forwards *forwards = &raft->forwards;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < forwards->count && forwards->epoch == raft->epoch; i++)
-        if (raft->now_ms < forwards->at[i].due_ms && raft->applied < forwards->at[i].index)
+        if (raft->now_ms < forwards->at[i].due_ms && raft->commit < forwards->at[i].index)
             forwards->at[kept++] = forwards->at[i];
     forwards->count = kept;
     forwards->epoch = raft->epoch;
@@ -59,12 +60,21 @@ bool forwards_admit(struct raft *raft, struct span record)
     return true;
 }
 
-bool forwards_is_replicating(const struct raft *raft, struct span record)
+/* A peer sends its writes and its acknowledgements on one connection. So it has forwarded a write
+ * before it stored any entry after its `match`, and that entry will answer the write. */
+static uint64_t first_unanswered(const struct raft *raft, uint32_t slot)
+{
+    bool is_known =
+        slot != RAFT_SELF && raft->peers.at[slot].match > 0 && !raft->peers.at[slot].probing;
+    return min_u64(raft->commit, is_known ? raft->peers.at[slot].match : UINT64_MAX) + 1;
+}
+
+bool forwards_is_replicating(const struct raft *raft, uint32_t slot, struct span record)
 {
     if (raft->majority_round_trip_ms == 0 || record.size < RECORD_BYTES_MIN ||
         entry_deadline_of(record) != 0)
         return false;
-    uint64_t first = max_u64(raft->commit + 1, raft->log.held);
+    uint64_t first = max_u64(first_unanswered(raft, slot), raft->log.held);
     for (uint64_t i = first; i <= raft->log.last && i < first + ENTRIES_SEARCHED; i++) {
         struct span entry = raft_log_record(&raft->log, i);
         if (entry.size == record.size && entry_kind_of(entry) == entry_kind_of(record) &&

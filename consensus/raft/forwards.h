@@ -11,8 +11,9 @@
  * forwards it to the leader, which must be known. */
 bool forwards_admit(struct raft *raft, struct span record);
 
-/* At the leader: returns true if this proposal is already on its way to a distant majority. */
-bool forwards_is_replicating(const struct raft *raft, struct span record);
+/* At the leader: returns true if this proposal is already on its way to a distant majority, or to
+ * the peer at `slot`, which has forwarded it. */
+bool forwards_is_replicating(const struct raft *raft, uint32_t slot, struct span record);
 
 /* The leader has sent this entry. */
 void forwards_on_append(struct raft *raft, struct span record);

@@ -107,7 +107,7 @@ void proposals_take(struct raft *raft, uint32_t slot, const struct peer_head *he
         struct span before = rest;
         if (!entry_next(&rest, &record))
             break;
-        if (forwards_is_replicating(raft, record))
+        if (forwards_is_replicating(raft, slot, record))
             continue;
         if (!has_disk_space(raft, record)) {
             refuse_one(raft, slot, head, record, ERR_NOSPACE);

@@ -147,6 +147,25 @@ TEST(a_write_that_was_aborted_is_forwarded_again_for_its_outcome)
     kit_close(&kit);
 }
 
+/* The api learns that an entry was stale before consensus learns that it was applied. */
+TEST(a_write_is_forwarded_again_as_soon_as_its_entry_is_committed)
+{
+    struct kit kit;
+    SCOPED(bytes) record = {0};
+    kit_open(&kit);
+    tick_with(&kit, 1, far, far);
+    CHECK(is_forwarded(&kit));
+    struct message append = kit_append(&kit, SLOT_2, 1, SPAN(NULL, 0));
+    append.append.commit_index = 1;
+    kit_peer(&kit, SLOT_2, &append);
+    CHECK(kit.raft->commit > kit.raft->applied);
+    entry_encode(&(struct entry){.kind = ENTRY_DATA, .txid = {7}, .index = kit.raft->commit},
+                 &record);
+    forwards_on_append(kit.raft, bytes_span(&record));
+    CHECK(is_forwarded(&kit));
+    kit_close(&kit);
+}
+
 TEST(over_a_fast_link_every_copy_of_a_write_is_forwarded)
 {
     struct kit kit;
@@ -169,6 +188,28 @@ TEST(a_leader_does_not_append_a_write_again_that_a_distant_majority_is_receiving
     kit_store_together(&kit);
     propose_copy(&kit); /* apply answers this one with the outcome of the first */
     CHECK(kit.raft->log.last == before + 2);
+    kit_close(&kit);
+}
+
+TEST(a_leader_does_not_append_a_committed_write_again_that_its_sender_is_still_receiving)
+{
+    struct kit kit;
+    kit_lead_together(&kit);
+    tick_with(&kit, 1, far, far);
+    propose_copy(&kit);
+    kit_store_together(&kit);
+    uint64_t index = kit.raft->log.last;
+    struct span record = raft_log_record(&kit.raft->log, index);
+    struct peer *sender = &kit.raft->peers.at[SLOT_3];
+    CHECK(kit.raft->commit == index);
+    sender->match = index - 1;
+    sender->probing = false;
+    CHECK(forwards_is_replicating(kit.raft, SLOT_3, record));
+    sender->probing = true; /* acknowledgements may have been lost */
+    CHECK(!forwards_is_replicating(kit.raft, SLOT_3, record));
+    sender->probing = false;
+    sender->match = index;
+    CHECK(!forwards_is_replicating(kit.raft, SLOT_3, record));
     kit_close(&kit);
 }
 
