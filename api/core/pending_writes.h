@@ -41,6 +41,7 @@ struct pending_write {
     bool counted;         /* against a quota */
     bool is_name;         /* records the name of a writer, which no client asked for */
     bool keeps_marks;     /* its client has set `keep_private` */
+    bool needs_copy;      /* one of several copies was refused, and the others may be lost */
     uint32_t copies;      /* proposed so far, each of which may still reach the log */
     struct write_waiter *waiters;
     uint32_t waiter_count, waiter_capacity;
@@ -50,6 +51,13 @@ struct pending_write {
     struct usage *usage;         /* of the client that sent it first; NULL: it has no limits */
     struct usage_hold slot_hold, bytes_hold; /* released when the write is removed */
     struct hash_link link;
+};
+
+/* Names a pending write that is not proposed until storage has looked for its outcome. */
+struct held_write {
+    bool is_set;
+    uint8_t txid[TXID_SIZE];
+    uint64_t scope;
 };
 
 /* Zeroed is empty. */

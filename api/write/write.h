@@ -18,6 +18,7 @@ void writes_give_up(struct api *api, struct pending_write *write, enum err err, 
 bool writes_may_propose(const struct api *api);
 bool writes_concerns_validator(const struct api *api, const struct entry *entry);
 void writes_propose(struct api *api, struct pending_write *write);
+void writes_propose_held(struct api *api); /* the retry that waits for a lookup, if there is one */
 /* After a change of leader, of the link to it, or a restart of consensus. */
 void writes_propose_again(struct api *api);
 void writes_give_up_all(struct api *api, const char *detail); /* this node, from the cluster */
@@ -40,6 +41,7 @@ link_handler writes_on_outcomes;
 void writes_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
 /* After a restart of storage: what happened to the pending writes meanwhile? */
 void writes_request_outcomes(struct api *api);
+void writes_request_outcome(struct api *api, const struct pending_write *write);
 void writes_answer_put(struct api *api, const struct frontend_route *route, uint64_t request,
                        uint64_t body_hash, const struct effect *effect);
 void writes_answer_outcome(struct api *api, const struct frontend_route *route, uint64_t request,

@@ -79,12 +79,15 @@ static void log_rejection(struct api *api, struct pending_write *write, struct s
         writes_propose(api, rejection);
 }
 
-/* One of several copies was rejected. The put waits on, and answer_ended() may need the reason. */
-static void keep_reason(struct pending_write *put, struct span reason)
+/* One of several copies was refused, so the put waits on. answer_ended() may need the reason for a
+ * rejection. After a temporary failure, the client's next retry proposes the put again. */
+static void note_refusal(struct pending_write *put, enum err err, struct span reason)
 {
-    if (put == NULL || put->reason.size > 0)
+    if (put == NULL)
         return;
-    bytes_append_string(&put->reason, reason);
+    if (err == ERR_REJECTED && put->reason.size == 0)
+        bytes_append_string(&put->reason, reason);
+    put->needs_copy = put->needs_copy || err_retryable(err);
 }
 
 /* Consensus refused one copy before it reached a log. If it was the only one, the write was not
@@ -94,10 +97,10 @@ static void refuse_copy(struct api *api, const uint8_t *txid, uint64_t scope, en
 {
     char text[512 + 1];
     struct pending_write *write = find_only_copy(api, txid, scope);
-    if (write == NULL && err == ERR_REJECTED)
-        keep_reason(pending_writes_find(&api->pending_writes, txid, scope), detail);
-    if (write == NULL)
+    if (write == NULL) {
+        note_refusal(pending_writes_find(&api->pending_writes, txid, scope), err, detail);
         return;
+    }
     if (err == ERR_NO_LEADER) {
         write->copies = 0;
         return;

@@ -33,6 +33,14 @@ void writes_request_outcomes(struct api *api)
     write_queues_restart(&api->write_queues, &api->pending_writes);
 }
 
+void writes_request_outcome(struct api *api, const struct pending_write *write)
+{
+    struct message message = {.type = MESSAGE_OUTCOMES};
+    message.outcomes.txids = SPAN(write->txid, TXID_SIZE);
+    message.outcomes.scopes = SPAN(&write->scope, sizeof write->scope);
+    link_notify(&api->apply_thread, 0, &message);
+}
+
 /* Hash of the last change. NULL: the write was applied earlier, and outcomes are kept without. */
 static const uint8_t *last_hash(const struct effect *effect)
 {
@@ -264,6 +272,7 @@ enum err writes_on_outcomes(void *owner, uint32_t neighbour, const struct messag
     struct span rest = message->outcomes_are.effects;
     while (effect_next(&rest, &effect))
         writes_on_effect(owner, &effect);
+    writes_propose_held(owner);
     return rest.size == 0 ? ERR_NONE : ERR_BAD_MESSAGE;
 }
 

@@ -12,7 +12,7 @@
 #include "protocol/log/limit_text.h"
 #include "protocol/tables/consumers.h"
 
-enum { PROPOSE_BYTES_MAX = 1 << 20 };
+enum { PROPOSE_BYTES_MAX = 1 << 20, LARGE_RECORD_BYTES = 1024 };
 
 static struct pending_writes *table_of(struct api *api, const struct pending_write *write)
 {
@@ -72,8 +72,19 @@ void writes_propose(struct api *api, struct pending_write *write)
         send_proposals(api);
     bytes_append_span(&api->proposals, record);
     write->copies++;
+    write->needs_copy = false;
     if (write->until_sent)
         answer_sent(api, write);
+}
+
+void writes_propose_held(struct api *api)
+{
+    struct held_write *held = &api->held_write;
+    struct pending_write *write =
+        held->is_set ? pending_writes_find(&api->pending_writes, held->txid, held->scope) : NULL;
+    held->is_set = false;
+    if (write != NULL && write->copies == 0 && write->queued == NULL && writes_may_propose(api))
+        writes_propose(api, write);
 }
 
 bool writes_may_propose(const struct api *api)
@@ -192,6 +203,9 @@ static void join(struct api *api, const struct entry *entry, const struct write_
         pending_writes_find(&api->pending_writes, entry->txid, entry->scope);
     if (write->queued != NULL)
         write_queues_share(&api->write_queues, write->queued->queue, waiter->route.conn);
+    bool is_sent = write->queued == NULL || write->queued->in_flight;
+    if (write->needs_copy && is_sent && writes_may_propose(api))
+        writes_propose(api, write);
     if (waiter->until_sent && write->copies > 0)
         answer_sent(api, write);
 }
@@ -272,6 +286,25 @@ static void propose_name(struct api *api, const struct frontend_route *route, co
         writes_propose(api, write);
 }
 
+/* On a slow link, a large write can be applied while its client is still sending it again. Another
+ * copy would take just as long, so the retry waits until storage has looked for its outcome. The
+ * next put ends the wait, because it must not pass this one. */
+static void begin_write(struct api *api, uint64_t connection, struct pending_write *write,
+                        const struct entry *entry, bool is_retry)
+{
+    bool may_be_done = is_retry && write->record.size >= LARGE_RECORD_BYTES && !write->until_sent;
+    if (may_be_done)
+        writes_request_outcome(api, write);
+    if (enqueue(api, connection, write, entry, is_retry))
+        return;
+    if (may_be_done) {
+        api->held_write = (struct held_write){.is_set = true, .scope = write->scope};
+        memcpy(api->held_write.txid, write->txid, TXID_SIZE);
+    } else if (writes_may_propose(api)) {
+        writes_propose(api, write);
+    }
+}
+
 void writes_put(struct api *api, const struct frontend_route *route, const struct message *message)
 {
     struct entry entry;
@@ -284,6 +317,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
                                   .until_sent = span_is(message->put.ack, "sent"),
                                   .settles = message->put.settle};
     api->counters.puts++;
+    writes_propose_held(api);
     struct refusal refusal = request_put(&api->state, &message->put, &entry);
     bool counted;
     uint64_t wait_ms;
@@ -326,9 +360,8 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
         set_deadline(api, write, entry.deadline);
     if (write == NULL)
         join(api, &entry, &waiter);
-    else if (!enqueue(api, route->conn, write, &entry, message->put.attempt > 1) &&
-             writes_may_propose(api))
-        writes_propose(api, write);
+    else
+        begin_write(api, route->conn, write, &entry, message->put.attempt > 1);
 }
 
 /* Proposes an ABORT entry. The client gets the outcome of its txid. */
