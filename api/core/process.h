@@ -180,6 +180,7 @@ struct api {
     struct pending_writes pending_writes;
     struct pending_writes pending_aborts; /* an abort does not join the put that it ends */
     struct pending_writes pending_rejections;
+    struct held_write held_write;
     struct write_queues write_queues;
     struct quota quota;
     struct limits limits;
