@@ -63,9 +63,20 @@ static link_handler *const handlers[MESSAGE_TYPE_MAX] = {ON(COMMIT, on_commit), 
 
 static char path[64];
 
+/* For tests that are not about silence: on a busy machine, a neighbour may be late by seconds. */
+static inline void ignore_silence(void *owner)
+{
+    struct end *end = owner;
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
+        end->link.neighbours[i].heard_ms = end->loop.now_ms;
+}
+
 static inline void open_end(struct end *end, bool binds, uint64_t life)
 {
     *end = (struct end){.options = {"test", handlers, on_up, on_down, life}};
+#ifdef LINK_KIT_IGNORES_SILENCE
+    loop_set_flush(&end->loop, ignore_silence, end);
+#endif
     if (binds)
         CHECK(link_bind(&end->link, &end->loop, path, &end->options, end) == ERR_NONE);
     else

@@ -5,13 +5,14 @@ import pathlib
 import statistics
 import time
 from collections.abc import Callable
+from typing import Any
 
 import msgpack
 from kit.commands import run_cli
 from kit.distant import peak_mib, voters_apart
 from kit.files import text_of
 from kit.harness import Sandbox, ask_until, check, log_of, put_map, put_until_done, status, wait_for, wait_leader
-from kit.nodes import counter, wait_caught_up
+from kit.nodes import wait_caught_up
 from stage import WAIT_S, Curl, Meter, Stage
 
 MIB = 1 << 20
@@ -71,12 +72,21 @@ def replica_forwards(sandbox: Sandbox) -> None:
     check(forwarded == 1, "the replica forwarded it %d times" % forwarded)
 
 
+def distant_status(node: Any) -> dict[str, Any]:
+    """A new connection takes seconds if one of its first packets is lost."""
+    return wait_for("the status of " + node.name, 60, lambda: status(node, 20))
+
+
+def appended_bytes(node: Any) -> int:
+    return distant_status(node)["processes"]["consensus"]["append_bytes"]
+
+
 def voters(sandbox: Sandbox) -> None:
     cluster, _ = voters_apart(sandbox, 260, kbit=2000, loss=0.005)
     leader = wait_leader(cluster.nodes, 60)
     follower = next(node for node in cluster.nodes if node is not leader)
     put_until_done(follower.places()["api"], "first")
-    term, delays = status(leader)["term"], []
+    term, delays = distant_status(leader)["term"], []
     for _ in range(10):
         began = time.monotonic()
         put_until_done(follower.places()["api"], "forwarded")
@@ -84,15 +94,15 @@ def voters(sandbox: Sandbox) -> None:
     sandbox.say("hello and put at a follower, voters 260 ms apart: %.1f s" % statistics.median(delays))
     answer = put_map(follower.places()["api"], {"changes": [{"data": b"all"}]}, ack="all")
     check(answer.get("ack") == "all", "a put for all voters: %r" % answer)
-    sent, path = counter(leader, "consensus", "append_bytes"), pathlib.Path(sandbox.dir, "large")
+    sent, path = appended_bytes(leader), pathlib.Path(sandbox.dir, "large")
     path.write_bytes(os.urandom(MIB))
     code, _, said = run_cli([follower], "put", "--file", str(path), "--timeout", "80s")
     check(code == 0, "a put of 1 MiB: " + said)
     wait_caught_up(cluster.nodes)
-    copies = (counter(leader, "consensus", "append_bytes") - sent) / MIB
+    copies = (appended_bytes(leader) - sent) / MIB
     sandbox.say("a put of 1 MiB at a follower, 2 Mbit/s: the leader sent %.1f MiB to the two others" % copies)
     check(copies < 2.5, "the value was replicated more than once")
-    check(status(leader)["term"] == term, "there was an election")
+    check(distant_status(leader)["term"] == term, "there was an election")
     code, _, said = run_cli([leader], "leader", "transfer")
     check(code == 0 and wait_leader(cluster.nodes, 60) is not leader, "the transfer failed: " + said)
 
