@@ -41,7 +41,6 @@ link_handler writes_on_outcomes;
 void writes_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
 /* After a restart of storage: what happened to the pending writes meanwhile? */
 void writes_request_outcomes(struct api *api);
-void writes_request_outcome(struct api *api, const struct pending_write *write);
 void writes_answer_put(struct api *api, const struct frontend_route *route, uint64_t request,
                        uint64_t body_hash, const struct effect *effect);
 void writes_answer_outcome(struct api *api, const struct frontend_route *route, uint64_t request,

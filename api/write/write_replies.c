@@ -33,14 +33,6 @@ void writes_request_outcomes(struct api *api)
     write_queues_restart(&api->write_queues, &api->pending_writes);
 }
 
-void writes_request_outcome(struct api *api, const struct pending_write *write)
-{
-    struct message message = {.type = MESSAGE_OUTCOMES};
-    message.outcomes.txids = SPAN(write->txid, TXID_SIZE);
-    message.outcomes.scopes = SPAN(&write->scope, sizeof write->scope);
-    link_notify(&api->apply_thread, 0, &message);
-}
-
 /* Hash of the last change. NULL: the write was applied earlier, and outcomes are kept without. */
 static const uint8_t *last_hash(const struct effect *effect)
 {

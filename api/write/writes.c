@@ -286,6 +286,14 @@ static void propose_name(struct api *api, const struct frontend_route *route, co
         writes_propose(api, write);
 }
 
+static void request_outcome_of(struct api *api, const struct pending_write *write)
+{
+    struct message message = {.type = MESSAGE_OUTCOMES};
+    message.outcomes.txids = SPAN(write->txid, TXID_SIZE);
+    message.outcomes.scopes = SPAN(&write->scope, sizeof write->scope);
+    link_notify(&api->apply_thread, 0, &message);
+}
+
 /* On a slow link, a large write can be applied while its client is still sending it again. Another
  * copy would take just as long, so the retry waits until storage has looked for its outcome. The
  * next put ends the wait, because it must not pass this one. */
@@ -294,7 +302,7 @@ static void begin_write(struct api *api, uint64_t connection, struct pending_wri
 {
     bool may_be_done = is_retry && write->record.size >= LARGE_RECORD_BYTES && !write->until_sent;
     if (may_be_done)
-        writes_request_outcome(api, write);
+        request_outcome_of(api, write);
     if (enqueue(api, connection, write, entry, is_retry))
         return;
     if (may_be_done) {
