@@ -18,6 +18,7 @@ void writes_give_up(struct api *api, struct pending_write *write, enum err err, 
 bool writes_may_propose(const struct api *api);
 bool writes_concerns_validator(const struct api *api, const struct entry *entry);
 void writes_propose(struct api *api, struct pending_write *write);
+void writes_propose_held(struct api *api); /* the retry that waits for a lookup, if there is one */
 /* After a change of leader, of the link to it, or a restart of consensus. */
 void writes_propose_again(struct api *api);
 void writes_give_up_all(struct api *api, const char *detail); /* this node, from the cluster */

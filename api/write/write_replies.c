@@ -264,6 +264,7 @@ enum err writes_on_outcomes(void *owner, uint32_t neighbour, const struct messag
     struct span rest = message->outcomes_are.effects;
     while (effect_next(&rest, &effect))
         writes_on_effect(owner, &effect);
+    writes_propose_held(owner);
     return rest.size == 0 ? ERR_NONE : ERR_BAD_MESSAGE;
 }
 
