@@ -320,7 +320,7 @@ static void add_key(struct bytes *out, const char *name, const uint8_t key[KEY_S
     sodium_memzero(text, sizeof text);
 }
 
-static void print(const struct credentials *from, struct bytes *out)
+void credentials_print(const struct credentials *from, struct bytes *out)
 {
     const char *note = credentials_are_public(from)
                            ? "# This file contains no secret. Use it together with its key file.\n"
@@ -353,7 +353,7 @@ enum err credentials_write(const struct credentials *credentials, const char *pa
 {
     SCOPED(bytes) text = {.soft = true};
     mode_t mode = credentials_are_public(credentials) ? 0644 : 0600;
-    print(credentials, &text);
+    credentials_print(credentials, &text);
     enum err err = text.failed ? ERR_NOMEM : file_replace(path, bytes_span(&text), mode, 0);
     if (err == ERR_NONE)
         (void)chmod(path, mode); /* whatever the umask is */

@@ -63,6 +63,9 @@ MUST_USE enum err credentials_read_key(uint8_t secret_key[KEY_SIZE], const char 
 /* Returns true if they contain no secret, so that every user may read their file. */
 bool credentials_are_public(const struct credentials *credentials);
 
+/* Appends the content of the file. The caller wipes it. */
+void credentials_print(const struct credentials *from, struct bytes *out);
+
 /* Replaces the file atomically, with mode 0644 if the credentials are public and 0600 otherwise.
  * ERR_IO: errno says why.  ERR_NOMEM. */
 MUST_USE enum err credentials_write(const struct credentials *credentials, const char *path);

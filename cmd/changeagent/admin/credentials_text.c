@@ -2,6 +2,7 @@
 
 #include "cmd/changeagent/print_name.h"
 #include "client/program/print_text.h"
+#include "common/credentials.h"
 #include "common/json_out.h"
 
 #include <stdlib.h>
@@ -100,9 +101,9 @@ static void add_limits(struct json_out *json, const struct client_limits *limits
 
 static void add_certificate(struct json_out *json, const struct certificate *certificate)
 {
-    char key[KEY_TEXT_SIZE], end[AUTHORITY_END_SIZE];
+    char key[KEY_TEXT_SIZE], end[ISSUED_END_SIZE];
     keys_print(certificate->key, key);
-    authority_print_end(certificate->until, end);
+    issued_print_end(certificate->until, end);
     json_out_string(json, "role", certificate_role_name(certificate->role));
     json_out_text(json, "name", certificate->name);
     json_out_string(json, "key", key);
@@ -141,7 +142,7 @@ int credentials_text_show(const char *path, enum output output)
     SCOPED(credentials) credentials = {0};
     SCOPED(bytes) body = {0};
     struct certificate certificate;
-    char wrong[CREDENTIALS_WRONG_MAX], key[KEY_TEXT_SIZE], end[AUTHORITY_END_SIZE];
+    char wrong[CREDENTIALS_WRONG_MAX], key[KEY_TEXT_SIZE], end[ISSUED_END_SIZE];
     const char *reason;
     if (credentials_read(&credentials, path, wrong) != ERR_NONE) {
         print_stderr("%s", wrong);
@@ -153,7 +154,7 @@ int credentials_text_show(const char *path, enum output output)
         return EXIT_USAGE;
     }
     keys_print(credentials.public_key, key);
-    authority_print_end(certificate.until, end);
+    issued_print_end(certificate.until, end);
     if (output == OUTPUT_TABLE)
         print_table(&credentials, &certificate, key, end);
     else
@@ -175,8 +176,8 @@ static void print_grant(const char *flag, bool is_all, const struct texts *list)
 
 static void print_listed(const struct certificate *certificate, const char *state, int width)
 {
-    char end[AUTHORITY_END_SIZE];
-    authority_print_end(certificate->until, end);
+    char end[ISSUED_END_SIZE];
+    issued_print_end(certificate->until, end);
     printf("%-*.*s  %-8s  %-8s  %s ", width, (int)certificate->name.size,
            (const char *)certificate->name.data, certificate_role_name(certificate->role), state,
            end);
@@ -189,7 +190,7 @@ static void print_listed(const struct certificate *certificate, const char *stat
                                                    : "");
 }
 
-static const char *state_of(const struct issued *line, uint64_t until, uint64_t now_s)
+static const char *state_of(const struct issued_line *line, uint64_t until, uint64_t now_s)
 {
     return line->revoked                            ? "revoked"
            : until <= now_s                         ? "expired"
@@ -197,7 +198,7 @@ static const char *state_of(const struct issued *line, uint64_t until, uint64_t 
                                                     : "valid";
 }
 
-static void list_line(const struct issued *line, uint64_t now_s, enum output output, int width,
+static void list_line(const struct issued_line *line, uint64_t now_s, enum output output, int width,
                       struct json_out *array)
 {
     SCOPED(bytes) body = {0};
@@ -219,18 +220,18 @@ static void list_line(const struct issued *line, uint64_t now_s, enum output out
 
 static int compare_names(const void *a, const void *b)
 {
-    return span_compare(((const struct issued *)a)->name, ((const struct issued *)b)->name);
+    return span_compare(((const struct issued_line *)a)->name,
+                        ((const struct issued_line *)b)->name);
 }
 
-void credentials_text_list(const struct authority *authority, uint64_t now_s, enum output output)
+void credentials_text_list(const struct issued *issued, uint64_t now_s, enum output output)
 {
-    struct issued *newest = bytes_zeroed(authority->line_count + 1, sizeof *newest);
+    struct issued_line *newest = bytes_zeroed(issued->names.count + 1, sizeof *newest);
     struct json_out array = {.indented = true};
-    size_t count = 0, width = strlen("NAME");
-    for (size_t i = 0; i < authority->line_count; i++) {
-        if (authority_is_newest(authority, &authority->lines[i]))
-            newest[count++] = authority->lines[i];
-        width = max_u64(width, authority->lines[i].name.size);
+    size_t count = issued->names.count, width = strlen("NAME");
+    for (uint32_t i = 0; i < count; i++) {
+        newest[i] = *issued_find(issued, string_table_text(&issued->names, i));
+        width = max_u64(width, newest[i].name.size);
     }
     qsort(newest, count, sizeof *newest, compare_names);
     if (output == OUTPUT_TABLE)

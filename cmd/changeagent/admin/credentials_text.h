@@ -2,7 +2,7 @@
 #ifndef CMD_CHANGEAGENT_ADMIN_CREDENTIALS_TEXT_H
 #define CMD_CHANGEAGENT_ADMIN_CREDENTIALS_TEXT_H
 
-#include "cmd/changeagent/admin/authority_folder.h"
+#include "cmd/changeagent/admin/issued.h"
 #include "cmd/changeagent/args.h"
 
 /* True if the path is that of credentials, and not of a key file. */
@@ -12,6 +12,6 @@ bool credentials_text_is_path(const char *path);
 int credentials_text_show(const char *path, enum output output);
 
 /* Prints the newest certificate of each name, sorted by name. */
-void credentials_text_list(const struct authority *authority, uint64_t now_s, enum output output);
+void credentials_text_list(const struct issued *issued, uint64_t now_s, enum output output);
 
 #endif

@@ -5,11 +5,12 @@
 #ifndef CMD_CHANGEAGENT_KEYS_WRITER_NAMES_H
 #define CMD_CHANGEAGENT_KEYS_WRITER_NAMES_H
 
+#include "cmd/changeagent/admin/issued.h"
 #include "delivery/diff/writer.h"
 
 /* Set `cache.ca`, and zero the rest. */
 struct writer_names {
-    struct bytes issued; /* that file of an authority */
+    struct issued issued;
     struct writer_cache cache;
 };
 

@@ -1,0 +1,108 @@
+#include "cmd/changeagent/admin/authority_names.h"
+
+#include "client/program/print_text.h"
+#include "common/file.h"
+#include "common/text.h"
+
+enum { NAMES_BYTES_MAX = 64 << 20 };
+
+static struct span take_word(struct span *rest)
+{
+    size_t start = 0;
+    while (start < rest->size && rest->data[start] <= ' ')
+        start++;
+    size_t end = start;
+    while (end < rest->size && rest->data[end] > ' ')
+        end++;
+    struct span word = SPAN(rest->data + start, end - start);
+    *rest = SPAN(rest->data + end, rest->size - end);
+    return word;
+}
+
+/* Returns another name that has this key, or an empty span. */
+static struct span find_other_holder(const struct signing *signing, struct span name,
+                                     struct span text)
+{
+    const struct issued_line *line = issued_find_key(&signing->authority->issued, text);
+    uint8_t key[KEY_SIZE];
+    if (line != NULL)
+        return line->revoked || span_equal(line->name, name) ? SPAN("", 0) : line->name;
+    if (keys_parse(text, key) != ERR_NONE)
+        return SPAN("", 0);
+    return authority_batch_find_key(signing->batch, key);
+}
+
+/* Machines choose their own lines. One that is named like an existing client would get its
+ * permissions, and the clones of an image could be revoked only together. */
+static bool check_line(const struct signing *signing, enum certificate_role role, struct span name,
+                       struct span key)
+{
+    const struct issued_line *former = issued_find(&signing->authority->issued, name);
+    struct span other = find_other_holder(signing, name, key);
+    if (other.size > 0)
+        return ARGS_REJECT(
+            signing->args, "%.*s: this is the key of %.*s; run changeagent key new on each machine",
+            (int)name.size, (const char *)name.data, (int)other.size, (const char *)other.data);
+    if (signing->args->new_key || former == NULL || former->revoked ||
+        span_equal(former->key, key) || !span_is(former->role, certificate_role_name(role)))
+        return true;
+    return ARGS_REJECT(signing->args,
+                       "%.*s: this name already has another key; choose another name, revoke it "
+                       "first, or give --new-key to pass its permissions to the new key",
+                       (int)name.size, (const char *)name.data);
+}
+
+/* A name alone is an error: it is what a script leaves when it fails to fetch the key. */
+static int sign_line(const struct signing *signing, enum certificate_role role, struct span line)
+{
+    struct span name = take_word(&line), key = take_word(&line);
+    if (name.size == 0 || name.data[0] == '#')
+        return EXIT_OK;
+    if (key.size == 0 || take_word(&line).size > 0)
+        return authority_refuse_name(signing->args, "each line of --file must be NAME PUBLICKEY",
+                                     name);
+    if (authority_batch_has(signing->batch, name))
+        return authority_refuse_name(signing->args, "this name appears twice; remove one of them",
+                                     name);
+    return check_line(signing, role, name, key) ? authority_sign_name(signing, role, name, &key)
+                                                : EXIT_USAGE;
+}
+
+/* A machine that calls itself `edge` could report for every `edge.HOST`. */
+static void warn_about_owners(const struct signing *signing)
+{
+    const struct authority_batch *batch = signing->batch;
+    for (uint32_t i = 0; i < batch->names.count; i++) {
+        struct span name = string_table_text(&batch->names, i), owner = name;
+        for (owner.size = 1; owner.size < name.size; owner.size++) {
+            if (name.data[owner.size] != '.' || !authority_batch_has(batch, owner))
+                continue;
+            print_stderr(
+                "warning: %.*s may report in the name of %.*s, because that begins with its own",
+                (int)owner.size, (const char *)name.data, (int)name.size, (const char *)name.data);
+            return;
+        }
+    }
+}
+
+bool authority_names_read(const struct args *args, struct bytes *lines)
+{
+    const char *reason, *path = strcmp(args->file, "-") == 0 ? "/dev/stdin" : args->file;
+    if (file_read(path, NAMES_BYTES_MAX, 0, lines, &reason) != ERR_NONE)
+        return ARGS_REJECT(args, "%s: %s", args->file, reason);
+    return memchr(lines->data, 0, lines->size) == NULL ||
+           ARGS_REJECT(args, "%s: it is UTF-16 or has a zero byte; save it as UTF-8", args->file);
+}
+
+int authority_names_sign(const struct signing *signing, enum certificate_role role,
+                         struct span lines)
+{
+    int code = EXIT_OK;
+    while (code == EXIT_OK && lines.size > 0)
+        code = sign_line(signing, role, span_take_line(&lines));
+    if (code == EXIT_OK && signing->batch->names.count == 0)
+        return args_usage(signing->args, "%s contains no names", signing->args->file);
+    if (code == EXIT_OK && role == CERTIFICATE_CLIENT)
+        warn_about_owners(signing);
+    return code;
+}

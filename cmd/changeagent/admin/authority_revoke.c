@@ -1,0 +1,148 @@
+#include "cmd/changeagent/admin/authority_revoke.h"
+
+#include "cmd/changeagent/admin/authority_sign.h"
+#include "client/operate.h"
+#include "client/program/print_text.h"
+#include "common/clock.h"
+#include "common/text.h"
+
+#include <stdlib.h>
+
+/* A key has a line for each renewal, but needs only one revocation, until the last of their ends.
+ */
+struct revoked_keys {
+    struct string_table keys;
+    struct bytes ends; /* uint64_t, by the number of the key */
+};
+
+static void revoked_keys_open(struct revoked_keys *revoked)
+{
+    random_fill(revoked->keys.key, sizeof revoked->keys.key);
+}
+
+static void revoked_keys_close(struct revoked_keys *revoked)
+{
+    string_table_close(&revoked->keys);
+    bytes_close(&revoked->ends);
+}
+
+static uint64_t *end_at(const struct revoked_keys *revoked, uint32_t number)
+{
+    return (uint64_t *)(void *)revoked->ends.data + number;
+}
+
+/* A line whose certificate cannot be read is skipped. */
+static void add_line(struct revoked_keys *revoked, const struct issued_line *line)
+{
+    SCOPED(bytes) body = {0};
+    struct certificate certificate;
+    const char *reason;
+    if (certificate_read_text(line->certificate, &body, &certificate, &reason) != ERR_NONE)
+        return;
+    uint32_t count = revoked->keys.count;
+    uint32_t number = string_table_add(&revoked->keys, SPAN(certificate.key, KEY_SIZE));
+    if (number == count)
+        bytes_append(&revoked->ends, &certificate.until, sizeof certificate.until);
+    *end_at(revoked, number) = max_u64(*end_at(revoked, number), certificate.until);
+}
+
+static int send_all(struct ca *ca, const struct revoked_keys *revoked)
+{
+    char key[KEY_TEXT_SIZE];
+    for (uint32_t i = 0; i < revoked->keys.count; i++) {
+        keys_print(string_table_text(&revoked->keys, i).data, key);
+        if (ca_revoke(ca, key, *end_at(revoked, i), NULL) != CA_OK)
+            return args_fail(ca_last_error(ca));
+    }
+    return EXIT_OK;
+}
+
+/* Nothing says when the certificate of an unrecorded key expires, so the longest period applies. */
+static void add_if_lost(struct authority *authority, struct span name, struct span text)
+{
+    uint8_t key[KEY_SIZE];
+    if (keys_parse(text, key) != ERR_NONE || issued_find_key(&authority->issued, text) != NULL)
+        return;
+    print_stderr("warning: %s/issued has no certificate for this key; revoking it for 3650 days. "
+                 "If the key is mistyped, the one that you meant stays valid",
+                 authority->dir);
+    uint64_t now_s = clock_wall_ns(NULL) / 1000000000;
+    issued_add_lost(&authority->issued, name, key,
+                    now_s + AUTHORITY_FOR_MAX_S + AUTHORITY_SAME_END_S);
+}
+
+/* Returns this line or the next older one that has the key `only`, unless that is empty. */
+static const struct issued_line *with_key(const struct issued_line *line, struct span only)
+{
+    while (line != NULL && only.size > 0 && !span_equal(line->key, only))
+        line = line->older;
+    return line;
+}
+
+/* Each certificate that the name got: an older one with another key may still be valid. */
+static int revoke_name(struct ca *ca, const struct args *args, struct authority *authority,
+                       struct span name)
+{
+    SCOPED(revoked_keys) revoked = {0};
+    struct span only = args->public_key != NULL ? SPAN_TEXT(args->public_key) : (struct span){0};
+    revoked_keys_open(&revoked);
+    add_if_lost(authority, name, only);
+    const struct issued_line *line, *newest = with_key(issued_find(&authority->issued, name), only);
+    for (line = newest; line != NULL; line = with_key(line->older, only))
+        add_line(&revoked, line);
+    if (revoked.keys.count == 0)
+        return authority_refuse_name(
+            args,
+            "no certificate was issued to this name, or none for this key; to "
+            "revoke a key that is not recorded, give --public-key",
+            name);
+    int code = send_all(ca, &revoked);
+    for (line = newest; code == EXIT_OK && line != NULL; line = with_key(line->older, only))
+        issued_revoke(&authority->issued, line);
+    return code;
+}
+
+/* The names before one that fails are revoked, so they are recorded in any case. */
+static int revoke_names(struct ca *ca, const struct args *args, struct authority *authority)
+{
+    int code = EXIT_OK;
+    for (uint32_t i = 2; i < args->word_count && code == EXIT_OK; i++)
+        code = revoke_name(ca, args, authority, SPAN_TEXT(args->words[i]));
+    if (authority->issued.has_marks && !issued_save(&authority->issued, authority->dir))
+        return EXIT_SYSTEM;
+    return code;
+}
+
+static int resend_revocations(struct ca *ca, const struct authority *authority)
+{
+    SCOPED(revoked_keys) revoked = {0};
+    revoked_keys_open(&revoked);
+    for (size_t i = 0; i < authority->issued.line_count; i++)
+        if (authority->issued.lines[i].revoked)
+            add_line(&revoked, &authority->issued.lines[i]);
+    int code = send_all(ca, &revoked);
+    if (code == EXIT_OK)
+        printf("revocations sent: %u\n", revoked.keys.count);
+    return code;
+}
+
+int authority_revoke(const struct args *args, bool resends)
+{
+    struct authority authority = {0};
+    struct args by_operator = *args;
+    struct ca *ca = NULL;
+    char path[AUTHORITY_PATH_MAX];
+    int code = EXIT_SYSTEM;
+    if (authority_open(&authority, args->words[1], !resends)) {
+        authority_path(&authority, SPAN_TEXT("operator"), path);
+        bool is_given = args->credentials != NULL || getenv("CHANGEAGENT_CREDENTIALS") != NULL ||
+                        args->key_file != NULL;
+        by_operator.credentials = is_given ? args->credentials : path;
+        code = args_open(&by_operator, NULL, &ca) == CA_OK ? EXIT_OK : EXIT_USAGE;
+    }
+    if (code == EXIT_OK)
+        code = resends ? resend_revocations(ca, &authority) : revoke_names(ca, args, &authority);
+    ca_close(ca);
+    authority_close(&authority);
+    return code;
+}

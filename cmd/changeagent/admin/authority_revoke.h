@@ -1,0 +1,10 @@
+/* authority_revoke.h - sends the revocations of an authority to a cluster. */
+#ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_REVOKE_H
+#define CMD_CHANGEAGENT_ADMIN_AUTHORITY_REVOKE_H
+
+#include "cmd/changeagent/args.h"
+
+/* Runs `authority revoke`, or `authority resend`, and returns the exit code. */
+int authority_revoke(const struct args *args, bool resends);
+
+#endif

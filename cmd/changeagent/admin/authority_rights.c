@@ -1,0 +1,128 @@
+#include "cmd/changeagent/admin/authority_rights.h"
+
+#include "client/program/print_text.h"
+#include "common/text.h"
+
+/* A flag that is given replaces the terms. An empty value adds none. */
+static bool set_terms(const struct args *args, const struct args_list *list, struct terms *terms)
+{
+    const char *reason;
+    if (list->count > 0)
+        *terms = (struct terms){0};
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (list->at[i][0] == '\0' || terms_add(terms, SPAN_TEXT(list->at[i]), &reason))
+            continue;
+        return ARGS_REJECT(args, "'%s': %s; * alone stands for everything", list->at[i], reason);
+    }
+    return true;
+}
+
+static bool set_prefixes(const struct args *args, const struct args_list *list,
+                         struct key_prefixes *prefixes)
+{
+    const char *reason;
+    if (list->count > 0)
+        *prefixes = (struct key_prefixes){0};
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (key_prefixes_add(prefixes, SPAN_TEXT(list->at[i]), &reason))
+            continue;
+        return ARGS_REJECT(args, "'%s': %s", list->at[i], reason);
+    }
+    return true;
+}
+
+static void warn_about_prefixes(const struct args_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        if (strchr(list->at[i], ',') != NULL)
+            print_stderr("warning: '%s' is one prefix with a comma; repeat the flag for several",
+                         list->at[i]);
+        else if (key_prefix_is_open_ended(SPAN_TEXT(list->at[i])))
+            print_stderr("warning: the prefix '%s' does not end in /, so it also covers keys such "
+                         "as '%s-other'",
+                         list->at[i], list->at[i]);
+}
+
+static bool set_limits(const struct args *args, struct client_limits *limits)
+{
+    const char *reason;
+    for (uint32_t i = 0; i < args->limits.count; i++) {
+        if (client_limits_parse(limits, SPAN_TEXT(args->limits.at[i]), &reason))
+            continue;
+        return ARGS_REJECT(args, "--limit '%s': %s", args->limits.at[i], reason);
+    }
+    return true;
+}
+
+static void warn_of_loss(struct span name, const char *flag, struct span lost)
+{
+    print_stderr("warning: %.*s loses %s '%.*s'; to keep it, sign again with all values of %s",
+                 (int)name.size, (const char *)name.data, flag, (int)lost.size,
+                 (const char *)lost.data, flag);
+}
+
+static void warn_of_lost_terms(struct span name, const char *flag, const struct terms *former,
+                               const struct terms *terms)
+{
+    if (former->all && !terms->all)
+        warn_of_loss(name, flag, SPAN_TEXT("*"));
+    for (uint32_t i = 0; i < former->list.count; i++)
+        if (!terms_cover(terms, former->list.at[i]))
+            warn_of_loss(name, flag, former->list.at[i]);
+}
+
+static void warn_of_lost_prefixes(struct span name, const char *flag,
+                                  const struct key_prefixes *former,
+                                  const struct key_prefixes *prefixes)
+{
+    for (uint32_t i = 0; i < former->list.count; i++)
+        if (!key_prefixes_cover(prefixes, former->list.at[i]))
+            warn_of_loss(name, flag, former->list.at[i]);
+}
+
+/* A flag is easily taken for an addition. */
+static void warn_of_lost_rights(const struct certificate *former, const struct certificate *next)
+{
+    warn_of_lost_terms(next->name, "--read", &former->read, &next->read);
+    warn_of_lost_terms(next->name, "--write", &former->write, &next->write);
+    warn_of_lost_prefixes(next->name, "--read-keys", &former->read_keys, &next->read_keys);
+    warn_of_lost_prefixes(next->name, "--write-keys", &former->write_keys, &next->write_keys);
+}
+
+bool authority_rights_has_key_flags(const struct args *args)
+{
+    return args->read_keys.count + args->write_keys.count > 0;
+}
+
+/* What no flag names stays as it was. A revoked name is signed again to take permissions away, so
+ * it keeps its terms only if none are given. */
+bool authority_rights_set(const struct args *args, bool revoked, struct certificate *certificate)
+{
+    if (revoked && (args->read_terms.count + args->write_terms.count > 0 ||
+                    authority_rights_has_key_flags(args))) {
+        certificate->read = certificate->write = (struct terms){0};
+        certificate->read_keys = certificate->write_keys = (struct key_prefixes){0};
+    }
+    const struct certificate former = *certificate;
+    if (!set_terms(args, &args->read_terms, &certificate->read) ||
+        !set_terms(args, &args->write_terms, &certificate->write) ||
+        !set_prefixes(args, &args->read_keys, &certificate->read_keys) ||
+        !set_prefixes(args, &args->write_keys, &certificate->write_keys) ||
+        !set_limits(args, &certificate->limits))
+        return false;
+    certificate->changes_s = args->has_changes_s ? args->changes_s : certificate->changes_s;
+    certificate->bytes_s = args->has_bytes_s ? args->bytes_s : certificate->bytes_s;
+    bool has_any = certificate_may_read(certificate) || certificate_may_write(certificate);
+    if (!has_any)
+        args_usage(args, "a client needs permissions; give --read TAG and --write TAG, or "
+                         "--read-keys PREFIX and --write-keys PREFIX");
+    else
+        warn_of_lost_rights(&former, certificate);
+    return has_any;
+}
+
+void authority_rights_warn(const struct args *args)
+{
+    warn_about_prefixes(&args->read_keys);
+    warn_about_prefixes(&args->write_keys);
+}

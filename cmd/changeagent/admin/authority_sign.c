@@ -1,0 +1,212 @@
+#include "cmd/changeagent/admin/authority_sign.h"
+
+#include "cmd/changeagent/admin/authority_rights.h"
+#include "client/program/print_text.h"
+#include "common/clock.h"
+#include "common/text.h"
+
+enum { FOR_CLIENT_S = 365 * 86400 };
+
+static uint64_t now_s(void)
+{
+    return clock_wall_ns(NULL) / 1000000000;
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* False: the file exists but is damaged, which was reported. */
+static bool read_old(const struct signing *signing, struct span name, struct credentials *old,
+                     bool *exists)
+{
+    char path[AUTHORITY_PATH_MAX], wrong[CREDENTIALS_WRONG_MAX];
+    authority_path(signing->from, name, path);
+    enum err err = credentials_read(old, path, wrong);
+    *exists = err == ERR_NONE;
+    if (err != ERR_NONE && err != ERR_NOT_FOUND)
+        print_stderr("%s", wrong);
+    return err == ERR_NONE || err == ERR_NOT_FOUND;
+}
+
+static bool set_given_key(const struct signing *signing, struct span name, struct span key,
+                          struct credentials *to)
+{
+    const char *fault = keys_parse(key, to->public_key) != ERR_NONE
+                            ? "--public-key takes 40 characters, as changeagentd --show-key and "
+                              "changeagent key show print them, and so does a key in --file"
+                        : issued_is_revoked(&signing->authority->issued, to->public_key)
+                            ? "this key was revoked; create a new one with changeagent key new"
+                            : NULL;
+    if (fault != NULL)
+        authority_refuse_name(signing->args, fault, name);
+    return fault == NULL;
+}
+
+/* A name keeps its key, unless that was revoked or another one is asked for. */
+static bool set_keys(const struct signing *signing, struct span name,
+                     const struct issued_line *former, struct credentials *to)
+{
+    SCOPED(credentials) old = {0};
+    bool exists;
+    if (!read_old(signing, name, &old, &exists))
+        return false;
+    bool is_moved =
+        !exists && former != NULL && keys_parse(former->key, old.public_key) == ERR_NONE;
+    if ((!exists && !is_moved) || (former != NULL && former->revoked) || signing->args->new_key ||
+        issued_is_revoked(&signing->from->issued, old.public_key)) {
+        curve_keys_new(to->public_key, to->secret_key);
+        to->has_secret = true;
+        return true;
+    }
+    memcpy(to->public_key, old.public_key, KEY_SIZE);
+    memcpy(to->secret_key, old.secret_key, KEY_SIZE);
+    to->has_secret = old.has_secret;
+    signing->batch->moved_count += is_moved;
+    return true;
+}
+
+/* ---- credentials ----------------------------------------------------------------------------- */
+
+static void trust(const struct authority *authority, struct credentials *to)
+{
+    memcpy(to->server_keys[to->server_key_count++], authority->cluster_public, KEY_SIZE);
+    memcpy(to->authorities[to->authority_count++], authority->keys.public_key, SIGNING_KEY_SIZE);
+}
+
+static void complete(const struct signing *signing, const struct certificate *certificate,
+                     struct span text, struct credentials *to)
+{
+    bool is_server = certificate->role == CERTIFICATE_SERVER;
+    snprintf(to->role, sizeof to->role, "%s", certificate_role_name(certificate->role));
+    memcpy(to->name, certificate->name.data, certificate->name.size);
+    memcpy(to->certificate, text.data, text.size);
+    trust(signing->authority, to);
+    if (signing->also != NULL)
+        trust(signing->also, to);
+    to->has_cluster_secret = is_server;
+    memcpy(to->cluster_secret, signing->authority->cluster_secret, is_server ? KEY_SIZE : 0);
+}
+
+static bool trusts_more(const struct credentials *last, const struct credentials *next)
+{
+    return credentials_add_authority(last, next) || credentials_add_server_key(last, next);
+}
+
+/* Reads the file that this authority wrote last for the same name and key. */
+static bool read_former(const struct authority *authority, const struct credentials *next,
+                        struct credentials *former)
+{
+    char path[AUTHORITY_PATH_MAX], wrong[CREDENTIALS_WRONG_MAX];
+    authority_path(authority, SPAN_TEXT(next->name), path);
+    return credentials_read(former, path, wrong) == ERR_NONE &&
+           memcmp(former->public_key, next->public_key, KEY_SIZE) == 0;
+}
+
+/* While an authority is replaced, the client has the file of either directory. */
+static void compare_trust(const struct signing *signing, const struct credentials *next)
+{
+    SCOPED(credentials) own = {0}, other = {0};
+    if (!credentials_are_public(next) || strcmp(next->role, "server") == 0 ||
+        !read_former(signing->authority, next, &own))
+        return;
+    bool is_known = signing->also != NULL && read_former(signing->also, next, &other) &&
+                    !trusts_more(&other, next);
+    signing->batch->widened_count += !is_known && trusts_more(&own, next);
+    signing->batch->narrowed_count += trusts_more(next, &own);
+}
+
+/* `until` is the end of the former certificate, or 0. */
+static uint64_t lifetime_of(const struct signing *signing, enum certificate_role role,
+                            const struct issued_line *former, uint64_t until)
+{
+    if (signing->for_s > 0)
+        return signing->for_s;
+    uint64_t before = signing->is_all ? authority_lifetime_s(signing->from, former, until) : 0;
+    if (before > 0)
+        return before < AUTHORITY_FOR_MAX_S ? before : AUTHORITY_FOR_MAX_S;
+    if (signing->is_all && until > now_s())
+        return until - now_s();
+    return role == CERTIFICATE_SERVER ? AUTHORITY_FOR_MAX_S : FOR_CLIENT_S;
+}
+
+/* Servers order the certificates of a key by their end, so two that are signed in the same second
+ * must differ in it. An expired client or operator is renewed only by name. */
+static void set_end(const struct signing *signing, uint64_t lifetime_s,
+                    struct certificate *certificate)
+{
+    uint64_t former = certificate->until, end = now_s() + lifetime_s;
+    if (signing->is_all && certificate->role != CERTIFICATE_SERVER && former <= now_s())
+        print_stderr("%.*s: its certificate has expired and stays expired; sign it by name to "
+                     "renew it",
+                     (int)certificate->name.size, (const char *)certificate->name.data);
+    else
+        certificate->until =
+            former >= end && former < end + AUTHORITY_SAME_END_S ? former + 1 : end;
+}
+
+/* `former` has the rights that the name had; NULL: it is new. `key` is NULL unless the key was made
+ * elsewhere. */
+static int sign(const struct signing *signing, enum certificate_role role, struct span name,
+                const struct span *key, const struct issued_line *former)
+{
+    SCOPED(bytes) old_body = {0}, text = {0};
+    SCOPED(credentials) credentials = {0};
+    struct certificate certificate = {0};
+    const char *reason;
+    if (former != NULL && !span_is(former->role, certificate_role_name(role)))
+        return authority_refuse_name(
+            signing->args, "this name is already in use with another role; choose another name",
+            name);
+    if (!certificate_name_is_valid(name, role))
+        return authority_refuse_name(signing->args, certificate_name_rule, name);
+    if (former != NULL &&
+        certificate_read_text(former->certificate, &old_body, &certificate, &reason) != ERR_NONE)
+        certificate = (struct certificate){0};
+    certificate.role = role;
+    certificate.name = name;
+    uint64_t lifetime_s = lifetime_of(signing, role, former, certificate.until);
+    bool revoked = former != NULL && former->revoked;
+    uint64_t former_until = certificate.until;
+    set_end(signing, lifetime_s, &certificate);
+    if (role == CERTIFICATE_CLIENT && !authority_rights_set(signing->args, revoked, &certificate))
+        return EXIT_USAGE;
+    if (key != NULL ? !set_given_key(signing, name, *key, &credentials)
+                    : !set_keys(signing, name, former, &credentials))
+        return EXIT_USAGE;
+    signing->batch->shortened_count +=
+        role != CERTIFICATE_SERVER && !credentials.has_secret && certificate.until < former_until &&
+        memcmp(certificate.key, credentials.public_key, KEY_SIZE) == 0;
+    memcpy(certificate.key, credentials.public_key, KEY_SIZE);
+    if (certificate_sign(&certificate, &signing->authority->keys, &text, &reason) != ERR_NONE)
+        return authority_refuse_name(signing->args, reason, name);
+    complete(signing, &certificate, bytes_span(&text), &credentials);
+    compare_trust(signing, &credentials);
+    signing->batch->extended_count += former == NULL && certificate_name_is_extended(name, role);
+    authority_batch_add(signing->batch, &credentials);
+    issued_add(&signing->authority->issued, &certificate, bytes_span(&text), lifetime_s);
+    return EXIT_OK;
+}
+
+int authority_sign_name(const struct signing *signing, enum certificate_role role, struct span name,
+                        const struct span *key)
+{
+    return sign(signing, role, name, key, issued_find(&signing->authority->issued, name));
+}
+
+int authority_sign_all(const struct signing *signing)
+{
+    const struct issued *issued = &signing->from->issued;
+    enum certificate_role role;
+    int code = EXIT_OK;
+    for (size_t i = 0; i < issued->line_count && code == EXIT_OK; i++) {
+        const struct issued_line *line = &issued->lines[i];
+        if (!line->revoked && issued_find(issued, line->name) == line &&
+            certificate_role_parse(line->role, &role))
+            code = sign(signing, role, line->name, NULL, line);
+    }
+    return code;
+}
+
+int authority_refuse_name(const struct args *args, const char *why, struct span name)
+{
+    return args_usage(args, "%.*s: %s", (int)name.size, (const char *)name.data, why);
+}

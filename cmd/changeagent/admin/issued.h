@@ -1,0 +1,66 @@
+/* issued.h - the file in which an authority records its certificates, indexed by name and key.
+ *
+ * A line is STATE ROLE NAME PUBLICKEY END CERTIFICATE LIFETIME. The lifetime is in seconds, and
+ * may be missing. Functions that fail have said on stderr why. */
+#ifndef CMD_CHANGEAGENT_ADMIN_ISSUED_H
+#define CMD_CHANGEAGENT_ADMIN_ISSUED_H
+
+#include "common/string_table.h"
+#include "protocol/log/certificate.h"
+
+enum { ISSUED_END_SIZE = 21 };
+
+/* It borrows from the text of the file. */
+struct issued_line {
+    bool revoked;
+    struct span role, name, key, certificate, lifetime;
+    const struct issued_line *older; /* the previous line of this name, or NULL */
+};
+
+/* Zeroed is empty. */
+struct issued {
+    struct bytes text;
+    struct issued_line *lines;
+    size_t line_count;
+    struct string_table names, keys;
+    struct bytes by_name, by_key; /* what is known of each, by its number in those tables */
+    struct bytes added;           /* lines that are not yet in `text` */
+    bool has_marks;               /* some lines are revoked, but not yet in `text` */
+};
+
+/* Reads DIR/issued. A file above the limit is rejected without being read. */
+bool issued_open(struct issued *issued, const char *dir);
+void issued_close(struct issued *issued);
+
+/* Returns the newest line of a name, or NULL. */
+const struct issued_line *issued_find(const struct issued *issued, struct span name);
+
+/* These two return the first line with this key, or with a key that begins so, or NULL. */
+const struct issued_line *issued_find_key(const struct issued *issued, struct span key);
+const struct issued_line *issued_find_key_start(const struct issued *issued, struct span start);
+
+/* Returns true if any line with this key is revoked. */
+bool issued_is_revoked(const struct issued *issued, const uint8_t key[KEY_SIZE]);
+
+/* Notes a certificate, which the functions above find only after issued_merge. */
+void issued_add(struct issued *issued, const struct certificate *certificate, struct span text,
+                uint64_t lifetime_s);
+
+/* Appends the lines that were added. This and the next function invalidate borrowed lines. */
+void issued_merge(struct issued *issued);
+
+/* Inserts a line for a key whose certificate is lost, so that it can be revoked until `until`. */
+void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[KEY_SIZE],
+                     uint64_t until);
+
+/* Marks one of the lines as revoked. */
+void issued_revoke(struct issued *issued, const struct issued_line *line);
+
+/* Replaces DIR/issued atomically and durably, with the added lines and the marks. Afterwards,
+ * `issued` is empty. */
+bool issued_save(struct issued *issued, const char *dir);
+
+/* Prints seconds since 1970 as a date with time, in UTC. */
+void issued_print_end(uint64_t until, char text[ISSUED_END_SIZE]);
+
+#endif
