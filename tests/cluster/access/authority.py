@@ -114,6 +114,48 @@ def test_a_file_of_names_shares_no_key_and_takes_over_no_name(sandbox: Any) -> N
     check(listed(authority)["web1"]["key"] == two, "the key was not replaced")
 
 
+def test_a_large_batch_replaces_no_file_unless_all_can_be_written(sandbox: Any) -> None:
+    authority, names = Authority(sandbox, "n1"), ["c%d" % number for number in range(40)]
+    sign(authority, *names, "c0")
+    before = [read_text(authority.file(name)) for name in names]
+    os.mkdir(authority.file("c30") + ".new")
+    check("c30" in cli("authority", "sign", authority.dir, "--all", code=8), "the file is not named")
+    check([read_text(authority.file(name)) for name in names] == before, "a file was replaced")
+    os.rmdir(authority.file("c30") + ".new")
+    check(not [name for name in os.listdir(authority.dir) if name.endswith(".new")], "a secret was left behind")
+    cli("authority", "sign", authority.dir, "--all")
+    for name, old in zip(names, before):
+        path = authority.file(name)
+        check(read_text(path) != old and fields_of(path)["secret-key"] in old, name + " was not renewed with its key")
+        check(os.stat(path).st_mode & 0o777 == 0o600, "the mode of a file with a secret")
+
+
+def test_each_key_is_revoked_once_until_its_last_certificate_ends(sandbox: Any) -> None:
+    node = Node(sandbox)
+    authority = node.authority
+    sign(authority, "a", "b", "--for", "30d")
+    sign(authority, "a", "--for", "300d")
+    end = certificate_of(authority.file("a"))["until"]
+    sign(authority, "a", "--for", "60d")
+    sign(authority, "a", "--for", "60d", "--new-key")
+    node.run("operator", "authority", "revoke", authority.dir, "a", "unknown", "b", code=2)
+    check([listed(authority)[name]["state"] for name in "ab"] == ["revoked", "valid"], "the record is wrong")
+    revoked = node.operator.ask("clients")["revoked"]
+    check(len(revoked) == 2 and max(row["until"] for row in revoked) == end, str(revoked))
+    check("sent: 2" in node.run("operator", "authority", "resend", authority.dir), "a key was sent twice")
+
+
+def test_issued_holds_up_to_2_gib(sandbox: Any) -> None:
+    authority = Authority(sandbox, "n1")
+    path = os.path.join(authority.dir, "issued")
+    write_file(path, read_text(path).splitlines(keepends=True)[0] * 400000 + read_text(path))
+    check(os.path.getsize(path) > 64 << 20, "the file is too small for this test")
+    sign(authority, "web")
+    check(set(listed(authority)) == {"n1", "operator", "web"}, "a name is missing")
+    os.truncate(path, 2 << 30)
+    check("2 GiB" in sign(authority, "late", code=8), "the limit is not named")
+
+
 def bad_renewals(sandbox: Any, authority: Authority, key: str, older: str) -> dict[str, str]:
     """Each of them claims to expire later than the current file, except the older one."""
     stranger = os.path.join(sandbox.dir, "stranger")

@@ -13,6 +13,12 @@ from kit.credentials import Node
 from kit.files import read_text, write_file
 from kit.harness import ROOT, check, tool, wait_for
 
+FOLLOW_ALL = '''install -m 644 "edge.$(hostname -s).cred" /etc/changeagent/host.key.cred
+export CHANGEAGENT_KEY_FILE=/etc/changeagent/host.key
+export CHANGEAGENT_CREDENTIALS="/etc/changeagent/certs/edge.$(hostname -s).cred"
+changeagent sync certs/ /etc/changeagent/certs --consumer "edge.$(hostname -s).certs"
+'''
+
 
 def set_day(day: int) -> None:
     write_file("clock.new", str(day * DAY))
@@ -42,12 +48,14 @@ def wait_for_files(hosts: list[str], pattern: str, expected: str) -> None:
 
 
 def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
+    """Some names begin with others. One machine follows all certificates, and later only its own."""
     section = read_text(ROOT, "docs/credentials.md").split("## A fleet\n")[1].split("\n## ")[0]
     make_key, sign, follow, renew = re.findall(r"^```sh [^\n]*\n(.*?)^```", section, re.S | re.M)
     os.chdir(sandbox.dir)
     set_day(0)
     os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], LD_PRELOAD=SHIM, CLOCK_FILE=os.path.abspath("clock"))
-    node, hosts = Node(sandbox), ["web%d" % number for number in range(sandbox.times(5, 100))]
+    node, hosts = Node(sandbox), ["web%d" % number for number in range(sandbox.times(2, 100))]
+    hosts += ["web1000", "web1.example", "all"]
     os.environ.update(CHANGEAGENT_ENDPOINTS=node.api, CHANGEAGENT_CREDENTIALS=node.authority.file("operator"))
     for host in hosts:
         os.mkdir(host)
@@ -57,8 +65,10 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     running = []
     for host in hosts:
         shutil.copy("ca/public/edge.%s.cred" % host, host)
-        running.append(start(sandbox, host, follow))
+        running.append(start(sandbox, host, FOLLOW_ALL if host == "all" else follow))
     run("changeagent publish ca/public certs/ --wait-for '*.certs' --expect %d" % len(hosts))
+    for host, files in ("web0", ["cred"]), ("web1", ["cred", "example.cred"]), ("web1.example", ["cred"]):
+        check(sorted(os.listdir(host + "/certs")) == files, "%s has %s" % (host, os.listdir(host + "/certs")))
 
     run("cp -r ca other; changeagent authority new ca2 --from ca; changeagent authority sign other --all --also ca2")
     said = execute("sh", "-ec", renew.splitlines()[-1].replace("ca/public", "other/public"), code=1)
@@ -74,15 +84,22 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     wait_for("the node to notice the date", 60, lambda: re.search(
         "expired|ended", execute("changeagent", "get", "--key", "certs/edge.web0.cred", *old).stderr), every=0.1)
     run("changeagent put corrupt --key certs/edge.web0.cred")
-    wait_for("the warning", 60, lambda: "web0.cred:1" in read_text("web0/log"), every=0.1)
-    for process in running[:2]:
+    wait_for("the warning", 60, lambda: "certs/cred:1" in read_text("web0/log"), every=0.1)
+    for process in *running[:2], running[-1]:
         process.kill()
         process.wait()
     os.unlink("web1/certs")
-    for host in hosts[:2]:
+    for host in *hosts[:2], "all":
         start(sandbox, host, follow.split("\n", 1)[1])
     run(renew.replace("'*.certs'", "'*.certs' --expect %d" % len(hosts)))
     wait_for_files(hosts, "{0}/host.key.cred", "ca/public/edge.{0}.cred")
+    wait_for_files(hosts, "{0}/certs/cred", "ca/public/edge.{0}.cred")
+
+    # A machine that is removed from the file is no longer renewed, and the others keep their permissions.
+    retired = read_text("ca/public/edge.all.cred")
+    run("sed -i '$d' hosts; changeagent " + re.findall(r"`(authority sign ca client --file[^`]*)`", section)[0])
+    run(renew.splitlines()[-1])
+    check(read_text("ca/public/edge.all.cred") == retired, "a retired machine was renewed")
 
 
 def test_both_ways_to_sign_serve_a_fleet(sandbox: Any) -> None:
