@@ -8,11 +8,17 @@
 
 enum { NONE = UINT32_MAX, YIELD_COMPARISONS = 1 << 14 };
 
-/* A search for a prefix skips the groups in which no key has its first byte and its paths. */
+/* A search for a prefix skips the groups in which no key has its first byte and its paths, and
+ * those whose keys all sort before or after it. The latter finds a file in a published directory.
+ */
 enum { GROUP_OFFSETS = 256, GROUP_BITS = 512, PATH_BYTES_MAX = 64 };
 
 struct path_filter {
     uint64_t words[GROUP_BITS / 64];
+};
+
+struct key_range {
+    uint32_t lowest, highest;
 };
 
 struct key_use {
@@ -74,6 +80,35 @@ static bool lacks_paths(const struct segment_keys *keys, uint32_t offset,
     return missing != 0;
 }
 
+static struct key_range *range_of(const struct segment_keys *keys, uint32_t offset)
+{
+    return (struct key_range *)(void *)keys->ranges.data + offset / GROUP_OFFSETS;
+}
+
+static void widen_range(struct segment_keys *keys, struct span key, uint32_t number,
+                        uint32_t offset)
+{
+    extend(&keys->ranges, ((size_t)offset / GROUP_OFFSETS + 1) * sizeof(struct key_range));
+    struct key_range *range = range_of(keys, offset);
+    if (range->lowest == NONE)
+        *range = (struct key_range){number, number};
+    else if (span_compare(key, string_table_text(&keys->names, range->highest)) > 0)
+        range->highest = number;
+    else if (span_compare(key, string_table_text(&keys->names, range->lowest)) < 0)
+        range->lowest = number;
+}
+
+static bool is_outside_range(const struct segment_keys *keys, uint32_t offset, struct span prefix)
+{
+    const struct key_range *range = range_of(keys, offset);
+    if (range->lowest == NONE)
+        return true;
+    struct span lowest = string_table_text(&keys->names, range->lowest);
+    lowest.size = min_u64(lowest.size, prefix.size);
+    return span_compare(lowest, prefix) > 0 ||
+           span_compare(string_table_text(&keys->names, range->highest), prefix) < 0;
+}
+
 /* ---- sorting --------------------------------------------------------------------------------- */
 
 /* `head` has the first eight bytes after the prefix that all names share, so that most comparisons
@@ -124,6 +159,7 @@ void segment_keys_close(struct segment_keys *keys)
     bytes_close(&keys->newest);
     bytes_close(&keys->uses);
     bytes_close(&keys->paths);
+    bytes_close(&keys->ranges);
 }
 
 void segment_keys_add(struct segment_keys *keys, struct span key, uint32_t offset)
@@ -138,6 +174,7 @@ void segment_keys_add(struct segment_keys *keys, struct span key, uint32_t offse
     uses_of(keys)[offset] = (struct key_use){number, newest_of(keys)[number]};
     newest_of(keys)[number] = offset;
     add_paths(keys, key, offset);
+    widen_range(keys, key, number, offset);
 }
 
 void segment_keys_offsets(const struct segment_keys *keys, uint32_t number, uint32_t from,
@@ -167,7 +204,8 @@ void segment_keys_find(const struct segment_keys *keys, struct key_filter filter
     const struct key_use *uses = uses_of(keys);
     const struct path_filter wanted = paths_of(filter.text);
     for (uint32_t at = from; at < keys->uses.size / sizeof *uses; at++) {
-        if (at % GROUP_OFFSETS == 0 && lacks_paths(keys, at, &wanted))
+        if (at % GROUP_OFFSETS == 0 &&
+            (lacks_paths(keys, at, &wanted) || is_outside_range(keys, at, filter.text)))
             at += GROUP_OFFSETS - 1;
         else if (uses[at].number != NONE &&
                  key_filter_matches(filter, string_table_text(&keys->names, uses[at].number)))

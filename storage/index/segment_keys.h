@@ -13,8 +13,8 @@ struct segment_keys {
     struct string_table names;
     struct bytes newest; /* the last offset of each name, as uint32_t */
     struct bytes uses;   /* for each offset, its name and the previous offset of that name */
-    struct bytes
-        paths; /* for each group of offsets, a small Bloom filter of the paths of its keys */
+    struct bytes paths;  /* for each group of offsets, a Bloom filter of the paths of its keys */
+    struct bytes ranges; /* for each group, the numbers of its lowest and its highest key */
 };
 
 void segment_keys_close(struct segment_keys *keys);

@@ -75,4 +75,24 @@ TEST(memory_and_file_find_what_a_scan_finds)
     CHECK(index_file_remove(path) == ERR_NONE && rmdir(directory) == 0);
 }
 
+TEST(each_prefix_is_found_among_keys_that_were_written_in_order)
+{
+    enum { KEYS = 2000 };
+    SCOPED(segment_keys) keys = {0};
+    char text[KEY_MAX];
+    for (uint32_t offset = 0; offset < 2 * KEYS; offset++) {
+        snprintf(text, sizeof text, "c/%04u.x", offset < KEYS ? offset : 2 * KEYS - 1 - offset);
+        segment_keys_add(&keys, SPAN_TEXT(text), offset);
+    }
+    for (uint32_t number = 0; number < KEYS; number++) {
+        const uint32_t expected[] = {number, 2 * KEYS - 1 - number};
+        snprintf(text, sizeof text, "c/%04u.x", number);
+        for (size_t size = strlen("c/0000"); size <= strlen(text); size++) {
+            SCOPED(bytes) found = {0};
+            segment_keys_find(&keys, (struct key_filter){SPAN(text, size), true}, 0, &found);
+            CHECK(span_equal(bytes_span(&found), SPAN(expected, sizeof expected)));
+        }
+    }
+}
+
 TEST_MAIN()
