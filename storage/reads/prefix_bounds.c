@@ -2,7 +2,8 @@
 
 #include "storage/index/filter_scan.h"
 
-enum { SEARCHES_MAX = 32768, SEARCH_BYTES_MAX = 16 << 20 };
+enum { SEARCHES_MAX = 131072, SEARCH_BYTES_MAX = 16 << 20 };
+enum { FEW_KEYS = 16, FEW_CHANGES = 256 };
 
 enum search_phase { SEARCH_LOG, SEARCH_KEYS, SEARCH_DONE };
 
@@ -12,8 +13,8 @@ struct prefix_search {
     uint64_t newest_key; /* SEARCH_KEYS: the highest id of the keys up to `after` */
     struct bytes after;
 
-    /* Only for prefix_bounds_newest, which searches up to `id`. An earlier search has found
-     * `known_newest` up to `known_id`. */
+    /* prefix_bounds_newest and find_newest_of_few search up to `id`. An earlier search of the
+     * former has found `known_newest` up to `known_id`. */
     uint64_t id, known_id, known_newest;
 };
 
@@ -72,6 +73,7 @@ struct key_walk {
     struct prefix_search *search;
     const struct texts *except; /* may be NULL */
     uint64_t forgotten_id;
+    uint32_t count; /* only for note_few_keys */
 };
 
 /* Nodes remove the rows of forgotten deletions at different times, so those must not count. */
@@ -93,7 +95,7 @@ static enum err search_keys(struct read_service *service, struct span prefix,
                             const struct texts *except, uint64_t floor,
                             struct prefix_search *search)
 {
-    struct key_walk walk = {search, except, service->writer->buffer.at.forgotten_id};
+    struct key_walk walk = {search, except, service->writer->buffer.at.forgotten_id, 0};
     struct collection_page page = {
         .after = bytes_span(&search->after), .prefix = prefix, .select = note_key, .owner = &walk};
     TRY(read_service_scan_page(service, &page));
@@ -105,6 +107,47 @@ static enum err search_keys(struct read_service *service, struct span prefix,
     } else {
         bytes_append_span(&search->after, bytes_span(page.next));
     }
+    return ERR_NONE;
+}
+
+static enum err note_few_keys(void *owner, struct span key, struct state_key *row)
+{
+    struct key_walk *walk = owner;
+    return ++walk->count > FEW_KEYS ? ERR_LIMIT : note_key(owner, key, row);
+}
+
+static struct prefix_search *search_up_to(struct prefix_bounds *bounds, struct span prefix,
+                                          uint64_t id)
+{
+    SCOPED(bytes) name = {0};
+    bytes_append(&name, &id, sizeof id);
+    bytes_append_span(&name, prefix);
+    return search_of(bounds, bytes_span(&name),
+                     &(struct prefix_search){.phase = SEARCH_LOG, .bound = id});
+}
+
+/* If each machine of a fleet has a prefix of its own, a search of the log for each of them takes
+ * quadratic time. The few keys of such a prefix give its newest change directly, which is the bound
+ * for every id from there to the present. The result is kept under the id 0. *newest is UINT64_MAX
+ * for a prefix with more keys. */
+static enum err find_newest_of_few(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
+                                   uint64_t *newest)
+{
+    const struct apply_mark *at = &bounds->service->writer->buffer.at;
+    struct prefix_search *search = search_up_to(bounds, prefix, 0);
+    struct key_walk walk = {.search = search, .forgotten_id = at->forgotten_id};
+    struct collection_page page = {.prefix = prefix, .select = note_few_keys, .owner = &walk};
+    if (search->id < id && search->bound != UINT64_MAX) {
+        enum err err = read_service_scan_page(bounds->service, &page);
+        if (err != ERR_NONE && err != ERR_LIMIT)
+            return err;
+        /* The timer may have ended the page. A forgotten deletion may have been under the prefix.
+         */
+        search->id = page.at_end ? at->last_id : 0;
+        search->bound =
+            err == ERR_LIMIT ? UINT64_MAX : max_u64(search->newest_key, at->forgotten_id);
+    }
+    *newest = search->id >= id ? search->bound : UINT64_MAX;
     return ERR_NONE;
 }
 
@@ -162,11 +205,13 @@ enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, ui
                             uint64_t goal, uint64_t *bound, bool *is_complete)
 {
     struct read_service *service = bounds->service;
-    SCOPED(bytes) name = {0};
-    bytes_append(&name, &id, sizeof id);
-    bytes_append_span(&name, prefix);
-    struct prefix_search *search = search_of(
-        bounds, bytes_span(&name), &(struct prefix_search){.phase = SEARCH_LOG, .bound = id});
+    *bound = UINT64_MAX;
+    if (service->segments->last_id > goal + FEW_CHANGES)
+        TRY(find_newest_of_few(bounds, prefix, id, bound));
+    *is_complete = *bound <= id;
+    if (*is_complete)
+        return ERR_NONE;
+    struct prefix_search *search = search_up_to(bounds, prefix, id);
     /* A forgotten deletion may have been under the prefix. */
     uint64_t floor = service->writer->buffer.at.forgotten_id;
     for (uint32_t steps = 0;; steps++) {

@@ -3,7 +3,7 @@
  * A watcher has change N if its position is not below that of its prefix. Many watchers share a
  * prefix, and a rollout asks again and again, so the results are kept; within one history they stay
  * true. The search reads the index of the log backwards, and then, below the first change that is
- * kept, the newest change of each key. */
+ * kept, the newest change of each key. A prefix with few keys usually needs only those. */
 #ifndef STORAGE_READS_PREFIX_BOUNDS_H
 #define STORAGE_READS_PREFIX_BOUNDS_H
 
