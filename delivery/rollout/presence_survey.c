@@ -106,6 +106,18 @@ static bool ask_ready_nodes(struct survey *survey)
     return is_connecting && survey->open_count > 0;
 }
 
+/* Only the time spent waiting counts, because a handshake makes no progress while the pages of a
+ * member are read over another handle, and that can take seconds. */
+static void ask_all_nodes(struct survey *survey)
+{
+    for (uint64_t waited_ms = 0; ask_ready_nodes(survey) && waited_ms < CONNECT_MS;) {
+        uint64_t begin_ms = clock_now_ms();
+        for (uint32_t i = 0; i < survey->source_count; i++)
+            ca_poll(survey->sources[i].ca, POLL_MS);
+        waited_ms += max_u64(clock_now_ms() - begin_ms, 1);
+    }
+}
+
 static void read_members(struct survey *survey, struct ca *ca)
 {
     uint32_t timeout_ms = node_reach_swap_timeout(ca, REPLY_MS);
@@ -159,10 +171,7 @@ void presence_survey(struct presence_map *presence, struct ca *ca,
             survey->sources[survey->source_count++].ca = others->at[i];
     random_fill(presence->names.key, sizeof presence->names.key);
     read_members(survey, ca);
-    uint64_t until_ms = clock_now_ms() + CONNECT_MS;
-    while (ask_ready_nodes(survey) && clock_now_ms() < until_ms)
-        for (uint32_t i = 0; i < survey->source_count; i++)
-            ca_poll(survey->sources[i].ca, POLL_MS);
+    ask_all_nodes(survey);
     note_missing(survey);
     presence->is_starting = survey->has_new_member && !survey->has_listened;
     bytes_free(survey);

@@ -1,6 +1,7 @@
 #include "delivery/rollout/rollout.h"
 
 enum { NS_PER_S = 1000000000 };
+enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000, ROW_PAUSE_US = 10, FEW_ROWS = 10000 };
 
 bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t acked_ns,
                  uint64_t now_ns)
@@ -38,6 +39,15 @@ bool rollout_is_pending(const struct rollout *rollout)
     enum rollout_result result = rollout_result(rollout);
     return result == ROLLOUT_INCOMPLETE ||
            (result == ROLLOUT_NO_CONSUMERS && rollout->expected > 0);
+}
+
+/* Pauses grow with the time waited, so that a slow rollout costs the node little, and a fast one is
+ * noticed quickly. The node reads a long list in the thread that applies the reports, so it gets at
+ * least half of the time for those. */
+uint64_t rollout_pause_ms(uint64_t waited_ms, uint64_t rows, uint64_t read_ms)
+{
+    uint64_t for_rows_ms = max_u64(rows * ROW_PAUSE_US / 1000, rows > FEW_ROWS ? read_ms : 0);
+    return max_u64(min_u64(PAUSE_MIN_MS + waited_ms / 10, PAUSE_MAX_MS), for_rows_ms);
 }
 
 const char *rollout_state_name(enum rollout_state state)

@@ -39,6 +39,9 @@ enum rollout_result rollout_result(const struct rollout *rollout);
  * awaited only if they are expected, so that a mistyped pattern fails immediately. */
 bool rollout_is_pending(const struct rollout *rollout);
 
+/* Returns how long such a caller pauses after it has read `rows` consumers in `read_ms`. */
+uint64_t rollout_pause_ms(uint64_t waited_ms, uint64_t rows, uint64_t read_ms);
+
 /* The names in JSON, such as "behind" and "no_consumers". */
 const char *rollout_state_name(enum rollout_state state);
 const char *rollout_result_name(enum rollout_result result);

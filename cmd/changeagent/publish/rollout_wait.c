@@ -14,7 +14,7 @@
 
 #include <inttypes.h>
 
-enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000, EXPLAIN_AFTER_MS = 5000 };
+enum { EXPLAIN_AFTER_MS = 5000 };
 
 static const int exit_codes[] = {[ROLLOUT_COMPLETE] = EXIT_OK,
                                  [ROLLOUT_INCOMPLETE] = EXIT_TIMEOUT,
@@ -159,14 +159,9 @@ static void explain_wait(const struct rollout_wait *wait, const struct consumer_
     print_consumer_summary(states, stderr);
 }
 
-/* Pauses grow with the time waited, so that a slow rollout costs the node little, and a fast one is
- * noticed quickly. */
-static void pause_before_retry(struct ca *ca, uint64_t begin_ms, uint64_t end_ms)
+static void pause_until(struct ca *ca, uint64_t until_ms)
 {
-    uint64_t now_ms = clock_now_ms();
-    uint64_t pause_ms = min_u64(PAUSE_MIN_MS + (now_ms - begin_ms) / 10, PAUSE_MAX_MS);
-    uint64_t until_ms = min_u64(now_ms + pause_ms, end_ms);
-    for (; now_ms < until_ms; now_ms = clock_now_ms())
+    for (uint64_t now_ms = clock_now_ms(); now_ms < until_ms; now_ms = clock_now_ms())
         ca_poll(ca, (uint32_t)(until_ms - now_ms));
 }
 
@@ -190,16 +185,20 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
                   .includes = is_included,
                   .owner = wait,
                   .rollout = {.expected = wait->expected, .seen_within_s = wait->seen_within_s}};
+        uint64_t asked_ms = clock_now_ms();
         enum ca_code code = consumer_states_open(&states, ca, wait->pattern);
-        bool is_over = clock_now_ms() >= end_ms;
+        uint64_t now_ms = clock_now_ms();
+        bool is_over = now_ms >= end_ms;
         if (code == CA_OK && (is_over || !rollout_is_pending(&states.rollout)))
             return report(wait, &states, ca, file, output);
         if (code != CA_OK && (is_over || !error_is_temporary(ca_last_error(ca))))
             return report_error(wait, ca_last_error(ca));
-        if (code == CA_OK && !has_explained && clock_now_ms() >= begin_ms + EXPLAIN_AFTER_MS) {
+        if (code == CA_OK && !has_explained && now_ms >= begin_ms + EXPLAIN_AFTER_MS) {
             explain_wait(wait, &states);
             has_explained = true;
         }
-        pause_before_retry(ca, begin_ms, end_ms);
+        uint64_t pause_ms =
+            rollout_pause_ms(now_ms - begin_ms, states.list.all.count, now_ms - asked_ms);
+        pause_until(ca, min_u64(now_ms + pause_ms, end_ms));
     }
 }

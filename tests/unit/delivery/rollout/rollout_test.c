@@ -49,4 +49,12 @@ TEST(silent_consumers_are_ignored_and_do_not_count_as_expected)
     CHECK(rollout.ignored == 1 && is(rollout, ROLLOUT_INCOMPLETE, true));
 }
 
+TEST(the_pause_grows_with_the_wait_and_with_the_list)
+{
+    CHECK(rollout_pause_ms(0, 100, 500) == 20);
+    CHECK(rollout_pause_ms(600000, 100, 500) == 1000);
+    CHECK(rollout_pause_ms(0, 300000, 500) == 3000);
+    CHECK(rollout_pause_ms(0, 300000, 4000) == 4000);
+}
+
 TEST_MAIN()
