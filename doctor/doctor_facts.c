@@ -52,16 +52,11 @@ static const void *result(enum ca_code code, const void *table, bool *is_silent)
     return code == CA_OK ? table : NULL;
 }
 
-static enum ca_code read_consumers(struct doctor_tables *tables, struct ca *ca)
-{
-    return tables->skips_machines
-               ? consumer_list_read(&tables->machines.consumers.list, ca, NULL, 0)
-               : machine_list_read(&tables->machines, ca);
-}
-
 bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct doctor_facts *facts)
 {
-    const struct ca_consumer_page *consumers = &tables->machines.consumers.list.all;
+    const struct ca_consumer_page *consumers = tables->known_consumers != NULL
+                                                   ? tables->known_consumers
+                                                   : &tables->machines.consumers.list.all;
     bool is_silent;
     facts->members =
         result(ca_members(ca, NULL, 0, 0, 0, &tables->members), &tables->members, &is_silent);
@@ -75,9 +70,9 @@ bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct docto
     if (!is_silent)
         facts->checkpoints =
             result(ca_checkpoints(ca, &tables->checkpoints), &tables->checkpoints, &is_silent);
-    if (!is_silent)
-        facts->consumers = result(read_consumers(tables, ca), consumers, &is_silent);
-    if (facts->consumers != NULL && !tables->skips_machines)
+    if (!is_silent && tables->known_consumers == NULL)
+        facts->consumers = result(machine_list_read(&tables->machines, ca), consumers, &is_silent);
+    if (facts->consumers != NULL)
         facts->machines = &tables->machines;
     if (!is_silent)
         facts->unfinished = result(unfinished_read(&tables->unfinished, ca, consumers),

@@ -8,7 +8,9 @@
 
 /* The tables of a cluster, to which struct doctor_facts points. Zeroed is empty. */
 struct doctor_tables {
-    bool skips_machines; /* set by a caller that must not wait for every member */
+    /* Set by a caller that has read them itself, so that neither they nor the machines are read.
+     * Borrowed only during doctor_ask_tables. */
+    const struct ca_consumer_page *known_consumers;
     struct ca_members members;
     struct ca_holders holders;
     struct machine_list machines; /* with all consumers; its `handles` may be set */

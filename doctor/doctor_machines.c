@@ -3,7 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { TEXT_SIZE = 512 };
+enum {
+    TEXT_SIZE = 512,
+    PREFIXES_MAX = 10, /* for each state; the others share one finding */
+};
 
 static const char *const remedies[] = {
     [MACHINE_SILENT] = "start them, or remove retired ones with `changeagent consumer remove`",
@@ -51,10 +54,11 @@ static void describe_state(const struct machine_group *group, const struct machi
                  (const char *)detail.data, more);
 }
 
-static void add_finding(const struct machine_group *group, const struct machine *first,
-                        struct doctor_findings *findings)
+/* The prefix of `group` is NULL if it is the sum of several. */
+static void add_finding(const struct machine_group *group, const char *subject,
+                        const struct machine *first, struct doctor_findings *findings)
 {
-    const char *prefix = group->prefix;
+    const char *prefix = group->prefix != NULL ? group->prefix : "";
     bool is_warning = first->state < COUNT_OF(remedies);
     char text[TEXT_SIZE], remedy[DOCTOR_REMEDY_MAX] = "";
     if (is_warning)
@@ -65,22 +69,74 @@ static void add_finding(const struct machine_group *group, const struct machine 
         describe_failure(group, first, text);
     else
         describe_state(group, first, text);
-    doctor_findings_add(
-        findings, FINDING_MACHINES_SILENT + first->state, is_warning ? DOCTOR_WARN : DOCTOR_OK,
-        prefix[0] != '\0' ? prefix : "all keys", remedy, "%" PRIu64 " of %" PRIu64 " machine%s %s",
-        group->counts[first->state], group->total, group->total == 1 ? "" : "s", text);
+    doctor_findings_add(findings, FINDING_MACHINES_SILENT + first->state,
+                        is_warning ? DOCTOR_WARN : DOCTOR_OK, subject, remedy,
+                        "%" PRIu64 " of %" PRIu64 " machine%s %s", group->counts[first->state],
+                        group->total, group->total == 1 ? "" : "s", text);
+}
+
+/* Which finding a prefix still needs. */
+enum { DUE_NONE, DUE_OWN, DUE_SHARED };
+
+/* The prefixes with the most machines in the state get a finding of their own. Returns how many
+ * other prefixes have such machines, and adds them to `rest`. */
+static uint32_t choose_prefixes(const struct machine_list *list, enum machine_state state,
+                                uint8_t *findings_due, struct machine_group *rest)
+{
+    uint32_t best[PREFIXES_MAX + 1], count = 0, rest_count = 0;
+    for (uint32_t i = 0; i < list->group_count; i++) {
+        uint64_t machines = list->groups[i].counts[state];
+        uint32_t slot = count;
+        if (machines == 0)
+            continue;
+        for (; slot > 0 && list->groups[best[slot - 1]].counts[state] < machines; slot--)
+            best[slot] = best[slot - 1];
+        best[slot] = i;
+        findings_due[i] = DUE_OWN;
+        if (count < PREFIXES_MAX) {
+            count++;
+            continue;
+        }
+        const struct machine_group *dropped = &list->groups[best[PREFIXES_MAX]];
+        findings_due[best[PREFIXES_MAX]] = DUE_SHARED;
+        rest->total += dropped->total;
+        rest->counts[state] += dropped->counts[state];
+        rest_count++;
+    }
+    return rest_count;
+}
+
+/* `begin` is the first machine in its state. Returns the first one in a later state. */
+static const struct machine *judge_state(const struct machine_list *list,
+                                         const struct machine *begin,
+                                         struct doctor_findings *findings)
+{
+    uint8_t *due = bytes_zeroed(list->group_count + 1, 1);
+    struct machine_group rest = {0};
+    uint32_t rest_count = choose_prefixes(list, begin->state, due, &rest);
+    const struct machine *machine = begin, *first_of_rest = NULL;
+    for (; machine < list->at + list->count && machine->state == begin->state; machine++) {
+        const struct machine_group *group = &list->groups[machine->group];
+        if (due[machine->group] == DUE_OWN)
+            add_finding(group, group->prefix[0] != '\0' ? group->prefix : "all keys", machine,
+                        findings);
+        if (due[machine->group] == DUE_SHARED && first_of_rest == NULL)
+            first_of_rest = machine;
+        due[machine->group] = DUE_NONE;
+    }
+    bytes_free(due);
+    char subject[40];
+    snprintf(subject, sizeof subject, "%u more prefix%s", rest_count, rest_count == 1 ? "" : "es");
+    if (first_of_rest != NULL)
+        add_finding(&rest, subject, first_of_rest, findings);
+    return machine;
 }
 
 void doctor_judge_machines(const struct machine_list *list, struct doctor_findings *findings)
 {
-    if (list == NULL)
+    if (list == NULL || list->count == 0)
         return;
-    uint8_t *reported = bytes_zeroed(list->group_count + 1, 1); /* a bit for each state */
-    for (const struct machine *machine = list->at;
-         machine < list->at + list->count && machine->state != MACHINE_OK; machine++) {
-        if ((reported[machine->group] >> machine->state & 1) == 0)
-            add_finding(&list->groups[machine->group], machine, findings);
-        reported[machine->group] |= 1U << machine->state;
-    }
-    bytes_free(reported);
+    const struct machine *machine = list->at;
+    while (machine < list->at + list->count && machine->state != MACHINE_OK)
+        machine = judge_state(list, machine, findings);
 }

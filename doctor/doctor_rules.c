@@ -188,12 +188,22 @@ static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_fi
     }
 }
 
+/* The hourly reports are not changes, so retention.min_records never removes them. */
 static void judge_retention(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
-    bool limited = doctor_setting(facts->settings, "retention.max_bytes") > 0 ||
-                   doctor_setting(facts->settings, "retention.min_records") > 0 ||
-                   doctor_setting(facts->settings, "retention.min_age_s") > 0;
-    if (facts->settings != NULL && !limited)
+    enum { FEW_NAMES = 10000, REPORT_BYTES = 344 };
+    uint32_t names = facts->consumers != NULL ? facts->consumers->count : 0;
+    if (facts->settings == NULL || doctor_setting(facts->settings, "retention.max_bytes") > 0 ||
+        doctor_setting(facts->settings, "retention.min_age_s") > 0)
+        return;
+    if (names > FEW_NAMES)
+        doctor_findings_add(findings, FINDING_REPORTS_UNLIMITED, DOCTOR_WARN, "cluster",
+                            "set retention.min_age_s or retention.max_bytes with `changeagent "
+                            "cluster config set`",
+                            "the reports of %u consumers add at least %llu MB a day to the log, "
+                            "and nothing limits them",
+                            names, 24ULL * REPORT_BYTES * names / 1000000);
+    else if (doctor_setting(facts->settings, "retention.min_records") == 0)
         doctor_findings_add(findings, FINDING_RETENTION_UNLIMITED, DOCTOR_OK, "cluster", "",
                             "keeps every change; set retention.max_bytes to limit disk usage");
 }

@@ -251,6 +251,8 @@ static enum err open_gateway(void *self)
                        (uint32_t)process->read_threads, true));
     TRY(read_pool_open(&gateway->summary_reader, &gateway->access, 1, false));
     TRY(read_pool_open(&gateway->machine_readers, &gateway->access, MACHINE_THREADS, false));
+    TRY(read_pool_open(&gateway->consumer_readers, &gateway->access, MACHINE_THREADS, false));
+    TRY(read_pool_open(&gateway->rollouts_reader, &gateway->access, 1, false));
     TRY(machine_cache_open(&gateway->machines, &gateway->access));
     TRY(put_thread_open(&gateway->puts, &gateway->access));
     table_cache_open(&gateway->tables, &gateway->access);
@@ -304,6 +306,9 @@ static void close_gateway(void *self)
     read_pool_close(&gateway->linearizable_readers);
     read_pool_close(&gateway->summary_reader);
     read_pool_close(&gateway->machine_readers);
+    read_pool_close(&gateway->consumer_readers);
+    read_pool_close(&gateway->rollouts_reader);
+    bytes_close(&gateway->rollouts.puts);
     machine_cache_close(&gateway->machines);
     table_cache_close(&gateway->tables);
     ring_close(&gateway->ring);

@@ -142,16 +142,45 @@ static void write_counts(const uint64_t counts[MACHINE_STATES], struct json_out 
     json_out_end(json, '}');
 }
 
-static void write_groups(const struct machine_list *list, struct json_out *json)
+static int compare_prefixes(const void *left, const void *right)
 {
+    const struct machine_group *one = left, *other = right;
+    return strcmp(one->prefix, other->prefix);
+}
+
+static int compare_urgency(const void *left, const void *right)
+{
+    const struct machine_group *one = left, *other = right;
+    uint64_t one_count = one->total - one->counts[MACHINE_OK];
+    uint64_t other_count = other->total - other->counts[MACHINE_OK];
+    if (one_count != other_count)
+        return one_count > other_count ? -1 : 1;
+    if (one->total != other->total)
+        return one->total > other->total ? -1 : 1;
+    return compare_prefixes(one, other);
+}
+
+static void write_groups(const struct machine_list *list, uint32_t most, struct json_out *json)
+{
+    uint32_t count = list->group_count;
+    struct machine_group *groups = bytes_zeroed(count + 1, sizeof *groups);
+    for (uint32_t i = 0; i < count; i++)
+        groups[i] = list->groups[i];
+    if (most > 0 && count > most) {
+        qsort(groups, count, sizeof *groups, compare_urgency);
+        count = most;
+        qsort(groups, count, sizeof *groups, compare_prefixes);
+    }
     json_out_begin(json, "prefixes", '[');
-    for (uint32_t i = 0; i < list->group_count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         json_out_begin(json, NULL, '{');
-        json_out_string(json, "prefix", list->groups[i].prefix);
-        write_counts(list->groups[i].counts, json);
+        json_out_string(json, "prefix", groups[i].prefix);
+        write_counts(groups[i].counts, json);
         json_out_end(json, '}');
     }
     json_out_end(json, ']');
+    json_out_number(json, "prefix_count", list->group_count);
+    bytes_free(groups);
 }
 
 static void write_gaps(const struct presence_map *presence, struct json_out *json)
@@ -171,23 +200,38 @@ bool machine_is_selected(const struct machine *machine, uint32_t states)
     return states == 0 || (states >> machine->state & 1) != 0;
 }
 
+struct machine **machine_list_select(const struct machine_list *list,
+                                     const struct machine_selection *selection)
+{
+    uint64_t most = selection->limit > 0 ? min_u64(selection->limit, list->count) : list->count;
+    struct machine **selected = bytes_zeroed(most + 1, sizeof(struct machine *));
+    uint64_t matched = 0, count = 0;
+    for (size_t i = 0; i < list->count && count < most; i++)
+        if (machine_is_selected(&list->at[i], selection->states) && matched++ >= selection->offset)
+            selected[count++] = &list->at[i];
+    return selected;
+}
+
+uint64_t machine_list_count(const struct machine_list *list, uint32_t states)
+{
+    uint64_t count = 0;
+    for (enum machine_state state = 0; state < MACHINE_STATES; state++)
+        count += states == 0 || (states >> state & 1) != 0 ? list->counts[state] : 0;
+    return count;
+}
+
 void machine_list_write(const struct machine_list *list, const struct machine_selection *selection,
                         struct json_out *json)
 {
-    uint64_t matched = 0;
+    struct machine **selected = machine_list_select(list, selection);
     json_out_number(json, "now", list->now_ns);
     write_counts(list->counts, json);
-    write_groups(list, json);
+    write_groups(list, selection->prefixes_max, json);
     write_gaps(&list->presence, json);
     json_out_begin(json, "machines", '[');
-    for (const struct machine *machine = list->at; machine < list->at + list->count; machine++) {
-        if (!machine_is_selected(machine, selection->states))
-            continue;
-        if (matched >= selection->offset &&
-            (selection->limit == 0 || matched - selection->offset < selection->limit))
-            write_machine(machine, json);
-        matched++;
-    }
+    for (size_t i = 0; selected[i] != NULL; i++)
+        write_machine(selected[i], json);
     json_out_end(json, ']');
-    json_out_number(json, "matched", matched);
+    json_out_number(json, "matched", machine_list_count(list, selection->states));
+    bytes_free(selected);
 }

@@ -5,6 +5,7 @@
  *    "counts": {"silent": 1, "failed": 0, "unhealthy": 1, "edited": 1, "unknown": 0,
  *               "trying": 0, "behind": 0, "ok": 497},
  *    "prefixes": [{"prefix": "web/", "total": 500, "counts": {...}}],
+ *    "prefix_count": 1,                              including those that are not listed
  *    "unanswered": [{"member": "n3", "reason": "does not reply"}],
  *    "matched": 500,                                 machines in the selected states
  *    "machines": [{"name": "edge.fra-3", "state": "unhealthy", "prefix": "web/",
@@ -73,9 +74,18 @@ struct machine_facts machine_facts_of(const struct consumer_states *consumers,
 struct machine_selection {
     uint32_t states;        /* as from machine_state_parse_set; 0: all */
     uint64_t offset, limit; /* among those; a limit of 0 is none */
+    uint32_t prefixes_max;  /* those with the most machines that are not ok are listed; 0: all */
 };
 
 bool machine_is_selected(const struct machine *machine, uint32_t states);
+
+/* Returns the selected machines in their order, as an array that ends with NULL and that the caller
+ * frees. */
+struct machine **machine_list_select(const struct machine_list *list,
+                                     const struct machine_selection *selection);
+
+/* Returns the number of machines in `states` (0: all). */
+uint64_t machine_list_count(const struct machine_list *list, uint32_t states);
 
 /* Writes the fields above into an object that is open. The selection does not affect the counts. */
 void machine_list_write(const struct machine_list *list, const struct machine_selection *selection,

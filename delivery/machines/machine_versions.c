@@ -13,7 +13,7 @@
 enum { SEARCH_MS = 3000, SCAN_ROWS = 10000 };
 
 struct turn {
-    size_t rank; /* of its prefix */
+    uint64_t weight; /* of its prefix; the highest comes first */
     uint64_t position;
     struct machine *machine;
 };
@@ -115,40 +115,48 @@ static void take_turn(struct search *search, const struct turn *turn)
 static int compare_turns(const void *left, const void *right)
 {
     const struct turn *one = left, *other = right;
-    if (one->rank != other->rank)
-        return one->rank < other->rank ? -1 : 1;
+    if (one->weight != other->weight)
+        return one->weight > other->weight ? -1 : 1;
+    if (one->machine->group != other->machine->group)
+        return one->machine->group < other->machine->group ? -1 : 1;
     return (one->position < other->position) - (one->position > other->position);
 }
 
-/* Returns their number. The list begins with the machines that are not ok. */
-static size_t order_turns(const struct machine_list *list, uint32_t states, struct turn *turns)
+static struct turn turn_of(const struct machine_list *list, struct machine *machine)
 {
-    size_t *ranks = bytes_zeroed(list->group_count + 1, sizeof *ranks), count = 0;
-    for (struct machine *machine = list->at; machine < list->at + list->count; machine++) {
-        const struct ca_consumer_info *report = machine->facts.report;
-        if (!machine_is_selected(machine, states))
-            continue;
-        if (ranks[machine->group] == 0)
-            ranks[machine->group] = count + 1;
-        turns[count++] = (struct turn){ranks[machine->group],
-                                       report->live > 0 ? report->live : report->position, machine};
-    }
+    const struct machine_group *group = &list->groups[machine->group];
+    const struct ca_consumer_info *report = machine->facts.report;
+    bool is_ok = group->counts[MACHINE_OK] == group->total;
+    return (struct turn){group->total + (is_ok ? 0 : list->count),
+                         report->live > 0 ? report->live : report->position, machine};
+}
+
+/* Returns their number. */
+static size_t order_turns(const struct machine_list *list,
+                          const struct machine_selection *selection, struct turn *turns)
+{
+    struct machine **selected = machine_list_select(list, selection);
+    size_t count = 0;
+    for (; selected[count] != NULL; count++)
+        turns[count] = turn_of(list, selected[count]);
     qsort(turns, count, sizeof *turns, compare_turns);
-    bytes_free(ranks);
+    bytes_free(selected);
     return count;
 }
 
-void machine_versions_read(struct machine_list *list, struct ca *ca, uint32_t states)
+size_t machine_versions_read(struct machine_list *list, struct ca *ca,
+                             const struct machine_selection *selection)
 {
     struct search search = {.list = list, .ca = ca, .until_ms = clock_now_ms() + SEARCH_MS};
     struct turn *turns = bytes_zeroed(list->count + 1, sizeof *turns);
-    size_t count = order_turns(list, states, turns);
+    size_t count = order_turns(list, selection, turns), done = 0;
     uint32_t timeout_ms = node_reach_swap_timeout(ca, SEARCH_MS);
-    for (size_t i = 0; i < count && clock_now_ms() < search.until_ms; i++) {
-        if (i == 0 || turns[i].rank != turns[i - 1].rank)
-            begin_prefix(&search, turns[i].machine->facts.report->prefix);
-        take_turn(&search, &turns[i]);
+    for (; done < count && clock_now_ms() < search.until_ms; done++) {
+        if (done == 0 || turns[done].machine->group != turns[done - 1].machine->group)
+            begin_prefix(&search, turns[done].machine->facts.report->prefix);
+        take_turn(&search, &turns[done]);
     }
     node_reach_swap_timeout(ca, timeout_ms);
     bytes_free(turns);
+    return count - done;
 }

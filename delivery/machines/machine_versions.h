@@ -4,9 +4,11 @@
 
 #include "delivery/machines/machine_list.h"
 
-/* Sets `version`, `message` and `release` of the machines in `states` (0: all). Each version is
- * looked up once, for a few seconds in total, and first for the prefixes whose machines are not ok.
- * What this client may not read, or what cannot be found in that time, stays unknown. */
-void machine_versions_read(struct machine_list *list, struct ca *ca, uint32_t states);
+/* Sets `version`, `message` and `release` of the selected machines. Each version is looked up once,
+ * for a few seconds in total: first for the prefixes whose machines are not ok, and for large ones
+ * before small ones. What this client may not read stays unknown. Returns the number of machines
+ * for which there was no time. */
+size_t machine_versions_read(struct machine_list *list, struct ca *ca,
+                             const struct machine_selection *selection);
 
 #endif

@@ -23,7 +23,7 @@ enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const
         if (code != CA_OK)
             return code;
         add_page(list, &page);
-        if (page.at_end || page.count == 0)
+        if (page.at_end || page.count == 0 || (list->enough > 0 && list->all.count > list->enough))
             return CA_OK;
         query.after = page.at[page.count - 1].name;
     }

@@ -11,6 +11,7 @@
 struct consumer_list {
     struct ca_consumer_page all; /* the rows of all pages, with the other fields of the last one */
     struct bytes pages;          /* struct ca_consumer_page; they own the strings */
+    uint32_t enough; /* if set, reading stops after a page that exceeds this number of rows */
 };
 
 /* Reads the consumers whose names match `pattern`, which may be NULL, into an empty list. With a

@@ -97,6 +97,21 @@ groups:
           description: >-
             Run `changeagent doctor` to see what it waits for, or cancel it with `changeagent member cancel`.
 
+      - alert: ChangeagentReportsUnlimited
+        expr: |
+          max by (job) (
+            sum by (job, instance) (changeagent_consumers) > 10000
+            and on (job, instance) changeagent_retention_max_bytes + changeagent_retention_min_age_seconds == 0
+          )
+        for: 1h
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: reports_unlimited
+          summary: >-
+            The reports of {{ $value }} consumers fill the log of {{ $labels.job }}, and nothing limits them.
+          description: >-
+            Set retention.min_age_s or retention.max_bytes with `changeagent cluster config set`.
+
       - alert: ChangeagentUpgradeIncomplete
         expr: |
           max by (job) (

@@ -122,6 +122,8 @@ static enum ca_code read_settings(struct cluster_summary *summary, struct ca *ca
     for (uint32_t i = 0; code == CA_OK && i < settings.count; i++) {
         if (strcmp(settings.at[i].name, "retention.max_bytes") == 0)
             summary->retention_max_bytes = settings.at[i].value;
+        else if (strcmp(settings.at[i].name, "retention.min_age_s") == 0)
+            summary->retention_min_age_s = settings.at[i].value;
         else if (strcmp(settings.at[i].name, "cluster.feature_level") == 0)
             summary->feature_level = settings.at[i].value;
     }

@@ -22,6 +22,16 @@ struct gateway_counters {
     uint64_t connections, events, bytes_received;
 };
 
+/* The last reply to GET /rollouts. */
+struct kept_rollouts {
+    struct bytes puts;             /* a JSON array */
+    bool is_complete;              /* all prefixes were examined */
+    uint64_t head_id;              /* of the log, before the read */
+    uint64_t began_ms, expires_ms; /* a list that is not kept expires at 0 */
+    uint64_t retry_ms;             /* until then, requests fail with `error` */
+    struct ca_error error;
+};
+
 struct gateway {
     struct cluster_access access;
     struct http_loop loop;
@@ -37,7 +47,10 @@ struct gateway {
     uint64_t tls_until_s;            /* when its TLS certificate expires; 0: it has none */
     struct table_cache tables;
     struct machine_cache machines;
-    struct read_pool machine_readers; /* for GET /machines, which may wait for a dead member */
+    struct read_pool machine_readers;  /* for GET /machines, which may wait for a dead member */
+    struct read_pool consumer_readers; /* for GET /consumers and /rollout, which read all names */
+    struct read_pool rollouts_reader;  /* one thread */
+    struct kept_rollouts rollouts;     /* only for that thread */
     pthread_mutex_t tokens_lock;
     struct tokens *tokens;        /* NULL: none are used */
     struct cpu_activity activity; /* of the tokens; under their lock */

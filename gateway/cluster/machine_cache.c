@@ -13,25 +13,28 @@ enum {
     TIMEOUT_MS = 3000,
 };
 
-static void free_list(struct machine_list *list)
+static void release(struct machine_snapshot *snapshot)
 {
-    if (list != NULL)
-        machine_list_close(list);
-    bytes_free(list);
+    if (snapshot == NULL || __atomic_sub_fetch(&snapshot->users, 1, __ATOMIC_ACQ_REL) > 0)
+        return;
+    machine_list_close(&snapshot->list);
+    bytes_free(snapshot);
 }
 
-static struct machine_list *read_list(struct cluster_handle *handle)
+static struct machine_snapshot *read_snapshot(struct cluster_handle *handle)
 {
     struct ca *ca = cluster_handle_get(handle);
     if (ca == NULL)
         return NULL;
-    struct machine_list *list = bytes_zeroed(1, sizeof *list);
-    enum ca_code code = machine_list_read(list, ca);
+    struct machine_snapshot *snapshot = bytes_zeroed(1, sizeof *snapshot);
+    snapshot->users = 1;
+    enum ca_code code = machine_list_read(&snapshot->list, ca);
     if (code == CA_OK)
-        return list;
-    free_list(list);
+        return snapshot;
+    machine_list_close(&snapshot->list);
     if (cluster_summary_is_acceptable(ca, code))
-        return bytes_zeroed(1, sizeof *list);
+        return snapshot;
+    release(snapshot);
     cluster_handle_close(handle); /* the log may have been replaced */
     return NULL;
 }
@@ -47,11 +50,15 @@ static bool is_resting(const struct machine_cache *cache)
     return cache->wanted_ms == 0 || clock_now_ms() > cache->wanted_ms + REST_MS;
 }
 
+/* After a slow read, the next one begins early enough to end before this list is too old. */
 static uint64_t due_ms(const struct machine_cache *cache)
 {
-    bool is_small = cache->list == NULL || cache->list->consumers.list.all.count <= SMALL_LIST;
+    bool is_small =
+        cache->newest == NULL || cache->newest->list.consumers.list.all.count <= SMALL_LIST;
     bool was_used = cache->wanted_ms >= cache->began_ms;
-    return cache->ended_ms + (is_small && was_used ? QUICK_REFRESH_MS : REFRESH_MS);
+    uint64_t spare_ms = sub_or_zero(AGE_MAX_MS, 3 * (cache->ended_ms - cache->began_ms));
+    uint64_t pause_ms = is_small && was_used ? 0 : min_u64(spare_ms, REFRESH_MS);
+    return cache->ended_ms + max_u64(pause_ms, QUICK_REFRESH_MS);
 }
 
 /* The lock is released during the read. */
@@ -59,10 +66,10 @@ static void refresh(struct machine_cache *cache)
 {
     uint64_t began_ms = clock_now_ms();
     pthread_mutex_unlock(&cache->lock);
-    struct machine_list *list = read_list(&cache->handle);
+    struct machine_snapshot *snapshot = read_snapshot(&cache->handle);
     pthread_mutex_lock(&cache->lock);
-    free_list(cache->list);
-    cache->list = list;
+    release(cache->newest);
+    cache->newest = snapshot;
     cache->began_ms = began_ms;
     cache->ended_ms = clock_now_ms();
     pthread_cond_broadcast(&cache->has_changed);
@@ -108,12 +115,12 @@ void machine_cache_close(struct machine_cache *cache)
     pthread_mutex_unlock(&cache->lock);
     worker_join(&cache->worker);
     cluster_handle_close(&cache->handle);
-    free_list(cache->list);
+    release(cache->newest);
     pthread_cond_destroy(&cache->has_changed);
     pthread_mutex_destroy(&cache->lock);
 }
 
-const struct machine_list *machine_cache_lock(struct machine_cache *cache)
+const struct machine_list *machine_cache_acquire(struct machine_cache *cache)
 {
     pthread_mutex_lock(&cache->lock);
     if (is_resting(cache))
@@ -122,10 +129,15 @@ const struct machine_list *machine_cache_lock(struct machine_cache *cache)
     pthread_cond_broadcast(&cache->has_changed);
     while (!is_recent(cache) && clock_now_ms() < cache->woken_ms + FIRST_READ_MS)
         wait_until(cache, cache->woken_ms + FIRST_READ_MS);
-    return is_recent(cache) ? cache->list : NULL;
+    struct machine_snapshot *snapshot = is_recent(cache) ? cache->newest : NULL;
+    if (snapshot != NULL)
+        __atomic_add_fetch(&snapshot->users, 1, __ATOMIC_RELAXED);
+    pthread_mutex_unlock(&cache->lock);
+    return snapshot != NULL ? &snapshot->list : NULL;
 }
 
-void machine_cache_unlock(struct machine_cache *cache)
+/* The list is the first member of its snapshot. */
+void machine_cache_release(const struct machine_list *list)
 {
-    pthread_mutex_unlock(&cache->lock);
+    release((struct machine_snapshot *)(uintptr_t)list);
 }

@@ -1,4 +1,5 @@
-/* machine_cache.h - the states of all machines, for the overview and the metrics.
+/* machine_cache.h - all consumers, and the states of all machines, for the overview and the
+ * metrics.
  *
  * A thread of its own reads them, so that a member that does not reply delays no request. It rests
  * when no request has needed them for two minutes. */
@@ -9,15 +10,21 @@
 #include "delivery/machines/machine_list.h"
 #include "gateway/cluster/cluster_handle.h"
 
+/* The result of one read, which is freed when its last user releases it. */
+struct machine_snapshot {
+    struct machine_list list;
+    uint32_t users; /* atomic */
+};
+
 struct machine_cache {
     pthread_mutex_t lock;
     pthread_cond_t has_changed;
     struct worker worker;
-    struct cluster_handle handle; /* only for the thread */
-    struct machine_list *list;    /* NULL: the last read has failed, or there was none */
-    uint64_t began_ms, ended_ms;  /* of the last read; 0: there was none */
-    uint64_t wanted_ms;           /* when a request last needed the list; 0: never */
-    uint64_t woken_ms;            /* when a request last ended the rest of the thread */
+    struct cluster_handle handle;    /* only for the thread */
+    struct machine_snapshot *newest; /* NULL: the last read has failed, or there was none */
+    uint64_t began_ms, ended_ms;     /* of the last read; 0: there was none */
+    uint64_t wanted_ms;              /* when a request last needed the list; 0: never */
+    uint64_t woken_ms;               /* when a request last ended the rest of the thread */
     bool stops;
 };
 
@@ -25,10 +32,12 @@ MUST_USE enum err machine_cache_open(struct machine_cache *cache,
                                      const struct cluster_access *access);
 void machine_cache_close(struct machine_cache *cache);
 
-/* Returns a list without versions that is at most 15 s old, borrowed until machine_cache_unlock, or
- * NULL if there is none. The list is empty if the nodes are too old for it, or the gateway may not
- * read it. Waits only if the thread was resting, and for at most 2 s. */
-const struct machine_list *machine_cache_lock(struct machine_cache *cache);
-void machine_cache_unlock(struct machine_cache *cache);
+/* Returns a list without versions that is at most 15 s old, borrowed until machine_cache_release,
+ * or NULL if there is none. The list is empty if the nodes are too old for it, or the gateway may
+ * not read it. Waits only if the thread was resting, and for at most 2 s. */
+const struct machine_list *machine_cache_acquire(struct machine_cache *cache);
+
+/* `list` may be NULL. */
+void machine_cache_release(const struct machine_list *list);
 
 #endif

@@ -12,11 +12,12 @@ static void free_tables(struct doctor_tables *tables)
     bytes_free(tables);
 }
 
-static void read_tables(struct table_cache *cache)
+static void read_tables(struct table_cache *cache, const struct ca_consumer_page *consumers)
 {
+    static const struct ca_consumer_page none;
     struct doctor_tables *tables = bytes_zeroed(1, sizeof *tables);
     struct doctor_facts facts = {0};
-    tables->skips_machines = true; /* see machine_cache.h */
+    tables->known_consumers = consumers != NULL ? consumers : &none;
     bool is_new = cache->handle.ca == NULL;
     struct ca *ca = cluster_handle_get(&cache->handle);
     if (ca != NULL && doctor_ask_tables(ca, tables, &facts)) {
@@ -55,12 +56,19 @@ void table_cache_close(struct table_cache *cache)
     pthread_mutex_destroy(&cache->lock);
 }
 
-struct doctor_facts table_cache_lock(struct table_cache *cache, bool refresh)
+struct doctor_facts table_cache_lock(struct table_cache *cache, const struct machine_list *machines,
+                                     bool refresh)
 {
+    const struct ca_consumer_page *consumers =
+        machines != NULL ? &machines->consumers.list.all : NULL;
     pthread_mutex_lock(&cache->lock);
     if (refresh && clock_now_ms() >= cache->due_ms)
-        read_tables(cache);
-    return clock_now_ms() <= cache->read_ms + AGE_MAX_MS ? cache->facts : (struct doctor_facts){0};
+        read_tables(cache, consumers);
+    struct doctor_facts facts =
+        clock_now_ms() <= cache->read_ms + AGE_MAX_MS ? cache->facts : (struct doctor_facts){0};
+    facts.machines = machines;
+    facts.consumers = consumers;
+    return facts;
 }
 
 void table_cache_unlock(struct table_cache *cache)

@@ -23,8 +23,10 @@ void table_cache_open(struct table_cache *cache, const struct cluster_access *ac
 void table_cache_close(struct table_cache *cache);
 
 /* Returns facts without nodes, whose tables are borrowed until table_cache_unlock. With `refresh`,
- * old tables are read again, which blocks. If that fails, the old ones are kept for 15 s. */
-struct doctor_facts table_cache_lock(struct table_cache *cache, bool refresh);
+ * old tables are read again, which blocks. If that fails, the old ones are kept for 15 s.
+ * The consumers are those of `machines`, which may be NULL. */
+struct doctor_facts table_cache_lock(struct table_cache *cache, const struct machine_list *machines,
+                                     bool refresh);
 void table_cache_unlock(struct table_cache *cache);
 
 #endif

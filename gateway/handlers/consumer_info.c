@@ -112,6 +112,6 @@ enum http_next consumer_info_start(struct http_request *request)
     else if (params_has(params, PARAM_CHANGE) && params->number[PARAM_CHANGE] == 0)
         key_params_reject(request, PARAM_CHANGE, "must be the id of a change, such as 17");
     else
-        return read_job_submit(request, read_states);
+        return read_job_submit_to(request, &request->gateway->consumer_readers, read_states);
     return HTTP_REPLY;
 }

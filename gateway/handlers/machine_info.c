@@ -9,6 +9,8 @@
 
 #include <stdio.h>
 
+enum { PREFIXES_MAX = 10000 };
+
 static bool read_states(const struct params *params, uint32_t *states)
 {
     *states = 0;
@@ -25,8 +27,10 @@ static void hide_from_limited_token(struct machine_list *list, const struct righ
     }
     for (struct machine *machine = list->at; machine < list->at + list->count; machine++) {
         char keys[RELEASE_KEY_SIZE];
+        if (machine->release == NULL)
+            continue;
         snprintf(keys, sizeof keys, RELEASE_ROOT "%s", machine->facts.report->prefix);
-        if (machine->release != NULL && !rights_read_keys(rights, SPAN_TEXT(keys)))
+        if (!rights_read_keys(rights, SPAN_TEXT(keys)))
             machine->release = machine->message = NULL;
     }
 }
@@ -36,7 +40,8 @@ static bool read_machines(struct http_request *request, struct reader *reader)
     const struct params *params = &request->params;
     struct json_out json = {.to = &request->reply.body};
     struct machine_selection selection = {.offset = params->number[PARAM_OFFSET],
-                                          .limit = params_limit(params)};
+                                          .limit = params_limit(params),
+                                          .prefixes_max = PREFIXES_MAX};
     struct ca *ca = reader_handle(reader);
     SCOPED(machine_list)
     list = {.pattern = params_string(params, PARAM_PATTERN),
@@ -46,7 +51,7 @@ static bool read_machines(struct http_request *request, struct reader *reader)
     if (ca == NULL || machine_list_read(&list, ca) != CA_OK)
         return read_job_fail(request, reader, ca);
     read_states(params, &selection.states);
-    machine_versions_read(&list, ca, selection.states);
+    machine_versions_read(&list, ca, &selection);
     if (!rights_read_all(request->rights))
         hide_from_limited_token(&list, request->rights);
     json_out_begin(&json, NULL, '{');

@@ -421,8 +421,9 @@ static bool read_summary(struct http_request *request, struct reader *reader)
 {
     struct cluster_summary *summary = &request->gateway->summary;
     cluster_summary_refresh(summary, reader_handle(reader));
-    finish(request, summary, machine_cache_lock(&request->gateway->machines));
-    machine_cache_unlock(&request->gateway->machines);
+    const struct machine_list *machines = machine_cache_acquire(&request->gateway->machines);
+    finish(request, summary, machines);
+    machine_cache_release(machines);
     if (!summary->is_complete)
         reader_reset(reader); /* the handle may know a log that has been replaced */
     return true;

@@ -195,15 +195,14 @@ static bool write_overview(struct http_request *request, struct reader *reader)
     struct gateway *gateway = request->gateway;
     struct json_out json = {.to = &request->reply.body};
     struct examination *examination = bytes_zeroed(1, sizeof *examination);
+    const struct machine_list *machines = machine_cache_acquire(&gateway->machines);
     struct doctor_facts facts =
-        table_cache_lock(&gateway->tables, can_read_tables(&gateway->watch));
-    facts.machines = machine_cache_lock(&gateway->machines);
+        table_cache_lock(&gateway->tables, machines, can_read_tables(&gateway->watch));
     json_out_begin(&json, NULL, '{');
     node_watch_lock(&gateway->watch);
     examine(&gateway->watch, facts, examination);
     write_members(&json, &gateway->watch);
     node_watch_unlock(&gateway->watch);
-    machine_cache_unlock(&gateway->machines);
     if (facts.machines == NULL)
         judge_unread_machines(&examination->findings);
     write_findings(&json, &examination->findings);
@@ -214,6 +213,7 @@ static bool write_overview(struct http_request *request, struct reader *reader)
         write_failed(&json, facts.unfinished);
     }
     table_cache_unlock(&gateway->tables);
+    machine_cache_release(machines);
     json_out_end_line(&json, '}');
     bytes_free(examination);
     return true;

@@ -5,11 +5,17 @@
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
 #include "delivery/rollout/consumer_states.h"
-#include "delivery/format/release_plan.h"
 
 #include <stdlib.h>
 
-enum { ROLLOUTS_MAX = 5, SEARCH_MS = 1000 };
+enum {
+    ROLLOUTS_MAX = 5,
+    SEARCH_MS = 1000,
+    CHEAP_CONSUMERS = 1000, /* with more, the latest rollouts are kept for at least KEEP_MS */
+    KEEP_MS = 10000,
+    KEEP_FACTOR = 3, /* and for this multiple of the time that they took */
+    RETRY_MS = 1000, /* after a timeout, so that waiting requests do not time out one by one */
+};
 
 /* The state before a put is known even if the put that made it has been trimmed. */
 static enum ca_code write_point_before(struct json_out *json, const struct put_history *history,
@@ -108,31 +114,51 @@ static enum ca_code add_prefix(struct latest *latest, struct ca *ca, const char 
     return code;
 }
 
-static int compare_prefixes(const void *one, const void *other)
+struct watched_prefix {
+    const char *prefix;
+    uint64_t watchers, position; /* the highest one */
+};
+
+/* There may be no time for all. The prefix of a whole fleet must not wait behind those of single
+ * machines, and among those, a high position suggests a recent put. */
+static int compare_watched(const void *left, const void *right)
 {
-    return strcmp(*(const char *const *)one, *(const char *const *)other);
+    const struct watched_prefix *one = left, *other = right;
+    if (one->watchers != other->watchers)
+        return one->watchers > other->watchers ? -1 : 1;
+    if (one->position != other->position)
+        return one->position > other->position ? -1 : 1;
+    return strcmp(one->prefix, other->prefix);
+}
+
+/* Returns their number. */
+static size_t list_watched(const struct ca_consumer_page *consumers, struct watched_prefix *watched)
+{
+    SCOPED(string_table) prefixes = {0};
+    random_fill(prefixes.key, sizeof prefixes.key);
+    for (uint32_t i = 0; i < consumers->count; i++) {
+        const struct ca_consumer_info *info = &consumers->at[i];
+        if (!machine_is_one(info))
+            continue;
+        struct watched_prefix *at = &watched[string_table_add(&prefixes, SPAN_TEXT(info->prefix))];
+        *at = (struct watched_prefix){info->prefix, at->watchers + 1,
+                                      max_u64(at->position, info->position)};
+    }
+    qsort(watched, prefixes.count, sizeof *watched, compare_watched);
+    return prefixes.count;
 }
 
 static enum ca_code find_latest(struct latest *latest, struct ca *ca,
                                 const struct ca_consumer_page *consumers)
 {
-    const char **prefixes = bytes_zeroed(consumers->count + 1, sizeof *prefixes);
+    struct watched_prefix *watched = bytes_zeroed(consumers->count + 1, sizeof *watched);
+    size_t count = list_watched(consumers, watched), slot = 0;
     uint64_t deadline_ms = clock_now_ms() + SEARCH_MS;
-    size_t count = 0, slot = 0;
     enum ca_code code = CA_OK;
-    for (uint32_t i = 0; i < consumers->count; i++)
-        if (consumers->at[i].prefix != NULL && !release_plan_is_watched(consumers->at[i].prefix))
-            prefixes[count++] = consumers->at[i].prefix;
-    qsort(prefixes, count, sizeof *prefixes, compare_prefixes);
-    for (; code == CA_OK && slot < count; slot++) {
-        if (slot > 0 && strcmp(prefixes[slot - 1], prefixes[slot]) == 0)
-            continue;
-        if (clock_now_ms() >= deadline_ms)
-            break;
-        code = add_prefix(latest, ca, prefixes[slot]);
-    }
+    for (; code == CA_OK && slot < count && clock_now_ms() < deadline_ms; slot++)
+        code = add_prefix(latest, ca, watched[slot].prefix);
     latest->is_complete = slot == count;
-    bytes_free(prefixes);
+    bytes_free(watched);
     return code;
 }
 
@@ -142,7 +168,7 @@ static void write_conditions(struct json_out *json, const struct consumer_states
 {
     static const enum machine_state conditions[] = {
         MACHINE_SILENT, MACHINE_UNHEALTHY, MACHINE_EDITED, MACHINE_UNKNOWN, MACHINE_TRYING};
-    const struct machine_list *list = machine_cache_lock(cache);
+    const struct machine_list *list = machine_cache_acquire(cache);
     const struct ca_consumer_info *info;
     uint64_t counts[MACHINE_STATES] = {0};
     for (size_t slot = 0; list != NULL && (info = consumer_states_counted(states, slot)) != NULL;
@@ -150,9 +176,9 @@ static void write_conditions(struct json_out *json, const struct consumer_states
         const struct machine_facts facts = machine_facts_of(states, &list->presence, info);
         counts[machine_state_of(&facts)] += machine_is_one(info);
     }
-    machine_cache_unlock(cache);
     if (list == NULL)
         return;
+    machine_cache_release(list);
     json_out_begin(json, "conditions", '{');
     for (size_t i = 0; i < COUNT_OF(conditions); i++)
         json_out_number(json, machine_state_name(conditions[i]), counts[conditions[i]]);
@@ -181,24 +207,66 @@ static enum ca_code write_rollout(struct json_out *json, const struct followed_p
     return code;
 }
 
-static bool read_rollouts(struct http_request *request, struct reader *reader)
+/* Every token that may use the route gets the same reply. */
+static enum ca_code read_latest(struct kept_rollouts *kept, struct http_request *request,
+                                struct ca *ca)
 {
-    struct json_out json = {.to = &request->reply.body};
-    struct ca *ca = reader_handle(reader);
+    struct json_out json = {.to = &kept->puts};
     struct version_names names = {.cache.ca = ca, .rights = request->rights};
     SCOPED(consumer_list) consumers = {0};
     struct latest latest = {0};
-    if (ca == NULL || consumer_list_read(&consumers, ca, NULL, 0) != CA_OK ||
-        find_latest(&latest, ca, &consumers.all) != CA_OK)
-        return read_job_fail(request, reader, ca);
-    json_out_begin(&json, NULL, '{');
-    json_out_begin(&json, "puts", '[');
-    for (size_t i = 0; i < ROLLOUTS_MAX && latest.at[i].last_id > 0; i++)
-        if (write_rollout(&json, &latest.at[i], &names, &request->gateway->machines) != CA_OK)
-            return read_job_fail(request, reader, ca);
+    bytes_clear(&kept->puts);
+    kept->began_ms = clock_now_ms();
+    enum ca_code code = consumer_list_read(&consumers, ca, NULL, 0);
+    if (code == CA_OK)
+        code = find_latest(&latest, ca, &consumers.all);
+    json_out_begin(&json, NULL, '[');
+    for (size_t i = 0; code == CA_OK && i < ROLLOUTS_MAX && latest.at[i].last_id > 0; i++)
+        code = write_rollout(&json, &latest.at[i], &names, &request->gateway->machines);
     json_out_end(&json, ']');
-    json_out_flag(&json, "complete", latest.is_complete);
-    json_out_end_line(&json, '}');
+    kept->is_complete = latest.is_complete;
+    uint64_t now_ms = clock_now_ms(),
+             keep_ms = max_u64(KEEP_MS, KEEP_FACTOR * (now_ms - kept->began_ms));
+    kept->expires_ms = consumers.all.count > CHEAP_CONSUMERS ? now_ms + keep_ms : 0;
+    return code;
+}
+
+static void write_kept(const struct kept_rollouts *kept, const struct ca_head *head,
+                       struct json_out *json)
+{
+    json_out_begin(json, NULL, '{');
+    bytes_append_span(json_out_value(json, "puts"), bytes_span(&kept->puts));
+    json_out_flag(json, "complete", kept->is_complete && head->id == kept->head_id);
+    if (kept->expires_ms > 0)
+        json_out_number(json, "ageMs", clock_now_ms() - kept->began_ms);
+    json_out_end_line(json, '}');
+}
+
+/* The head is read for every request, so that a kept list is not shown for a cluster that is down,
+ * and does not claim to have the latest put after another one was written. */
+static bool read_rollouts(struct http_request *request, struct reader *reader)
+{
+    struct kept_rollouts *kept = &request->gateway->rollouts;
+    struct ca *ca = reader_handle(reader);
+    struct ca_head head;
+    if (clock_now_ms() < kept->retry_ms) {
+        http_request_fail(request, &kept->error, false);
+        return true;
+    }
+    if (ca == NULL)
+        return read_job_fail(request, reader, ca);
+    enum ca_code code = ca_head(ca, &head);
+    if (code == CA_OK && clock_now_ms() >= kept->expires_ms) {
+        kept->head_id = head.id;
+        code = read_latest(kept, request, ca);
+    }
+    if (code != CA_OK) {
+        kept->error = *ca_last_error(ca);
+        kept->retry_ms = code == CA_TIMEOUT ? clock_now_ms() + RETRY_MS : 0;
+        kept->expires_ms = 0;
+        return read_job_fail(request, reader, ca);
+    }
+    write_kept(kept, &head, &(struct json_out){.to = &request->reply.body});
     return true;
 }
 
@@ -211,5 +279,5 @@ enum http_next put_list_start(struct http_request *request)
 
 enum http_next put_list_rollouts_start(struct http_request *request)
 {
-    return read_job_submit(request, read_rollouts);
+    return read_job_submit_to(request, &request->gateway->rollouts_reader, read_rollouts);
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { eventually, ROOT, run, World } from "./world.mjs";
 
-const KEYS = 1000000, CONSUMERS = 10000;
+const KEYS = 1000000, CONSUMERS = 100000;
 const REQUESTS_MAX = 20, RECEIVED_BYTES_MAX = 2 << 20, ELEMENTS_MAX = 3000;
 
 // Each step is [description, action]. The work of the page is limited; the time depends on the machine, and is printed.
@@ -75,17 +75,17 @@ async function checkConsumers(world, tab) {
   const show = (view, params, text) => visit(tab, view, params, text, world.url);
   await tab.visit("keys", {}, world.url);
   await assertLittleWork(tab,
-    ["the consumers", show("consumers", { pattern: "crowd.*" }, "10,000 consumers")],
-    ["their next page", () => tab.link("Next").click().then(() => tab.see("101 to 200 of 10,000"))],
-    ["the machines", show("machines", {}, "10,000 machines")],
-    ["their next page", () => tab.link("Next").click().then(() => tab.see("101 to 200 of 10,000"))],
-    ["the releases", show("releases", {}, "10 failed")],
-    ["a rollout", show("rollout", { change, pattern: "crowd.*" }, `9,990 of 10,000 have change ${change}`)],
-    ["the overview, with loading the page", () => tab.page.goto("about:blank").then(show("overview", {}, /^Members$/))]);
+    ["the consumers", show("consumers", { pattern: "crowd.*" }, "100,000 consumers")],
+    ["their next page", () => tab.link("Next").click().then(() => tab.see("101 to 200 of 100,000"))],
+    ["the machines", show("machines", {}, "100,000 machines")],
+    ["their next page", () => tab.link("Next").click().then(() => tab.see("101 to 200 of 100,000"))],
+    ["the releases", show("releases", {}, "100 failed")],
+    ["a rollout", show("rollout", { change, pattern: "crowd.*" }, `99,900 of 100,000 have change ${change}`)],
+    ["the overview, with loading the page", () => tab.page.goto("about:blank").then(show("overview", {}, "99,900 of 100,000"))]);
 }
 
-// This is the most that a cluster allows, so the test needs one without the consumers of the other tests.
-export async function ten_thousand_consumers_stay_quick({ tab }) {
+// The counts are exact, so the test needs a cluster without the consumers of the other tests.
+export async function a_hundred_thousand_consumers_stay_quick({ tab }) {
   const world = new World();
   try {
     await world.start(1);

@@ -18,6 +18,26 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChangeagentNoLeader"}', value: 1}
 
+  - name: the log of a large fleet needs a limit by age or size
+    interval: 1m
+    input_series:
+      - series: changeagent_consumers{job="changeagent", instance="a", group="edge"}
+        values: 6000x90
+      - series: changeagent_consumers{job="changeagent", instance="a", group="db"}
+        values: 6000x90
+      - series: changeagent_retention_max_bytes{job="changeagent", instance="a"}
+        values: 0x90
+      - series: changeagent_retention_min_age_seconds{job="changeagent", instance="a"}
+        values: 0x70 86400x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentReportsUnlimited"}', value: 1}
+      - expr: *firing
+        eval_time: 80m
+        exp_samples: []
+
   - name: one node that knows a leader is enough
     interval: 1m
     input_series:

@@ -376,17 +376,32 @@ static void print_consumers(const struct ca_consumer_page *page)
     grid_flush(&table);
 }
 
+static int show_list(const struct consumer_list *list, const struct args *args)
+{
+    if (args->output == OUTPUT_TABLE)
+        print_consumers(&list->all);
+    else
+        write_rows(&list->all, list->all.count, write_consumer, args->output, "consumers",
+                   &list->all.first_id, &list->all.last_id);
+    return EXIT_OK;
+}
+
 static int show_consumers(struct ca *ca, const struct args *args, const char *pattern)
 {
     SCOPED(consumer_list) list = {0};
     if (consumer_list_read(&list, ca, pattern, 0) != CA_OK)
         return args_fail(ca_last_error(ca));
-    if (args->output == OUTPUT_TABLE)
-        print_consumers(&list.all);
-    else
-        write_rows(&list.all, list.all.count, write_consumer, args->output, "consumers",
-                   &list.all.first_id, &list.all.last_id);
-    return EXIT_OK;
+    return show_list(&list, args);
+}
+
+/* Shows all consumers, or in a large fleet only the one that has changed. */
+static int show_changed(struct ca *ca, const struct args *args)
+{
+    SCOPED(consumer_list) list = {.enough = 10000};
+    if (consumer_list_read(&list, ca, NULL, 0) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list.all.count > list.enough ? show_consumers(ca, args, args->words[1])
+                                        : show_list(&list, args);
 }
 
 static int list_consumers(struct ca *ca, const struct args *args)
@@ -425,7 +440,7 @@ static int set_consumer(struct ca *ca, const struct args *args)
         warn_if_running(ca, args->words[1]);
     if (ca_consumer_set(ca, args->words[1], position, hold_s, NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
-    return show_consumers(ca, args, NULL);
+    return show_changed(ca, args);
 }
 
 /* A watcher reports again, but the position of a follower would be lost for good. */
@@ -470,7 +485,7 @@ static int remove_consumer(struct ca *ca, const struct args *args)
     warn_if_running(ca, args->words[1]);
     if (ca_consumer_remove(ca, args->words[1], NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
-    return show_consumers(ca, args, NULL);
+    return show_changed(ca, args);
 }
 
 int verb_consumer(const struct args *args)

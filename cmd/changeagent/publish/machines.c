@@ -6,8 +6,12 @@
 #include "delivery/machines/machine_versions.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
-enum { MESSAGE_BYTES_SHOWN = 40 };
+enum {
+    MESSAGE_BYTES_SHOWN = 40,
+    TERMINAL_ROWS_MAX = 1000, /* more would push the machines that are not ok out of its history */
+};
 
 static void add_version(struct grid *table, const struct machine *machine)
 {
@@ -78,33 +82,40 @@ static void print_summary(const struct machine_list *list)
     putchar('\n');
 }
 
-static void print_table(const struct machine_list *list, uint32_t states)
+static void print_table(const struct machine_list *list, const struct machine_selection *selection)
 {
+    struct machine **selected = machine_list_select(list, selection);
     struct grid table = {0};
     size_t rows = 0;
-    for (const struct machine *machine = list->at; machine < list->at + list->count; machine++) {
-        if (!machine_is_selected(machine, states))
-            continue;
-        if (rows++ == 0)
-            grid_heading(&table, "NAME\tSTATE\tVERSION\tSEEN\tDETAIL");
-        add_machine(&table, machine);
-    }
+    if (selected[0] != NULL)
+        grid_heading(&table, "NAME\tSTATE\tVERSION\tSEEN\tDETAIL");
+    for (; selected[rows] != NULL; rows++)
+        add_machine(&table, selected[rows]);
     grid_flush(&table);
+    bytes_free(selected);
+    uint64_t hidden = machine_list_count(list, selection->states) - rows;
+    if (hidden > 0)
+        printf("and %" PRIu64 " more; to see all, send the output to a pager or a file\n", hidden);
     print_summary(list);
 }
 
-static void print_json(const struct machine_list *list, uint32_t states, enum output output)
+static void print_json(const struct machine_list *list, const struct machine_selection *selection,
+                       enum output output)
 {
     struct json_out json = {.indented = output == OUTPUT_JSON};
     json_out_begin(&json, NULL, '{');
-    machine_list_write(list, &(struct machine_selection){.states = states}, &json);
+    machine_list_write(list, selection, &json);
     json_out_end(&json, '}');
     json_out_print(&json);
 }
 
-static void print_notes(const struct machine_list *list, bool is_stale)
+static void print_notes(const struct machine_list *list, bool is_stale, size_t unsearched)
 {
     fflush(stdout);
+    if (unsearched > 0)
+        print_stderr("there was no time to find the versions of %zu machines; select fewer with a "
+                     "pattern, --prefix or --state",
+                     unsearched);
     if (is_stale)
         print_stderr("warning: this node has no contact with a leader, so reports may be missing");
     if (list->count == 0)
@@ -137,9 +148,11 @@ int verb_machines(const struct args *args)
 {
     const struct machines_args *flags = &args->machines;
     SCOPED(machine_list) list = {.pattern = args->words[0], .prefix = flags->prefix};
-    uint32_t states = 0;
+    bool is_on_terminal = args->output == OUTPUT_TABLE && isatty(STDOUT_FILENO);
+    struct machine_selection selection = {.limit = is_on_terminal ? TERMINAL_ROWS_MAX : 0};
     struct ca *ca;
-    if (flags->states != NULL && !machine_state_parse_set(SPAN_TEXT(flags->states), &states))
+    if (flags->states != NULL &&
+        !machine_state_parse_set(SPAN_TEXT(flags->states), &selection.states))
         return args_usage(args,
                           "--state takes silent, failed, unhealthy, edited, unknown, trying, "
                           "behind or ok, with commas between them, not '%s'",
@@ -149,11 +162,11 @@ int verb_machines(const struct args *args)
     if (machine_list_read(&list, ca) != CA_OK)
         return args_finish(ca, args_fail(ca_last_error(ca)));
     bool is_stale = ca_stale(ca);
-    machine_versions_read(&list, ca, states);
+    size_t unsearched = machine_versions_read(&list, ca, &selection);
     if (args->output == OUTPUT_TABLE)
-        print_table(&list, states);
+        print_table(&list, &selection);
     else
-        print_json(&list, states, args->output);
-    print_notes(&list, is_stale);
-    return args_finish(ca, exit_code_of(&list, states));
+        print_json(&list, &selection, args->output);
+    print_notes(&list, is_stale, unsearched);
+    return args_finish(ca, exit_code_of(&list, selection.states));
 }

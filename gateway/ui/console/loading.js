@@ -4,6 +4,9 @@ import { pause } from "./api.js";
 import { h, replace, update } from "./dom.js";
 import { actionButton, empty, errorNotice } from "./widgets.js";
 
+// A view that is slow to read, such as that of a large fleet, is read less often.
+const PAUSE_FACTOR = 3, PAUSE_MAX_MS = 10000;
+
 // Shows what `render` resolves to, or its error.
 export async function load(parent, signal, render) {
   replace(parent, empty("Loading…"));
@@ -19,8 +22,11 @@ export async function poll(parent, signal, intervalMs, render) {
   let hasContent = false;
   parent.append(problem, content);
   while (!signal.aborted) {
+    const beganMs = performance.now();
+    let pauseMs = intervalMs;
     try {
       update(content, await render());
+      pauseMs = Math.max(intervalMs, Math.min(PAUSE_FACTOR * (performance.now() - beganMs), PAUSE_MAX_MS));
       update(problem);
       hasContent = true;
     } catch (error) {
@@ -28,7 +34,7 @@ export async function poll(parent, signal, intervalMs, render) {
       if (!hasContent) update(content);
     }
     content.classList.toggle("stale", problem.hasChildNodes());
-    await pause(intervalMs, signal);
+    await pause(pauseMs, signal);
   }
 }
 

@@ -324,6 +324,46 @@ TEST(machines_have_one_warning_for_each_state_and_prefix)
     CHECK(strstr(findings.at[2].text, "reports a failure; edge.a failed at change 8"));
 }
 
+TEST(many_prefixes_share_a_warning_and_do_not_hide_another_state)
+{
+    enum { COUNT = 2 * DOCTOR_FINDINGS_MAX };
+    static const struct ca_consumer_info report = {.name = "edge.a"};
+    static struct machine at[COUNT + 2];
+    static struct machine_group groups[COUNT];
+    static struct doctor_findings findings;
+    for (uint32_t i = 0; i < COUNT; i++) {
+        at[i] = (struct machine){.facts.report = &report, .state = MACHINE_SILENT, .group = i};
+        groups[i] = (struct machine_group){"certs/a.", 1, {1}};
+    }
+    at[COUNT] = at[COUNT + 1] = at[COUNT - 1];
+    at[COUNT + 1].state = MACHINE_EDITED;
+    groups[COUNT - 1] = (struct machine_group){"web/", 3, {2, [MACHINE_EDITED] = 1}};
+    const struct machine_list list = {
+        .at = at, .count = COUNT + 2, .groups = groups, .group_count = COUNT};
+    doctor_judge_machines(&list, &findings);
+    CHECK(findings.count == 12 && strcmp(findings.at[9].subject, "web/") == 0);
+    CHECK(strcmp(findings.at[10].subject, "246 more prefixes") == 0);
+    CHECK(strcmp(findings.at[10].text, "246 of 246 machines are silent: edge.a and 245 more") == 0);
+    CHECK(findings.at[11].kind == FINDING_MACHINES_EDITED);
+}
+
+static bool warns_of_reports(uint32_t count, const char *setting, const char *text)
+{
+    static struct ca_consumer_info many[10001];
+    make_sound();
+    consumers = (struct ca_consumer_page){.at = many, .count = count};
+    snprintf(settings.at[0].name, sizeof settings.at[0].name, "%s", setting);
+    return finds(DOCTOR_WARN, text);
+}
+
+TEST(many_consumers_need_a_limit_of_the_log_by_age_or_size)
+{
+    CHECK(warns_of_reports(10001, "retention.min_records", "10001 consumers add at least 82 MB"));
+    CHECK(!warns_of_reports(10000, "retention.min_records", "reports"));
+    CHECK(!warns_of_reports(10001, "retention.min_age_s", "reports"));
+    CHECK(!warns_of_reports(10001, "retention.max_bytes", "reports"));
+}
+
 static bool has_verdict(const char *expected)
 {
     struct doctor_findings findings = {0};

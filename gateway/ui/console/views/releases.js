@@ -60,13 +60,18 @@ export const failedReleases = (releases = []) => releases.length > 0 &&
 // The conditions of the machines are those of the present, so they are shown once for each prefix.
 const markNewest = puts => puts.map(put => ({ ...put, isNewest: put === puts.find(({ prefix }) => prefix === put.prefix) }));
 
+function rolloutsNote({ complete, ageMs }) {
+  const notes = [ageMs !== undefined && `Counted ${duration(Math.ceil(ageMs / 1000))} ago.`, !complete && "Newer puts may be missing."].filter(Boolean);
+  return notes.length > 0 && h("p.quiet", notes.join(" "));
+}
+
 // The verdict says why the cluster does not reply, so after an error the last list is only marked as stale.
 export async function followRollouts(parent, signal) {
   while (!signal.aborted) {
     const reply = await get("rollouts", {}, signal).catch(() => null);
     parent.classList.toggle("stale", reply === null);
     if (reply) update(parent, reply.puts.length > 0 && card("Latest rollouts", table("Latest rollouts", ROLLOUT_COLUMNS, markNewest(reply.puts)),
-      !reply.complete && h("p.quiet", "There are too many watched prefixes to examine them all, so newer puts may be missing.")));
+      rolloutsNote(reply)));
     await pause(ROLLOUTS_MS, signal);
   }
 }
@@ -79,11 +84,11 @@ const WATCHED_COLUMNS = [
 ];
 
 // Those with the most machines that are not ok come first.
-function watchedPrefixes({ prefixes }) {
-  const notOk = ({ total, counts }) => total - counts.ok;
-  const shown = [...prefixes].sort((a, b) => notOk(b) - notOk(a)).slice(0, PREFIXES_SHOWN);
+function watchedPrefixes({ prefixes, prefix_count: total }) {
+  const notOk = group => group.total - group.counts.ok;
+  const shown = [...prefixes].sort((a, b) => notOk(b) - notOk(a) || b.total - a.total).slice(0, PREFIXES_SHOWN);
   return card("Prefixes", shown.length > 0 ? table("Prefixes", WATCHED_COLUMNS, shown) : empty("No machine watches a prefix."),
-    prefixes.length > shown.length && h("p.quiet", `${number(shown.length)} of ${number(prefixes.length)} prefixes are shown.`));
+    total > shown.length && h("p.quiet", `${number(shown.length)} of ${number(total)} prefixes are shown.`));
 }
 
 function noOpenRelease(isKnown) {
