@@ -7,12 +7,15 @@ import statistics
 import struct
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from fleet_consumers import ROUNDS, Bench, seconds_of, stop
+from fleet_names import create_names, host_names, send_heartbeats
 from fleet_processes import PER_PROCESS
 from table import harness
 from kit.commands import CHANGEAGENT
+from kit.gateway import Gateway, call
 from kit.nodes import wait_level
 from kit.releases import LEVEL, LEVEL7, LEVELS, older_programs, start_with
 
@@ -20,6 +23,7 @@ from kit.releases import LEVEL, LEVEL7, LEVELS, older_programs, start_with
 IDLE_S = 70 * 60
 STEPS, STEP_REAL_S = 10, 7  # a step is longer than a long poll, so that each process notices it
 SILENT_S = 30
+LATEST_PUTS = 5  # that the overview shows
 HEALTH = "printf . >>health-runs"
 
 
@@ -126,3 +130,46 @@ def machines(bench: Bench) -> None:
     ours, control = map(statistics.median, zip(*pairs))
     bench.show("machines for %d names, against consumer list" % count, ours / control, "x", 3, 2,
                "%.0f ms; consumer list: %.0f ms" % (1000 * ours, 1000 * control))
+
+
+def open_overview(bench: Bench, count: int) -> float:
+    """Returns how long a new gateway, which has cached nothing, takes for the requests of the console's overview."""
+    gateway = Gateway(bench.sandbox, bench.nodes)
+
+    def knows_machines() -> bool:
+        return all(finding["kind"] != "machines_unknown" for finding in call(gateway, "GET", "/overview")["findings"])
+    begin = time.perf_counter()
+    call(gateway, "GET", "/token")
+    with ThreadPoolExecutor(1) as pool:
+        rollouts = pool.submit(call, gateway, "GET", "/rollouts")
+        harness.wait_for("the states of the machines", 60, knows_machines)
+    seconds = time.perf_counter() - begin
+    stop(gateway.process)
+    found = [(put["has"], put["conditions"]["silent"], put["conditions"]["unknown"]) for put in rollouts.result()["puts"]]
+    harness.check(found == [(count, 0, 0)] * LATEST_PUTS, "the latest rollouts are %r" % found)
+    return seconds
+
+
+def time_views(bench: Bench, names: list[str]) -> tuple[float, float]:
+    """Returns the median times of `machines` and of the overview. All names have been stored."""
+    stored = time.monotonic()
+    time.sleep(2)  # so that a heartbeat can be told from a report
+    send_heartbeats(bench.endpoints, names, "fleet/")
+    report_age_ms = 1000 * (time.monotonic() - stored)
+    heard = sum(row["state"] == "ok" and row["seen_ms"] < report_age_ms + 1000 for row in list_machines(bench))
+    harness.check(heard == len(names), "only %d of %d machines are ok and present" % (heard, len(names)))
+    listing = statistics.median(seconds_of(bench.command, "machines") for _ in range(ROUNDS))
+    send_heartbeats(bench.endpoints, names, "fleet/")
+    return listing, statistics.median(open_overview(bench, len(names)) for _ in range(ROUNDS))
+
+
+def views(bench: Bench) -> None:
+    few, names = bench.scaled(10000), host_names(0, bench.scaled(100000))
+    wait_level(bench.leader, LEVEL)
+    last = [bench.write("fleet/", 1) for _ in range(LATEST_PUTS)][-1]
+    create_names(bench.endpoints, names[:few], "fleet/", last)
+    controls = time_views(bench, names[:few])
+    create_names(bench.endpoints, names[few:], "fleet/", last)
+    for what, ours, control in zip(("machines", "the console's overview"), time_views(bench, names), controls):
+        bench.show("%s: %d names, against %d" % (what, len(names), few), ours / control, "x", 12, 10,
+                   "%.0f ms; with %d: %.0f ms" % (1000 * ours, few, 1000 * control))
