@@ -33,6 +33,8 @@ And so do the rows for the states of machines:
             processes advance in ten jumps, so there are fewer audits than in real time; the nodes' clocks are real.
   audit     CPU of an idle `sync` with 20,000 files, beside one with `--audit-interval 0`
   machines  `machines` against `consumer list`, while 10,000 named watchers run
+  views     `machines`, and the requests of the console's overview at a new gateway, with 100,000 names against 10,000.
+            A script sends their reports and heartbeats.
 
 The exit code is 1 if a figure misses its "must". CHANGEAGENT_BIN=DIR/build/bin measures the servers and the command
 line of another build. Run as `make bench-fleet FLEET="..."`, as root.
@@ -61,7 +63,8 @@ PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads
               "stages": fleet_stages.stages,
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
-              "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines}
+              "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines,
+              "views": fleet_machines.views}
 CONTROLS = ["nginx", "etcd"]
 
 
