@@ -22,6 +22,12 @@ In these rows, watchers with their own certificates get one file of 5 KB:
   one-file  CPU of `api` for each watcher, 10,000 against 1000, and the peak memory of a node
   one-node  18,000 watchers on a cluster of one node, and the peak memory of `api`
 
+These rows are about a certificate for each machine:
+
+  signing   `authority sign` of one name among 20,000, against commit 880fe72b; see --before
+  renewal   100,000 certificates are signed again and published. Three `sync` processes follow their own, and a script
+            reports for the others, each with its own prefix.
+
 These rows use no credentials:
 
   rollout   2000 named watchers: `publish --wait-for` of a few bytes, beside one watcher. Then the same fleet idle:
@@ -63,6 +69,7 @@ from pathlib import Path
 
 import fleet_builds
 import fleet_capacity
+import fleet_certificates
 import fleet_consumers
 import fleet_delivery
 import fleet_large
@@ -83,6 +90,7 @@ PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
               "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines,
               "views": fleet_machines.views}
+SIGNED_ROWS |= {"signing": fleet_certificates.signing, "renewal": fleet_certificates.renewal}
 CONTROLS = ["nginx", "etcd"]
 
 
@@ -95,7 +103,7 @@ def read_options() -> argparse.Namespace:
                         help="repeats `delivery`, `cold-cpu` and `one-file` with their controls in alternating order, "
                              "and prints the median of the ratios")
     parser.add_argument("--before", type=lambda text: Path(text).resolve(), metavar="DIR",
-                        help="a built checkout for `cold-cpu`; default: builds 880fe72b once in build/fleet-before")
+                        help="a built checkout to compare with; default: builds 880fe72b once in build/fleet-before")
     parser.add_argument("--idle-seconds", type=float, default=300, help="how long `idle` measures; default 300")
     parser.add_argument("--real-time", action="store_true", help="`idle-log` waits, and leaves the clocks alone")
     parser.add_argument("--tools", type=lambda text: Path(text).resolve(),
@@ -121,7 +129,7 @@ def install_controls(options: argparse.Namespace) -> None:
         sys.exit("the control nginx needs the packages nginx-light and apache2-utils")
     if "etcd" in controls and not shutil.which("etcd"):
         systems.install([systems.Etcd])
-    if "cold-cpu" in options.rows:
+    if {"cold-cpu", "signing"} & set(options.rows):
         options.before = options.before or fleet_builds.build_commit()
 
 
