@@ -133,7 +133,7 @@ def test_a_large_batch_replaces_no_file_unless_all_can_be_written(sandbox: Any) 
 def test_each_key_is_revoked_once_until_its_last_certificate_ends(sandbox: Any) -> None:
     node = Node(sandbox)
     authority = node.authority
-    sign(authority, "a", "b", "--for", "30d")
+    sign(authority, "a", "b", "--for", "40d")
     sign(authority, "a", "--for", "300d")
     end = certificate_of(authority.file("a"))["until"]
     sign(authority, "a", "--for", "60d")
