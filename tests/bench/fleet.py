@@ -22,6 +22,12 @@ In these rows, watchers with their own certificates get one file of 5 KB:
   one-file  CPU of `api` for each watcher, 10,000 against 1000, and the peak memory of a node
   one-node  18,000 watchers on a cluster of one node, and the peak memory of `api`
 
+These rows are about a certificate for each machine:
+
+  signing   `authority sign` of one name among 20,000, against commit 880fe72b; see --before
+  renewal   100,000 certificates are signed again and published. Three `sync` processes follow their own, and a script
+            reports for the others, each with its own prefix.
+
 The row `connections` counts the connections and packets of watchers with certificates: with 8 members once their clocks
 have advanced by ten minutes, while they are idle, after a rolling restart, and when a node vanishes or is full.
 
@@ -50,6 +56,8 @@ And so do the rows for the states of machines:
             processes advance in ten jumps, so there are fewer audits than in real time; the nodes' clocks are real.
   audit     CPU of an idle `sync` with 20,000 files, beside one with `--audit-interval 0`
   machines  `machines` against `consumer list`, while 10,000 named watchers run
+  views     `machines`, and the requests of the console's overview at a new gateway, with 100,000 names against 10,000.
+            A script sends their reports and heartbeats.
 
 The exit code is 1 if a figure misses its "must". CHANGEAGENT_BIN=DIR/build/bin measures the servers and the command
 line of another build. Run as `make bench-fleet FLEET="..."`, as root.
@@ -65,6 +73,7 @@ from pathlib import Path
 
 import fleet_builds
 import fleet_capacity
+import fleet_certificates
 import fleet_connections
 import fleet_consumers
 import fleet_delivery
@@ -80,13 +89,15 @@ from table import ROOT
 
 SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.catch_up, "idle": fleet_delivery.idle,
                "growth": fleet_delivery.growth, "cold-cpu": fleet_capacity.cold_cpu,
-               "one-file": fleet_capacity.one_file, "one-node": fleet_capacity.one_node, "syncs": fleet_syncs.syncs}
+               "one-file": fleet_capacity.one_file, "one-node": fleet_capacity.one_node, "syncs": fleet_syncs.syncs,
+               "connections": fleet_connections.connections, "signing": fleet_certificates.signing,
+               "renewal": fleet_certificates.renewal}
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
               "stages": fleet_stages.stages, "names": fleet_names.many_names,
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
-              "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines}
-SIGNED_ROWS["connections"] = fleet_connections.connections
+              "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines,
+              "views": fleet_machines.views}
 CONTROLS = ["nginx", "etcd"]
 
 
@@ -99,7 +110,7 @@ def read_options() -> argparse.Namespace:
                         help="repeats `delivery`, `cold-cpu` and `one-file` with their controls in alternating order, "
                              "and prints the median of the ratios")
     parser.add_argument("--before", type=lambda text: Path(text).resolve(), metavar="DIR",
-                        help="a built checkout for `cold-cpu`; default: builds 880fe72b once in build/fleet-before")
+                        help="a built checkout to compare with; default: builds 880fe72b once in build/fleet-before")
     parser.add_argument("--idle-seconds", type=float, default=300, help="how long `idle` measures; default 300")
     parser.add_argument("--real-time", action="store_true", help="`idle-log` waits, and leaves the clocks alone")
     parser.add_argument("--tools", type=lambda text: Path(text).resolve(),
@@ -125,7 +136,7 @@ def install_controls(options: argparse.Namespace) -> None:
         sys.exit("the control nginx needs the packages nginx-light and apache2-utils")
     if "etcd" in controls and not shutil.which("etcd"):
         systems.install([systems.Etcd])
-    if "cold-cpu" in options.rows:
+    if {"cold-cpu", "signing"} & set(options.rows):
         options.before = options.before or fleet_builds.build_commit()
 
 
