@@ -132,44 +132,48 @@ def machines(bench: Bench) -> None:
                "%.0f ms; consumer list: %.0f ms" % (1000 * ours, 1000 * control))
 
 
-def open_overview(bench: Bench, count: int) -> float:
-    """Returns how long a new gateway, which has cached nothing, takes for the requests of the console's overview."""
-    gateway = Gateway(bench.sandbox, bench.nodes)
+class ScriptedFleet:
+    """A cluster whose machines have the latest puts of their prefix. A script reports for them."""
 
-    def knows_machines() -> bool:
-        return all(finding["kind"] != "machines_unknown" for finding in call(gateway, "GET", "/overview")["findings"])
-    begin = time.perf_counter()
-    call(gateway, "GET", "/token")
-    with ThreadPoolExecutor(1) as pool:
-        rollouts = pool.submit(call, gateway, "GET", "/rollouts")
-        harness.wait_for("the states of the machines", 60, knows_machines)
-    seconds = time.perf_counter() - begin
-    stop(gateway.process)
-    found = [(put["has"], put["conditions"]["silent"], put["conditions"]["unknown"]) for put in rollouts.result()["puts"]]
-    harness.check(found == [(count, 0, 0)] * LATEST_PUTS, "the latest rollouts are %r" % found)
-    return seconds
+    def __init__(self, bench: Bench, count: int) -> None:
+        self.bench, self.names, self.heard = bench, host_names(0, count), float("-inf")
+        wait_level(bench.leader, LEVEL)
+        last = [bench.write("fleet/", 1) for _ in range(LATEST_PUTS)][-1]
+        create_names(bench.endpoints, self.names, "fleet/", last)
 
+    def keep_present(self) -> None:
+        if time.monotonic() > self.heard + SILENT_S / 2:
+            self.heard = time.monotonic()
+            send_heartbeats(self.bench.endpoints, self.names, "fleet/")
 
-def time_views(bench: Bench, names: list[str]) -> tuple[float, float]:
-    """Returns the median times of `machines` and of the overview. All names have been stored."""
-    stored = time.monotonic()
-    time.sleep(2)  # so that a heartbeat can be told from a report
-    send_heartbeats(bench.endpoints, names, "fleet/")
-    report_age_ms = 1000 * (time.monotonic() - stored)
-    heard = sum(row["state"] == "ok" and row["seen_ms"] < report_age_ms + 1000 for row in list_machines(bench))
-    harness.check(heard == len(names), "only %d of %d machines are ok and present" % (heard, len(names)))
-    listing = statistics.median(seconds_of(bench.command, "machines") for _ in range(ROUNDS))
-    send_heartbeats(bench.endpoints, names, "fleet/")
-    return listing, statistics.median(open_overview(bench, len(names)) for _ in range(ROUNDS))
+    def time_machines(self) -> float:
+        """The command fails if a machine is silent or unknown."""
+        self.keep_present()
+        return seconds_of(self.bench.command, "machines")
+
+    def time_overview(self) -> float:
+        """Sends the requests of the console's overview to a new gateway, which has cached nothing."""
+        self.keep_present()
+        gateway = Gateway(self.bench.sandbox, self.bench.nodes)
+        begin = time.perf_counter()
+        call(gateway, "GET", "/token")
+        with ThreadPoolExecutor(1) as pool:
+            rollouts = pool.submit(call, gateway, "GET", "/rollouts")
+            harness.wait_for("the states of the machines", 60, lambda: all(
+                finding["kind"] != "machines_unknown" for finding in call(gateway, "GET", "/overview")["findings"]))
+        seconds = time.perf_counter() - begin
+        stop(gateway.process)
+        found = [(put["has"], sum(put.get("conditions", {}).values())) for put in rollouts.result()["puts"]]
+        harness.check(found == [(len(self.names), 0)] * LATEST_PUTS, "the latest rollouts are %r" % found)
+        return seconds
 
 
 def views(bench: Bench) -> None:
-    few, names = bench.scaled(10000), host_names(0, bench.scaled(100000))
-    wait_level(bench.leader, LEVEL)
-    last = [bench.write("fleet/", 1) for _ in range(LATEST_PUTS)][-1]
-    create_names(bench.endpoints, names[:few], "fleet/", last)
-    controls = time_views(bench, names[:few])
-    create_names(bench.endpoints, names[few:], "fleet/", last)
-    for what, ours, control in zip(("machines", "the console's overview"), time_views(bench, names), controls):
-        bench.show("%s: %d names, against %d" % (what, len(names), few), ours / control, "x", 12, 10,
-                   "%.0f ms; with %d: %.0f ms" % (1000 * ours, few, 1000 * control))
+    """The two clusters take turns, so that a change of the machine's speed affects both."""
+    large = ScriptedFleet(bench, bench.scaled(100000))
+    small = ScriptedFleet(Bench(bench.sandbox, bench), bench.scaled(10000))
+    for what, measure in (("machines", ScriptedFleet.time_machines),
+                          ("the console's overview", ScriptedFleet.time_overview)):
+        ours, control = map(statistics.median, zip(*[(measure(large), measure(small)) for _ in range(ROUNDS)]))
+        bench.show("%s: %d names, against %d" % (what, len(large.names), len(small.names)), ours / control, "x", 12, 10,
+                   "%.0f ms; with %d: %.0f ms" % (1000 * ours, len(small.names), 1000 * control))
