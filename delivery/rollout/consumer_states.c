@@ -137,6 +137,51 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
     return code;
 }
 
+static bool may_lack(const struct ca_consumer_info *info, const char *prefix)
+{
+    return info->state != CA_CONSUMER_HAS && follows(info, prefix) &&
+           !release_plan_is_watched(info->prefix);
+}
+
+/* A consumer that was removed meanwhile keeps its state. */
+static enum ca_code read_state(struct ca_consumer_info *info, struct ca *ca, uint64_t change)
+{
+    SCOPED(consumer_list) list = {0};
+    enum ca_code code = consumer_list_read(&list, ca, info->name, change);
+    for (uint32_t i = 0; code == CA_OK && i < list.all.count; i++)
+        if (strcmp(list.all.at[i].name, info->name) == 0)
+            info->state = list.all.at[i].state;
+    return code;
+}
+
+enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *ca, uint64_t change,
+                                    const char *prefix)
+{
+    enum { ROWS_PER_REQUEST = 500 }; /* a request for one name costs about as much */
+    struct ca_consumer_page *all = &states->list.all;
+    uint64_t requests = 1;
+    for (uint32_t i = 0; i < all->count; i++)
+        requests += may_lack(&all->at[i], prefix);
+    states->change = change;
+    states->prefix = prefix;
+    states->rejected = 0;
+    states->rollout = (struct rollout){.expected = states->rollout.expected,
+                                       .seen_within_s = states->rollout.seen_within_s};
+    bytes_clear(&states->consumers);
+    bytes_clear(&states->others);
+    if (requests * ROWS_PER_REQUEST > all->count) {
+        consumer_list_close(&states->list);
+        return consumer_states_open(states, ca, NULL);
+    }
+    enum ca_code code = ended_trials_mark(all, ca, prefix);
+    for (uint32_t i = 0; code == CA_OK && i < all->count; i++)
+        if (may_lack(&all->at[i], prefix))
+            code = read_state(&all->at[i], ca, change);
+    if (code == CA_OK)
+        count(states, ca);
+    return code;
+}
+
 void consumer_states_write_counts(const struct consumer_states *states, struct json_out *json)
 {
     const struct rollout *rollout = &states->rollout;

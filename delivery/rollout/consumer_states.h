@@ -34,6 +34,12 @@ enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
 enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct ca *ca,
                                           const char *pattern);
 
+/* Opens zeroed states without a pattern, or counts such states again for an earlier change. A
+ * consumer that has a change also has all earlier ones, so in a long list only the others are read
+ * again. Returns the errors of consumer_states_open. */
+enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *ca, uint64_t change,
+                                    const char *prefix);
+
 /* Returns a consumer that is counted, in the order of the names, or NULL after the last one. */
 const struct ca_consumer_info *consumer_states_counted(const struct consumer_states *states,
                                                        size_t slot);

@@ -186,22 +186,22 @@ static void write_conditions(struct json_out *json, const struct consumer_states
 }
 
 static enum ca_code write_rollout(struct json_out *json, const struct followed_put *followed,
-                                  struct version_names *names, struct machine_cache *machines)
+                                  struct consumer_states *states, struct version_names *names,
+                                  struct machine_cache *machines)
 {
     struct ca *ca = names->cache.ca;
     SCOPED(put_history)
     history = {.ca = ca, .prefix = followed->prefix, .before = followed->last_id + 1};
-    SCOPED(consumer_states) states = {.change = followed->last_id, .prefix = followed->prefix};
     struct put_summary put;
-    enum ca_code code = consumer_states_open(&states, ca, NULL);
+    enum ca_code code = consumer_states_rewind(states, ca, followed->last_id, followed->prefix);
     if (code == CA_OK)
         code = put_history_next(&history, &put);
     if (code != CA_OK || put.count == 0)
         return code;
     json_out_begin(json, NULL, '{');
     json_out_string(json, "prefix", followed->prefix);
-    consumer_states_write_counts(&states, json);
-    write_conditions(json, &states, machines);
+    consumer_states_write_counts(states, json);
+    write_conditions(json, states, machines);
     code = write_put(json, &history, &put, names);
     json_out_end(json, '}');
     return code;
@@ -214,6 +214,7 @@ static enum ca_code read_latest(struct kept_rollouts *kept, struct http_request 
     struct json_out json = {.to = &kept->puts};
     struct version_names names = {.cache.ca = ca, .rights = request->rights};
     SCOPED(consumer_list) consumers = {0};
+    SCOPED(consumer_states) states = {0};
     struct latest latest = {0};
     bytes_clear(&kept->puts);
     kept->began_ms = clock_now_ms();
@@ -222,7 +223,7 @@ static enum ca_code read_latest(struct kept_rollouts *kept, struct http_request 
         code = find_latest(&latest, ca, &consumers.all);
     json_out_begin(&json, NULL, '[');
     for (size_t i = 0; code == CA_OK && i < ROLLOUTS_MAX && latest.at[i].last_id > 0; i++)
-        code = write_rollout(&json, &latest.at[i], &names, &request->gateway->machines);
+        code = write_rollout(&json, &latest.at[i], &states, &names, &request->gateway->machines);
     json_out_end(&json, ']');
     kept->is_complete = latest.is_complete;
     uint64_t now_ms = clock_now_ms(),

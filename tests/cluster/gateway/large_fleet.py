@@ -51,11 +51,13 @@ def test_rollout_is_exact_for_machines_with_prefixes_of_their_own(sandbox: Sandb
 def test_views_of_a_large_fleet_are_bounded_and_say_so(sandbox: Sandbox) -> None:
     node, gateway = node_and_gateway(sandbox)
     wait_level(node, 10)
-    count, first = 10001, write(node, {"key": "web/a", "data": "1"})
-    report_many(node, ["edge.%d" % number for number in range(count)], prefix="web/", position=first)
+    count, (oldest, older, first) = 10001, [write(node, {"key": "web/a", "data": "1"}) for _ in range(3)]
+    report_many(node, ["edge.%d" % number for number in range(2, count)], prefix="web/", position=first)
+    report(node, "edge.0", prefix="web/", position=oldest)
+    report(node, "edge.1", prefix="web/", position=older)
 
     listed = call(gateway, "GET", "/rollouts")
-    check(listed["complete"] and listed["puts"][0]["has"] == count, listed)
+    check(listed["complete"] and [put["has"] for put in listed["puts"]] == [count - 2, count - 1, count], listed)
     second = write(node, {"key": "web/a", "data": "2"})
     kept = call(gateway, "GET", "/rollouts")
     check("ageMs" in kept and (kept["puts"][0]["lastId"] == second or not kept["complete"]), kept)
