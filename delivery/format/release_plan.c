@@ -3,6 +3,7 @@
 #include "common/json_out.h"
 #include "common/json_scan.h"
 #include "common/text.h"
+#include "delivery/format/release_roster.h"
 #include "protocol/log/cursor.h"
 #include "protocol/log/ttl.h"
 
@@ -15,7 +16,7 @@
 /* No consumer can have this name. An earlier publisher prints it as that of a silent member. */
 #define GUARD_NAME "(this release needs a newer changeagent)"
 
-enum { OVERDUE_MARGIN_S = 30, MEMBERS_STEP = 256 };
+enum { OVERDUE_MARGIN_S = 30, MEMBERS_MIN = 16 };
 
 static const char *const state_names[] = {[RELEASE_CALLING] = "calling",
                                           [RELEASE_RUNNING] = "running",
@@ -51,6 +52,11 @@ void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE])
 void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE])
 {
     snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s/body/%" PRIu64, prefix, slice);
+}
+
+void release_plan_list_key(const char *prefix, uint64_t list, char key[RELEASE_KEY_SIZE])
+{
+    snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s/members/%" PRIu64, prefix, list);
 }
 
 struct span release_plan_prefix_of(struct span key)
@@ -180,7 +186,7 @@ static void guard_flags(struct release_plan *plan)
     plan->tree[0] ^= 1;
     plan->no_promote = true;
     plan->tolerate_percent = 0;
-    if (plan->state == RELEASE_CALLING)
+    if (plan->state == RELEASE_CALLING || plan->list_count > 0)
         plan->expect = UINT32_MAX;
 }
 
@@ -224,18 +230,8 @@ static void encode_flags(const struct release_plan *plan, struct json_out *json)
     json_out_hex(json, "tree", SPAN(plan->tree, HASH_SIZE));
 }
 
-static void encode_extension(const struct release_plan *plan, bool is_guarded,
-                             struct json_out *json)
+static void encode_others(const struct release_plan *plan, bool is_guarded, struct json_out *json)
 {
-    json_out_begin(json, "extension", '{');
-    if (is_guarded)
-        encode_flags(plan, json);
-    json_out_number(json, "at_once", plan->at_once);
-    json_out_flag(json, "at_once_percent", plan->is_at_once_percent);
-    json_out_flag(json, "include_unhealthy", plan->include_unhealthy);
-    json_out_flag(json, "asks", plan->asks);
-    json_out_string(json, "survey", survey_names[plan->survey]);
-    json_out_number(json, "approved", plan->approved);
     json_out_begin(json, "others", '[');
     for (size_t i = 0; i < plan->member_count; i++) {
         const struct release_member *member = &plan->members[i];
@@ -248,6 +244,35 @@ static void encode_extension(const struct release_plan *plan, bool is_guarded,
         json_out_end(json, ']');
     }
     json_out_end(json, ']');
+}
+
+static void encode_roster(const struct release_plan *plan, struct json_out *json)
+{
+    SCOPED(bytes) ranges = {0};
+    release_roster_encode_ranges(plan, &ranges);
+    json_out_number(json, "lists", plan->list_count);
+    json_out_number(json, "last_place", plan->last_place);
+    json_out_text(json, "ranges", bytes_span(&ranges));
+}
+
+/* Format 2 is an extension under another name, and `format` stays. A publisher that could not read
+ * the plan at all would be unable to abort the release, and would write its own over it. */
+static void encode_extension(const struct release_plan *plan, bool is_guarded,
+                             struct json_out *json)
+{
+    json_out_begin(json, plan->list_count > 0 ? "extension2" : "extension", '{');
+    if (is_guarded)
+        encode_flags(plan, json);
+    json_out_number(json, "at_once", plan->at_once);
+    json_out_flag(json, "at_once_percent", plan->is_at_once_percent);
+    json_out_flag(json, "include_unhealthy", plan->include_unhealthy);
+    json_out_flag(json, "asks", plan->asks);
+    json_out_string(json, "survey", survey_names[plan->survey]);
+    json_out_number(json, "approved", plan->approved);
+    if (plan->list_count > 0)
+        encode_roster(plan, json);
+    else
+        encode_others(plan, is_guarded, json);
     json_out_end(json, '}');
 }
 
@@ -255,10 +280,12 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out)
 {
     struct json_out json = {.to = out};
     struct release_plan shown = *plan;
-    bool is_guarded = needs_guard(plan);
+    bool is_guarded = needs_guard(plan) || (plan->list_count > 0 && is_unfinished(plan));
     char history[17];
     if (is_guarded)
         guard_flags(&shown);
+    if (plan->list_count > 0)
+        shown.member_count = 0;
     snprintf(history, sizeof history, "%016" PRIx64, plan->history);
     json_out_begin(&json, NULL, '{');
     json_out_number(&json, "format", RELEASE_FORMAT);
@@ -367,6 +394,20 @@ static bool decode_others(struct release_plan *plan, struct span others)
     return true;
 }
 
+static bool decode_roster(struct release_plan *plan, struct span object)
+{
+    SCOPED(bytes) ranges = {0};
+    struct span text = find(object, "ranges");
+    uint64_t lists, last_place;
+    if (!decode_number(find(object, "lists"), RELEASE_LISTS_MAX, &lists) || lists == 0 ||
+        !decode_number(find(object, "last_place"), INT32_MAX, &last_place))
+        return false;
+    plan->list_count = (uint32_t)lists;
+    plan->last_place = (uint32_t)last_place;
+    return is_kind(text, '"') && json_decode_text(text, &ranges) &&
+           release_roster_decode_ranges(plan, bytes_span(&ranges));
+}
+
 static bool decode_extension(struct release_plan *plan, struct span object)
 {
     size_t survey = decode_name(find(object, "survey"), survey_names, COUNT_OF(survey_names));
@@ -381,8 +422,7 @@ static bool decode_extension(struct release_plan *plan, struct span object)
     plan->include_unhealthy = span_is(find(object, "include_unhealthy"), "true");
     plan->is_at_once_percent = span_is(find(object, "at_once_percent"), "true");
     return decode_number(find(object, "at_once"), plan->is_at_once_percent ? 100 : UINT64_MAX,
-                         &plan->at_once) &&
-           decode_others(plan, find(object, "others"));
+                         &plan->at_once);
 }
 
 /* A text that does not fit is no reason to ignore a release. */
@@ -439,14 +479,21 @@ static bool decode_identity(struct release_plan *plan, struct span object)
            decode_hash(find(object, "sha256"), plan->sha256);
 }
 
+static bool decode_named(struct release_plan *plan, struct span object, struct span extension)
+{
+    return (!plan->is_ordered || decode_others(plan, find(extension, "others"))) &&
+           decode_members(plan, find(object, "members"));
+}
+
 static bool decode_object(struct release_plan *plan, struct span object)
 {
-    struct span extension = find(object, "extension");
+    bool has_lists = is_kind(find(object, "extension2"), '{');
+    struct span extension = find(object, has_lists ? "extension2" : "extension");
     bool is_extended = is_kind(extension, '{');
     bool is_guarded = is_extended && find(extension, "stages").size > 0;
     if (!decode_identity(plan, object) || !decode_flags(plan, is_guarded ? extension : object) ||
         !decode_progress(plan, object) || (is_extended && !decode_extension(plan, extension)) ||
-        !decode_members(plan, find(object, "members")))
+        !(has_lists ? decode_roster(plan, extension) : decode_named(plan, object, extension)))
         return false;
     decode_record(plan, object);
     release_plan_sort_members(plan);
@@ -474,6 +521,10 @@ void release_plan_copy(struct release_plan *to, const struct release_plan *from)
     *to = *from;
     to->members = NULL;
     to->member_count = 0;
+    to->ranges = NULL;
+    if (from->range_count > 0)
+        to->ranges = memcpy(bytes_zeroed(from->range_count, sizeof *to->ranges), from->ranges,
+                            from->range_count * sizeof *to->ranges);
     for (size_t i = 0; i < from->member_count; i++)
         *release_plan_add_member(to, SPAN("", 0), 0) = from->members[i];
 }
@@ -481,15 +532,17 @@ void release_plan_copy(struct release_plan *to, const struct release_plan *from)
 void release_plan_close(struct release_plan *plan)
 {
     bytes_free(plan->members);
+    bytes_free(plan->ranges);
     *plan = (struct release_plan){0};
 }
 
 struct release_member *release_plan_add_member(struct release_plan *plan, struct span name,
                                                uint32_t stage)
 {
-    if (plan->member_count % MEMBERS_STEP == 0)
+    size_t count = plan->member_count;
+    if ((count & (count - 1)) == 0)
         plan->members =
-            bytes_resize(plan->members, plan->member_count + MEMBERS_STEP, sizeof *plan->members);
+            bytes_resize(plan->members, max_u64(2 * count, MEMBERS_MIN), sizeof *plan->members);
     struct release_member *member = &plan->members[plan->member_count++];
     *member = (struct release_member){
         .stage = stage,
@@ -525,16 +578,34 @@ size_t release_plan_count(const struct release_plan *plan, enum release_role rol
     return count;
 }
 
+uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stage)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < plan->member_count; i++)
+        count += plan->members[i].stage == stage && plan->members[i].role <= RELEASE_ROLE_ADMITTED;
+    for (size_t i = 0; i < plan->range_count; i++)
+        if (plan->ranges[i].stage == stage && plan->ranges[i].role <= RELEASE_ROLE_ADMITTED)
+            count += plan->ranges[i].count;
+    return count;
+}
+
+static bool is_due(const struct release_plan *plan, enum release_role role, uint32_t stage)
+{
+    return role == RELEASE_ROLE_WAITING && stage > 0 && stage <= plan->stage;
+}
+
 bool release_plan_is_due(const struct release_plan *plan, const struct release_member *member)
 {
-    return member->role == RELEASE_ROLE_WAITING && member->stage > 0 &&
-           member->stage <= plan->stage;
+    return is_due(plan, member->role, member->stage);
 }
 
 bool release_plan_has_next_round(const struct release_plan *plan)
 {
     for (size_t i = 0; i < plan->member_count; i++)
         if (release_plan_is_due(plan, &plan->members[i]))
+            return true;
+    for (size_t i = 0; i < plan->range_count; i++)
+        if (is_due(plan, plan->ranges[i].role, plan->ranges[i].stage))
             return true;
     return false;
 }

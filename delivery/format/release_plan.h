@@ -1,7 +1,8 @@
 /* release_plan.h - PURE: the plan of a staged release, and the keys that hold it.
  *
  * For the prefix web/, the plan is the JSON value of .release/web//plan. The changes wait beside it
- * (release_body.h) until they are promoted. What a publisher does next is in release_rules.h.
+ * (release_body.h) until they are promoted, and so do the machines of a large release
+ * (release_roster.h). What a publisher does next is in release_rules.h.
  *
  * A machine NAME watches the plan's key as the consumer NAME.release, and answers with reports:
  *
@@ -74,9 +75,16 @@ struct release_member {
     char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
     uint32_t stage; /* that adds it, or is expected to; the first is 1, and 0 is none */
     enum release_role role;
+    uint32_t place; /* in a release with lists; the first is 1 */
 };
 
-/* A zeroed plan is empty. Only `members` is allocated. */
+/* The machines with `count` consecutive places. */
+struct release_range {
+    uint32_t first, count, stage;
+    enum release_role role;
+};
+
+/* A zeroed plan is empty. Only `members` and `ranges` are allocated. */
 struct release_plan {
     char id[RELEASE_ID_SIZE];
     enum release_state state;
@@ -108,6 +116,12 @@ struct release_plan {
     /* In the order of their names. There are none during the first call, or after the promotion. */
     struct release_member *members;
     size_t member_count;
+
+    /* Format 2; see release_roster.h. */
+    uint32_t list_count; /* 0: the plan itself names its machines */
+    uint32_t last_place;
+    struct release_range *ranges;
+    size_t range_count; /* 0 unless the plan is packed */
 };
 
 /* One item of --stages. */
@@ -123,9 +137,10 @@ struct release_stage {
 };
 
 /* Write the key of the plan, which is also the prefix that a machine watches, and the key of a
- * slice. `prefix` ends in a slash, and has at most RELEASE_PREFIX_MAX bytes. */
+ * slice or a list. `prefix` ends in a slash, and has at most RELEASE_PREFIX_MAX bytes. */
 void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE]);
 void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE]);
+void release_plan_list_key(const char *prefix, uint64_t list, char key[RELEASE_KEY_SIZE]);
 
 /* Returns the prefix whose plan has this key, or an empty span. It is borrowed from `key`. */
 struct span release_plan_prefix_of(struct span key);
@@ -172,6 +187,9 @@ void release_plan_sort_members(struct release_plan *plan);
 /* Returns NULL if the machine is not listed. */
 const struct release_member *release_plan_find(const struct release_plan *plan, const char *name);
 size_t release_plan_count(const struct release_plan *plan, enum release_role role);
+
+/* Returns the number of admitted and waiting machines that a stage adds, also in a packed plan. */
+uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stage);
 
 /* Return true if this machine, or any, belongs to the current stage but waits for its round. */
 bool release_plan_is_due(const struct release_plan *plan, const struct release_member *member);

@@ -2,11 +2,14 @@
 
 #include "common/text.h"
 #include "delivery/format/prefix_marker.h"
+#include "delivery/rollout/release_lists.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/cursor.h"
 #include "protocol/log/private_mark.h"
 #include "protocol/log/ttl.h"
 #include "protocol/wire.h"
+
+enum { CHANGES_PER_PUT = 16 };
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
@@ -32,6 +35,11 @@ enum ca_code release_read(struct release *release, struct ca *ca, const char *pr
         release->head = head.id;
     }
     return code;
+}
+
+enum ca_code release_read_members(struct release *release, struct ca *ca, const char *prefix)
+{
+    return release_lists_read(ca, prefix, release->change, &release->plan);
 }
 
 static void close_reports(struct release *release)
@@ -143,12 +151,10 @@ static void write_stages(const struct release_plan *plan, struct json_out *json)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
     uint32_t count = release_plan_parse_stages(plan->stages, stages);
+    uint64_t machines = 0;
     json_out_begin(json, "stages", '[');
     for (uint32_t stage = 1; stage <= count; stage++) {
-        uint64_t machines = 0;
-        for (size_t i = 0; i < plan->member_count; i++)
-            machines += plan->members[i].role <= RELEASE_ROLE_ADMITTED &&
-                        plan->members[i].stage > 0 && plan->members[i].stage <= stage;
+        machines += release_plan_count_added(plan, stage);
         json_out_begin(json, NULL, '{');
         json_out_text(json, "stage", stages[stage - 1].text);
         json_out_number(json, "machines", machines);
@@ -274,11 +280,51 @@ static enum ca_code put_changes(struct ca *ca, const char *prefix, uint64_t plan
     return result->error.code;
 }
 
+/* Writes the lists from `first` on that fit into one put, and returns their number. */
+static uint32_t put_some_lists(struct ca *ca, const char *prefix,
+                               const struct release_action *action, const struct bytes *lists,
+                               uint32_t first, struct ca_result *result)
+{
+    char keys[CHANGES_PER_PUT][RELEASE_KEY_SIZE];
+    struct change changes[CHANGES_PER_PUT];
+    uint32_t count = 0;
+    for (size_t size = 0; count < CHANGES_PER_PUT && first + count < action->plan.list_count;
+         count++) {
+        size += lists[first + count].size;
+        if (count > 0 && size > RELEASE_SLICE_BYTES)
+            break;
+        release_plan_list_key(prefix, first + count, keys[count]);
+        changes[count] = (struct change){.has_key = true,
+                                         .key = SPAN_TEXT(keys[count]),
+                                         .ctype = SPAN_TEXT("application/json"),
+                                         .data = bytes_span(&lists[first + count])};
+    }
+    put_changes(ca, prefix, action->plan_change, changes, count, result);
+    return count;
+}
+
+static enum ca_code put_lists(struct ca *ca, const char *prefix,
+                              const struct release_action *action, struct ca_result *result)
+{
+    uint32_t count = action->plan.list_count;
+    struct bytes *lists = bytes_zeroed(count, sizeof *lists);
+    release_roster_encode_lists(&action->plan, lists);
+    *result = (struct ca_result){0};
+    for (uint32_t done = 0; done < count && result->error.code == CA_OK;)
+        done += put_some_lists(ca, prefix, action, lists, done, result);
+    for (uint32_t i = 0; i < count; i++)
+        bytes_close(&lists[i]);
+    bytes_free(lists);
+    return result->error.code;
+}
+
 enum ca_code release_put_plan(struct ca *ca, const char *prefix,
                               const struct release_action *action, struct ca_result *result)
 {
     SCOPED(bytes) storage = {0};
     struct change change;
+    if (action->writes_lists && put_lists(ca, prefix, action, result) != CA_OK)
+        return result->error.code;
     release_plan_change(prefix, &action->plan, &storage, &change);
     return put_changes(ca, prefix, action->plan_change, &change, 1, result);
 }
@@ -298,48 +344,57 @@ enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_
     return put_changes(ca, prefix, plan_change, &change, 1, result);
 }
 
-/* A scan would download the slices. They are written in ascending order and deleted in descending
+/* Writes the key of a slice or a list. */
+typedef void key_writer(const char *prefix, uint64_t number, char key[RELEASE_KEY_SIZE]);
+
+/* A scan would download the values. They are written in ascending order and deleted in descending
  * order, so those that exist are always the first ones, and a search finds their number. */
-static enum ca_code count_slices(struct ca *ca, const char *prefix, uint64_t *count)
+static enum ca_code count_keys(struct ca *ca, const char *prefix, key_writer *write_key, uint64_t *count)
 {
     uint64_t absent = UINT64_MAX;
     for (*count = 0; *count < absent;) {
         char key[RELEASE_KEY_SIZE];
         struct ca_page *page = NULL;
-        uint64_t slice = absent == UINT64_MAX ? 2 * *count : *count + (absent - *count) / 2;
-        release_plan_slice_key(prefix, slice, key);
+        uint64_t number = absent == UINT64_MAX ? 2 * *count : *count + (absent - *count) / 2;
+        write_key(prefix, number, key);
         enum ca_code code = ca_get_key(ca, key, &page);
         ca_page_close(page);
         if (code == CA_OK)
-            *count = slice + 1;
+            *count = number + 1;
         else if (code == CA_NOT_FOUND)
-            absent = slice;
+            absent = number;
         else
             return code;
     }
     return CA_OK;
 }
 
-enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t plan_change,
+static enum ca_code delete_keys(struct ca *ca, const char *prefix, key_writer *write_key, uint64_t plan_change,
                                  struct ca_result *result)
 {
-    enum { DELETIONS_PER_PUT = 16 };
     uint64_t left;
     *result = (struct ca_result){0};
-    if (count_slices(ca, prefix, &left) != CA_OK)
+    if (count_keys(ca, prefix, write_key, &left) != CA_OK)
         result->error = *ca_last_error(ca);
     while (result->error.code == CA_OK && left > 0) {
-        char keys[DELETIONS_PER_PUT][RELEASE_KEY_SIZE];
-        struct change changes[DELETIONS_PER_PUT];
+        char keys[CHANGES_PER_PUT][RELEASE_KEY_SIZE];
+        struct change changes[CHANGES_PER_PUT];
         uint32_t count = 0;
-        for (; count < DELETIONS_PER_PUT && left > 0; count++) {
-            release_plan_slice_key(prefix, --left, keys[count]);
+        for (; count < CHANGES_PER_PUT && left > 0; count++) {
+            write_key(prefix, --left, keys[count]);
             changes[count] =
                 (struct change){.has_key = true, .key = SPAN_TEXT(keys[count]), .removes = true};
         }
         put_changes(ca, prefix, plan_change, changes, count, result);
     }
     return result->error.code;
+}
+
+enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t plan_change,
+                                 struct ca_result *result)
+{
+    enum ca_code code = delete_keys(ca, prefix, release_plan_slice_key, plan_change, result);
+    return code != CA_OK ? code : delete_keys(ca, prefix, release_plan_list_key, plan_change, result);
 }
 
 enum ca_code release_delete_claim(struct ca *ca, const char *prefix, uint64_t before,

@@ -24,6 +24,9 @@ struct release {
 /* Reads the plan, and replaces the previous one. It is no error if there is none. */
 enum ca_code release_read(struct release *release, struct ca *ca, const char *prefix);
 
+/* Reads the lists of a large release, without which its plan has no members. */
+enum ca_code release_read_members(struct release *release, struct ca *ca, const char *prefix);
+
 /* Reads what the machines have answered to the plan that was written as `change`. The first
  * function is for the release that was read last, and the second for the release `id`. */
 enum ca_code release_read_reports(struct release *release, struct ca *ca, const char *prefix,
@@ -63,13 +66,13 @@ void release_plan_change(const char *prefix, const struct release_plan *plan, st
 
 /* Write the plan of an action, or a slice, if `plan_change` is the last change of the plan's key.
  * They return the code of `result`, which is CA_CONFLICT otherwise. Write slices in ascending
- * order. */
+ * order. The first function also writes the lists, if the action says so. */
 enum ca_code release_put_plan(struct ca *ca, const char *prefix,
                               const struct release_action *action, struct ca_result *result);
 enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_change,
                                const struct release_slice *slice, struct ca_result *result);
 
-/* Deletes all slices, on the same condition. */
+/* Deletes all slices and lists, on the same condition. */
 enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t plan_change,
                                  struct ca_result *result);
 

@@ -9,7 +9,7 @@ struct candidate {
     struct release_member *member;
 };
 
-/* The waiting machines, in their order. */
+/* Some of the machines, in their order. */
 struct queue {
     struct candidate *at;
     size_t count;
@@ -20,12 +20,23 @@ static int compare_ranks(const void *one, const void *other)
     return memcmp(one, other, HASH_SIZE);
 }
 
-static void queue_open(struct queue *queue, struct release_plan *plan)
+static bool is_waiting(const struct release_member *member)
+{
+    return member->role == RELEASE_ROLE_WAITING;
+}
+
+static bool has_no_place(const struct release_member *member)
+{
+    return member->place == 0;
+}
+
+static void queue_open(struct queue *queue, struct release_plan *plan,
+                       bool (*belongs)(const struct release_member *member))
 {
     queue->at = bytes_zeroed(plan->member_count + 1, sizeof *queue->at);
     for (size_t i = 0; i < plan->member_count; i++) {
         struct sha256_state state;
-        if (plan->members[i].role != RELEASE_ROLE_WAITING)
+        if (!belongs(&plan->members[i]))
             continue;
         queue->at[queue->count].member = &plan->members[i];
         sha256_begin(&state);
@@ -102,7 +113,7 @@ static uint32_t turn_of(const struct release_member *member)
 void release_admission_assign(struct release_plan *plan)
 {
     SCOPED(queue) queue = {0};
-    queue_open(&queue, plan);
+    queue_open(&queue, plan, is_waiting);
     assign(plan, &queue);
 }
 
@@ -110,7 +121,7 @@ void release_admission_admit(struct release_plan *plan)
 {
     SCOPED(queue) queue = {0};
     uint64_t room = round_size(plan);
-    queue_open(&queue, plan);
+    queue_open(&queue, plan, is_waiting);
     assign(plan, &queue);
     for (size_t i = 0; i < queue.count && room > 0; i++)
         if (release_plan_is_due(plan, queue.at[i].member)) {
@@ -123,7 +134,7 @@ void release_admission_admit_one(struct release_plan *plan, const bool *is_eligi
 {
     SCOPED(queue) queue = {0};
     struct release_member *first = NULL;
-    queue_open(&queue, plan);
+    queue_open(&queue, plan, is_waiting);
     for (size_t i = 0; i < queue.count; i++) {
         struct release_member *member = queue.at[i].member;
         if ((is_eligible == NULL || is_eligible[member - plan->members]) &&
@@ -135,4 +146,16 @@ void release_admission_admit_one(struct release_plan *plan, const bool *is_eligi
         first->stage = plan->stage;
     }
     release_admission_assign(plan);
+}
+
+void release_admission_place(struct release_plan *plan)
+{
+    SCOPED(queue) queue = {0};
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint32_t count = release_plan_parse_stages(plan->stages, stages);
+    queue_open(&queue, plan, has_no_place);
+    for (uint32_t turn = 1; turn <= count + 1; turn++)
+        for (size_t i = 0; i < queue.count; i++)
+            if (min_u64(turn_of(queue.at[i].member), count + 1) == turn)
+                queue.at[i].member->place = ++plan->last_place;
 }

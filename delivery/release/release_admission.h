@@ -17,4 +17,8 @@ void release_admission_admit(struct release_plan *plan);
  * `is_eligible` has an entry for each machine of the plan; NULL allows all. */
 void release_admission_admit_one(struct release_plan *plan, const bool *is_eligible);
 
+/* Gives each machine that has none a place (release_roster.h). Those of one stage are consecutive,
+ * and in the order of their admission. */
+void release_admission_place(struct release_plan *plan);
+
 #endif

@@ -9,6 +9,7 @@
 enum {
     PAUSE_MIN_MS = 10,
     PAUSE_MAX_MS = 1000,
+    PAUSE_PER_ROW_US = 10,
     OUTAGE_MAX_MS = 120000,
     HISTORY_ROWS = 200,
     PRESENCE_REFRESH_MS = 10000
@@ -87,6 +88,14 @@ static enum ca_code read_answers(struct release_driver *driver, const struct rel
     return code;
 }
 
+/* A run has the members of its own plan, and does not care for a release that ended before it. */
+static bool needs_members(const struct release_driver *driver)
+{
+    const struct release *seen = &driver->seen;
+    return seen->change != driver->run->change &&
+           (release_is_open(seen) || driver->run->has_joined);
+}
+
 static enum ca_code read_facts(struct release_driver *driver, struct release_facts *facts)
 {
     const struct release_run *run = driver->run;
@@ -107,6 +116,10 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
                                                                             : reports_code;
     if (run->has_joined && (!seen->has_plan || strcmp(seen->plan.id, run->plan.id) != 0))
         recall_end(driver);
+    else if (needs_members(driver))
+        code = release_read_members(seen, ca, prefix);
+    if (code != CA_OK)
+        return code;
     *facts = (struct release_facts){.now_ms = now_ms,
                                     .reports = seen->reports,
                                     .report_count = seen->report_count,
@@ -126,12 +139,15 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
 
 /* ---- the steps ------------------------------------------------------------------------------- */
 
-/* Pauses grow with the age of the stage, so that a long bake costs the node little. */
+/* Pauses grow with the age of the stage and with the number of machines, so that neither a long
+ * bake nor a large fleet costs the node much. */
 static void pause_since(const struct release_driver *driver, uint64_t since_ms)
 {
     uint64_t now_ms = clock_now_ms();
     uint64_t age_ms = since_ms != 0 ? now_ms - since_ms : PAUSE_MAX_MS;
-    uint64_t until_ms = now_ms + min_u64(PAUSE_MIN_MS + age_ms / 10, PAUSE_MAX_MS);
+    uint64_t rows = max_u64(driver->seen.consumers.all.count, driver->seen.plan.member_count);
+    uint64_t until_ms = now_ms + max_u64(min_u64(PAUSE_MIN_MS + age_ms / 10, PAUSE_MAX_MS),
+                                         rows * PAUSE_PER_ROW_US / 1000);
     for (; now_ms < until_ms; now_ms = clock_now_ms())
         ca_poll(driver->promotion.target->ca, (uint32_t)(until_ms - now_ms));
 }

@@ -25,7 +25,7 @@ static void view_close(struct view *view)
 
 static enum release_standing standing_of(const struct view *view, size_t slot)
 {
-    return release_rules_standing(view->plan, view->plan->members[slot].name, view->reports[slot]);
+    return release_rules_standing_of(view->plan, &view->plan->members[slot], view->reports[slot]);
 }
 
 static bool says(const struct view *view, size_t slot, uint64_t answers)
@@ -83,7 +83,8 @@ static void promote(struct release_action *action, const struct release_plan *pl
     action->plan = *plan;
     action->plan.state = RELEASE_PROMOTED;
     action->plan.members = NULL;
-    action->plan.member_count = 0;
+    action->plan.ranges = NULL;
+    action->plan.member_count = action->plan.list_count = action->plan.last_place = 0;
 }
 
 /* ---- admitting ------------------------------------------------------------------------------- */
@@ -195,6 +196,9 @@ static void end_call(const struct view *view, struct release_action *action)
         begin_round(next);
     else
         release_admission_assign(next);
+    if (plan->list_count > 0)
+        release_admission_place(next);
+    action->writes_lists = next->last_place > plan->last_place;
 }
 
 static void call(struct release_run *run, const struct view *view, struct release_action *action)
@@ -442,6 +446,9 @@ static void drive(struct release_run *run, const struct release_facts *facts,
 {
     if (facts->has_prefix_changed)
         abort_for_change(action, &run->plan);
+    else if (run->plan.range_count > 0)
+        write_abort(action, &run->plan, RELEASE_CAUSE_INCOMPLETE,
+                    "the lists of its machines are incomplete");
     else if (run->owns_body)
         action->step = RELEASE_WRITE_BODY;
     else if (facts->reports_change == run->change)

@@ -40,7 +40,9 @@ struct release_facts {
     size_t report_count;
     uint64_t reports_change; /* the change for which their states were determined */
     uint64_t history;
-    const struct release_plan *plan; /* the stored one; NULL if there is none, or it is not valid */
+    /* The stored one; NULL if there is none, or it is not valid. Unless it is this run's last
+     * write, it is packed only if its lists are incomplete. */
+    const struct release_plan *plan;
     uint64_t plan_change;            /* the last change of its key; 0 if the key does not exist */
     /* These two are about the plan that release_rules_subject returns. The second is needed only
      * until the run has written the plan. */
@@ -86,6 +88,7 @@ enum release_step {
 struct release_action {
     enum release_step step;
     struct release_plan plan;
+    bool writes_lists;    /* those of `plan`, before it; see release_roster.h */
     uint64_t plan_change; /* every put requires that this is the last change of the plan's key */
     bool checks_prefix;   /* and, if set, that the prefix has not changed after plan.base */
     enum release_outcome outcome; /* of RELEASE_STOP */

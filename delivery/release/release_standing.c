@@ -10,10 +10,19 @@ static bool is_away(const struct release_report *report)
     return report == NULL || report->is_silent || says(report, RELEASE_ANSWER_GONE);
 }
 
-static enum release_standing standing_at_call(const struct release_report *report)
+/* A `sync` that cannot read lists does not see that the plan asks for flags. */
+static bool lacks_flags(const struct release_report *report)
+{
+    return report->state == ROLLOUT_HAS && report->answers == 0;
+}
+
+static enum release_standing standing_at_call(const struct release_plan *plan,
+                                              const struct release_report *report)
 {
     if (report == NULL || report->is_silent)
         return RELEASE_MACHINE_SILENT;
+    if (plan->list_count > 0 && lacks_flags(report))
+        return RELEASE_MACHINE_LEFT_OUT;
     if (report->state == ROLLOUT_HAS)
         return RELEASE_MACHINE_READY;
     if (says(report, RELEASE_ANSWER_CHECKING))
@@ -55,20 +64,30 @@ static enum release_standing standing_of_member(const struct release_plan *plan,
     return report->state == ROLLOUT_HAS ? RELEASE_MACHINE_PASSED : RELEASE_MACHINE_TRYING;
 }
 
-bool release_rules_is_called(const struct release_plan *plan, const char *name)
+static bool is_called(const struct release_plan *plan, const struct release_member *member)
 {
-    const struct release_member *member = release_plan_find(plan, name);
     return (plan->state == RELEASE_CALLING || plan->stage == 0) &&
            (member == NULL || member->role == RELEASE_ROLE_WAITING ||
             member->role == RELEASE_ROLE_DROPPED);
 }
 
+bool release_rules_is_called(const struct release_plan *plan, const char *name)
+{
+    return is_called(plan, release_plan_find(plan, name));
+}
+
 enum release_standing release_rules_standing(const struct release_plan *plan, const char *name,
                                              const struct release_report *report)
 {
-    const struct release_member *member = release_plan_find(plan, name);
-    if (release_rules_is_called(plan, name))
-        return standing_at_call(report);
+    return release_rules_standing_of(plan, release_plan_find(plan, name), report);
+}
+
+enum release_standing release_rules_standing_of(const struct release_plan *plan,
+                                                const struct release_member *member,
+                                                const struct release_report *report)
+{
+    if (is_called(plan, member))
+        return standing_at_call(plan, report);
     if (member == NULL)
         return RELEASE_MACHINE_LEFT_OUT;
     switch (member->role) {
@@ -111,6 +130,8 @@ const char *release_rules_reason(const struct release_report *report)
         return "it was still busy with its health command, or with an update";
     if (report->failure != NULL)
         return report->failure;
+    if (lacks_flags(report) && !report->is_silent)
+        return "its sync is too old for a release of this many machines";
     return report->is_silent ? "the cluster no longer hears from it" : "no answer";
 }
 
@@ -150,12 +171,12 @@ struct release_tally release_rules_tally(const struct release_plan *plan,
     if (plan->state == RELEASE_CALLING || plan->stage == 0) {
         for (size_t i = 0; i < count; i++)
             if (release_rules_is_called(plan, reports[i].name))
-                add(&tally, standing_at_call(&reports[i]), &reports[i]);
+                add(&tally, standing_at_call(plan, &reports[i]), &reports[i]);
         return tally;
     }
     const struct release_report **matched = release_rules_match(plan, reports, count);
     for (size_t i = 0; i < plan->member_count; i++)
-        add(&tally, release_rules_standing(plan, plan->members[i].name, matched[i]), matched[i]);
+        add(&tally, release_rules_standing_of(plan, &plan->members[i], matched[i]), matched[i]);
     bytes_free((void *)matched);
     return tally;
 }

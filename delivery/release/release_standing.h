@@ -61,6 +61,10 @@ struct release_tally release_rules_tally(const struct release_plan *plan,
 /* `report` is NULL if the consumer of the machine does not exist. */
 enum release_standing release_rules_standing(const struct release_plan *plan, const char *name,
                                              const struct release_report *report);
+/* The same without a search. `member` is NULL for a machine that the plan does not list. */
+enum release_standing release_rules_standing_of(const struct release_plan *plan,
+                                                const struct release_member *member,
+                                                const struct release_report *report);
 enum release_return release_rules_return(const struct release_plan *plan, const char *name,
                                          const struct release_report *report);
 

@@ -253,6 +253,13 @@ static void finish_recall(struct trial_rules *rules, const struct trial_outcome 
                             RELEASE_ANSWER_UNAFFECTED | RELEASE_ANSWER_LEFT);
 }
 
+static void finish_locate(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->retry_ms = outcome->is_ok ? 0 : outcome->end_ms + TRIAL_RETRY_MS;
+    if (outcome->is_ok)
+        rules->plan = outcome->plan;
+}
+
 static void finish_announce(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     rules->phase = TRIAL_ANNOUNCED;
@@ -337,13 +344,15 @@ static void finish_trial(struct trial_rules *rules, const struct trial_outcome *
 /* ---- the public functions -------------------------------------------------------------------- */
 
 struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_t change,
-                                        const char *name)
+const char *name, const struct release_place *place)
 {
     static const enum trial_plan_state states[] = {[RELEASE_CALLING] = TRIAL_PLAN_CALLING,
                                                    [RELEASE_RUNNING] = TRIAL_PLAN_RUNNING,
                                                    [RELEASE_PROMOTED] = TRIAL_PLAN_PROMOTED,
                                                    [RELEASE_ABORTED] = TRIAL_PLAN_ABORTED};
-    const struct release_member *own = release_plan_find(plan, name);
+    struct release_member placed;
+    const struct release_member *own =
+        release_roster_find(plan, place, &placed) ? &placed : release_plan_find(plan, name);
     struct trial_plan summary = {
         .state = states[plan->state],
         .change = change,
@@ -352,6 +361,7 @@ struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_
         .bake_ms = 1000 * min_u64(release_plan_bake_s(plan), UINT32_MAX),
         .is_member = own != NULL && own->role == RELEASE_ROLE_ADMITTED,
         .asks = plan->asks,
+        .needs_list = release_roster_needs_list(plan, place),
         .needs_connection = plan->is_ordered,
         .includes_unhealthy = plan->include_unhealthy,
         .is_listed = own != NULL && plan->is_ordered,
@@ -418,6 +428,8 @@ enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_f
         stop_outside_trial(rules);
     if (facts->is_stopping || rules->phase == TRIAL_DONE || !is_open(&rules->plan))
         return TRIAL_WAIT;
+    if (rules->plan.needs_list && rules->plan.state == TRIAL_PLAN_RUNNING)
+        return step_at(rules, facts, rules->retry_ms, TRIAL_LOCATE);
     return rules->phase == TRIAL_READY ? next_when_ready(rules, facts) : next_at_call(rules, facts);
 }
 
@@ -433,6 +445,9 @@ void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *o
         break;
     case TRIAL_RECALL:
         finish_recall(rules, outcome);
+        break;
+    case TRIAL_LOCATE:
+        finish_locate(rules, outcome);
         break;
     case TRIAL_ANNOUNCE:
         finish_announce(rules, outcome);

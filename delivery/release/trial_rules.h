@@ -7,7 +7,7 @@
 #ifndef DELIVERY_RELEASE_TRIAL_RULES_H
 #define DELIVERY_RELEASE_TRIAL_RULES_H
 
-#include "delivery/format/release_plan.h"
+#include "delivery/format/release_roster.h"
 
 enum { TRIAL_SILENCE_MS = 30000, TRIAL_RETRY_MS = 1000, TRIAL_RELEASE_MAX = 64 };
 
@@ -40,6 +40,7 @@ struct trial_plan {
     bool is_listed;    /* it was ready at a call */
     bool was_admitted; /* now or earlier */
     bool is_surveyed;  /* it must say whether the change affects it */
+    bool needs_list;   /* until it has read that, it counts as not listed */
 };
 
 struct trial_facts {
@@ -58,7 +59,7 @@ struct trial_facts {
 enum trial_step {
     TRIAL_WAIT,     /* for an event, or until `due_ms` */
     TRIAL_HEALTH,   /* run the health command */
-    TRIAL_CONFIRM,  /* read the plan linearizably */
+    TRIAL_CONFIRM,  /* read the plan linearizably, and the list if it needs that */
     TRIAL_BUILD,    /* verify the body, build the copy plus the changes, and run the check */
     TRIAL_DISCARD,  /* remove what was built */
     TRIAL_SWITCH,   /* point `good` at the live version, switch, and reload */
@@ -67,6 +68,7 @@ enum trial_step {
     TRIAL_REVERT,   /* rename `good` to the directory, and reload; only the rename can fail */
     TRIAL_RECALL,   /* read the answers that an earlier process has stored */
     TRIAL_ANNOUNCE, /* wait until the report is stored */
+    TRIAL_LOCATE,   /* read the list of this machine for the plan of the last event */
     TRIAL_CONNECT,  /* open a new connection to the cluster, trying for TRIAL_SILENCE_MS */
 };
 
@@ -74,7 +76,7 @@ struct trial_outcome {
     enum trial_step step;
     bool is_ok;
     uint64_t begin_ms, end_ms;
-    struct trial_plan plan; /* TRIAL_CONFIRM: what was read */
+    struct trial_plan plan; /* TRIAL_CONFIRM and TRIAL_LOCATE: what was read */
     bool is_interrupted;    /* by a stop signal, or because of trial_rules_interrupts */
     bool is_unchanged;      /* TRIAL_BUILD: the candidate equals the live version */
     uint64_t answers;       /* TRIAL_RECALL: those about the release `joined` */
@@ -135,9 +137,9 @@ struct trial_rules {
     uint64_t due_ms;                        /* after TRIAL_WAIT; UINT64_MAX: never */
 };
 
-/* `change` has written the plan, and `name` is this machine. */
+/* `change` has written the plan, `name` is this machine, and `place` is what it has found in a list. */
 struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_t change,
-                                        const char *name);
+                                        const char *name, const struct release_place *place);
 
 /* `has_good` says that an earlier process has left a trial unfinished. */
 void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_good);

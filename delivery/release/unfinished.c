@@ -141,14 +141,13 @@ static enum ca_code add_plan(struct search *search, const struct ca_row *row)
     return code;
 }
 
-/* Moves a position among the slices of a body past them, because 0 follows / in ASCII. */
-static void skip_body(struct bytes *after)
+/* Moves a position among the slices or the lists past them, because 0 follows / in ASCII. */
+static void skip_directory(struct bytes *after, const char *directory)
 {
-    static const char body[] = "//body/";
-    uint8_t *found = memmem(after->data, after->size, body, strlen(body));
+    uint8_t *found = memmem(after->data, after->size, directory, strlen(directory));
     if (found == NULL)
         return;
-    after->size = (size_t)(found - after->data) + strlen(body);
+    after->size = (size_t)(found - after->data) + strlen(directory);
     after->data[after->size - 1] = '0';
 }
 
@@ -173,8 +172,10 @@ static enum ca_code read_page(struct search *search, struct bytes *after, bool *
     ca_page_info(page, &info);
     *at_end = info.at_end;
     bytes_assign(after, SPAN(info.next_key, info.next_key_size));
-    if (!info.at_end)
-        skip_body(after);
+    if (!info.at_end) {
+        skip_directory(after, "//body/");
+        skip_directory(after, "//members/");
+    }
     ca_page_close(page);
     return code;
 }

@@ -4,6 +4,7 @@
 #include "common/string_table.h"
 #include "delivery/format/release_plan.h"
 #include "delivery/rollout/consumer_list.h"
+#include "delivery/rollout/release_lists.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 struct stored_plan {
     struct release_plan plan; /* empty if there is none */
     uint64_t change, written_ns;
-    bool is_known, is_open;
+    bool is_known, is_open, has_read_lists;
 };
 
 struct search {
@@ -87,6 +88,17 @@ static enum ca_code mark_unanswered(struct search *search, const struct stored_p
     return CA_OK;
 }
 
+static enum ca_code mark_member(struct search *search, struct stored_plan *stored,
+                                struct ca_consumer_info *info)
+{
+    enum ca_code code = stored->has_read_lists ? CA_OK
+        : release_lists_read(search->ca, info->prefix, stored->change, &stored->plan);
+    stored->has_read_lists = true;
+    if (code != CA_OK || !release_plan_is_member(&stored->plan, info->name))
+        return code;
+    return mark_unanswered(search, stored, info);
+}
+
 static enum ca_code examine(struct search *search, struct ca_consumer_info *info)
 {
     struct stored_plan *stored;
@@ -95,9 +107,8 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
         return code;
     if ((info->flags & CA_REPORT_TRYING) != 0)
         info->flags |= CA_REPORT_REVERTING;
-    else if (stored->plan.state == RELEASE_ABORTED && info->acked < stored->written_ns &&
-             release_plan_is_member(&stored->plan, info->name))
-        return mark_unanswered(search, stored, info);
+    else if (stored->plan.state == RELEASE_ABORTED && info->acked < stored->written_ns)
+        return mark_member(search, stored, info);
     return CA_OK;
 }
 

@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "delivery/release/release.h"
+#include "delivery/rollout/release_lists.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -78,7 +79,7 @@ static struct trial_plan summarize(const struct trial *trial, const struct relea
 {
     if (change == 0 || !is_readable)
         return (struct trial_plan){.state = change == 0 ? TRIAL_PLAN_NONE : TRIAL_PLAN_UNREADABLE};
-    return trial_rules_summarize(plan, change, trial->options.watch->consumer);
+    return trial_rules_summarize(plan, change, trial->options.watch->consumer, &trial->place);
 }
 
 static void on_change(struct trial *trial, const struct ca_row *row)
@@ -186,14 +187,37 @@ static enum err end_reads(struct ca *ca, enum ca_code code, struct failure *fail
                        ca_last_error(ca)->detail);
 }
 
-static enum err confirm(const struct trial *trial, struct trial_plan *plan, struct failure *failure)
+static enum err read_list(struct trial *trial, const struct release_plan *plan,
+                          struct failure *failure)
+{
+    const struct ca_watch_options *main = trial->options.watch;
+    struct ca *ca = trial->options.ca;
+    if (!release_plan_is_open(plan, plan->history) || !release_roster_needs_list(plan, &trial->place))
+        return ERR_NONE;
+    begin_reads(ca);
+    enum ca_code code = release_lists_locate(ca, main->prefix, plan, main->consumer, &trial->place);
+    TRY(end_reads(ca, code == CA_NOT_FOUND ? CA_OK : code, failure));
+    return code == CA_OK ? ERR_NONE
+                         : failure_set(failure, ERR_CONFIG, "the list of its machines is missing");
+}
+
+static enum err locate(struct trial *trial, struct trial_plan *plan, struct failure *failure)
+{
+    TRY(read_list(trial, &trial->plan, failure));
+    *plan = summarize(trial, &trial->plan, trial->rules.plan.change, true);
+    return ERR_NONE;
+}
+
+static enum err confirm(struct trial *trial, struct trial_plan *plan, struct failure *failure)
 {
     struct ca *ca = trial->options.ca;
     SCOPED(release) release = {0};
     begin_reads(ca);
     TRY(end_reads(ca, release_read(&release, ca, trial->options.watch->prefix), failure));
-    if (release.plan.history == release.history)
-        *plan = summarize(trial, &release.plan, release.change, release.has_plan);
+    if (release.plan.history != release.history)
+        return ERR_NONE;
+    TRY(read_list(trial, &release.plan, failure));
+    *plan = summarize(trial, &release.plan, release.change, release.has_plan);
     return ERR_NONE;
 }
 
@@ -332,6 +356,8 @@ static enum err perform(struct trial *trial, const struct trial_facts *facts,
                                     failure);
     case TRIAL_RECALL:
         return recall(trial, &outcome->answers, failure);
+    case TRIAL_LOCATE:
+        return locate(trial, &outcome->plan, failure);
     case TRIAL_ANNOUNCE:
         return announce(trial, failure);
     case TRIAL_CONFIRM:

@@ -38,6 +38,7 @@ struct trial {
     struct release_plan staged, plan;
     uint64_t staged_change; /* 0: there is no plan */
     bool is_readable;
+    struct release_place place;
     struct trial_event last;
     bool is_last_new;       /* the rules have not seen it yet */
     bool has_new_plan;      /* nor its version of the plan */

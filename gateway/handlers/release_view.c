@@ -33,15 +33,10 @@ static void write_stages(struct json_out *json, const struct release_plan *plan)
     uint32_t count = release_plan_parse_stages(plan->stages, stages);
     json_out_begin(json, "stages", '[');
     for (uint32_t i = 0; i < count; i++) {
-        uint64_t added = 0;
-        for (size_t slot = 0; slot < plan->member_count; slot++)
-            added += plan->members[slot].stage == i + 1 &&
-                     (plan->members[slot].role == RELEASE_ROLE_WAITING ||
-                      plan->members[slot].role == RELEASE_ROLE_ADMITTED);
         json_out_begin(json, NULL, '{');
         json_out_text(json, "rule", stages[i].text);
-        if (plan->member_count > 0)
-            json_out_number(json, "added", added);
+        if (plan->member_count + plan->range_count > 0)
+            json_out_number(json, "added", release_plan_count_added(plan, i + 1));
         json_out_end(json, '}');
     }
     json_out_end(json, ']');
@@ -153,6 +148,7 @@ static bool read_status(struct http_request *request, struct reader *reader)
     const char *prefix = prefix_of(request);
     SCOPED(release) release = {0};
     if (ca == NULL || release_read(&release, ca, prefix) != CA_OK ||
+        release_read_members(&release, ca, prefix) != CA_OK ||
         (release.has_plan && release_read_reports(&release, ca, prefix, release.change) != CA_OK))
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');

@@ -5,13 +5,13 @@
 #define TESTS_KIT_RELEASE_CLUSTER_KIT_H
 
 #include "delivery/format/prefix_marker.h"
-#include "delivery/format/release_plan.h"
+#include "delivery/format/release_roster.h"
 #include "tests/kit/test.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { KEYS = 5, DIRECTORIES = 3, MACHINES = 4, RELEASES_MAX = 64, STATES_MAX = 1024 };
+enum { KEYS = 5, DIRECTORIES = 3, MACHINES = 4, RELEASES_MAX = 64, STATES_MAX = 1024, LISTS = 2 };
 
 static const char *const key_names[KEYS] = {"web/a", "web/b", "web/x/c", "web/x/d", "web/y/e"};
 static const unsigned key_directories[KEYS] = {0, 0, 1, 1, 2};
@@ -29,7 +29,8 @@ static const char *const machine_names[MACHINES] = {"edge.a", "edge.b", "edge.c"
     X(revert_on_restore) X(plan_before_prefix) X(prefix_before_plan) X(large_publish) \
     X(takeover) X(withdrawal) X(stop_behind_marker) X(next_round) X(survey) X(approval) \
     X(other_stages) X(supersession) X(replacement) X(departure) X(abort_on_loss) \
-    X(abort_untested) X(interruption) X(back) X(earlier_trial)
+    X(abort_untested) X(interruption) X(back) X(earlier_trial) X(lists) X(new_lists) \
+    X(unfinished_lists) X(locate) X(promotion_with_lists)
 /* clang-format on */
 #define SIGHT_MEMBER(name) uint64_t name;
 static struct {
@@ -77,6 +78,7 @@ struct state {
     const struct release_plan *plan;
     uint64_t plan_change, expiry_ms;
     unsigned release, body_release, body_slices; /* releases are numbered from 1 */
+    const struct bytes *lists[LISTS];            /* NULL: absent */
 
     /* Only the checks read these. */
     uint64_t promoted;                  /* a bit for each release */
@@ -98,9 +100,12 @@ static struct {
     uint64_t seed, random, now_ms;
     unsigned fault_rate; /* 0: nothing fails */
     bool is_traced, has_inner_writer;
+    bool has_lists; /* releases begin as if the fleet were large */
     struct state states[STATES_MAX];
     struct release_plan plans[STATES_MAX];
     struct release_plan earlier_plans[STATES_MAX]; /* see as_earlier */
+    struct release_plan packed_plans[STATES_MAX];  /* see as_stored */
+    struct bytes lists[STATES_MAX];                /* by the state that has written them */
     struct release releases[RELEASES_MAX];
     unsigned earlier, unheard; /* a bit for each machine: it runs an earlier `sync`; it is silent */
     struct report reports[MACHINES];
@@ -298,11 +303,37 @@ static inline const struct release_plan *as_earlier(const struct release_plan *p
         return earlier;
     SCOPED(bytes) json = {0};
     release_plan_encode(plan, &json);
-    uint8_t *extension = memmem(json.data, json.size, "\"extension\"", strlen("\"extension\""));
+    uint8_t *extension = memmem(json.data, json.size, "\"extension", strlen("\"extension"));
     if (extension != NULL)
         extension[1] = '_';
     CHECK(release_plan_decode(earlier, bytes_span(&json)));
     return earlier;
+}
+
+/* What a program reads from a stored plan, before it reads any list. */
+static inline const struct release_plan *as_stored(const struct release_plan *plan)
+{
+    if (plan == NULL || plan->list_count == 0)
+        return plan;
+    struct release_plan *packed = &world.packed_plans[plan - world.plans];
+    if (packed->id[0] != '\0')
+        return packed;
+    SCOPED(bytes) json = {0};
+    release_plan_encode(plan, &json);
+    CHECK(release_plan_decode(packed, bytes_span(&json)));
+    return packed;
+}
+
+static inline void put_list(const struct release_plan *plan, unsigned number)
+{
+    struct bytes lists[LISTS] = {0}, *stored = &world.lists[world.state_count];
+    struct state *state = put_begin();
+    release_roster_encode_lists(plan, lists);
+    bytes_assign(stored, bytes_span(&lists[number]));
+    state->lists[number] = stored;
+    put_commit(state);
+    for (unsigned i = 0; i < LISTS; i++)
+        bytes_close(&lists[i]);
 }
 
 static inline void put_plan(struct state *state, const struct release_plan *plan)
@@ -313,6 +344,9 @@ static inline void put_plan(struct state *state, const struct release_plan *plan
     state->plan_change = state->id;
     state->release = release_of(plan);
     state->expiry_ms = ttl_s != 0 ? world.now_ms + ttl_s * 1000 : 0;
+    /* The lists of every other release remain, as after the death of its publisher. */
+    if (plan->state > RELEASE_RUNNING && state->release % 2 == 0)
+        memset((void *)state->lists, 0, sizeof state->lists);
     if (plan->state != RELEASE_PROMOTED)
         return;
     state->promoted |= UINT64_C(1) << state->release;
@@ -358,13 +392,14 @@ static inline void cluster_open(uint64_t seed)
     while (world.plan_count > 0) {
         release_plan_close(&world.plans[--world.plan_count]);
         release_plan_close(&world.earlier_plans[world.plan_count]);
+        release_plan_close(&world.packed_plans[world.plan_count]);
     }
     world.earlier = world.unheard = 0;
     memset(world.reports, 0, sizeof world.reports);
     world.seed = seed;
     world.random = hash_short(SPAN(&seed, sizeof seed));
     world.now_ms = 1000;
-    world.has_inner_writer = false;
+    world.has_inner_writer = world.has_lists = false;
     world.history_begin = world.release_count = world.tree_count = world.fault_rate = 0;
     world.states[0] = (struct state){.history = 1};
     world.state_count = 1;

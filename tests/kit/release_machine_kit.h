@@ -24,6 +24,7 @@ struct process {
     struct trial_rules rules;
     struct trial_outcome step; /* in progress until its end_ms */
     const struct state *event; /* of the watch on the plan */
+    struct release_place place;
     struct files built;
     struct report report; /* to be sent */
 
@@ -71,11 +72,13 @@ static inline void go_live(struct machine *machine, const struct files *files)
 
 static inline struct trial_plan plan_for(const struct machine *machine, const struct state *state)
 {
-    const struct release_plan *plan = is_earlier(machine) ? as_earlier(state->plan) : state->plan;
+    const struct release_plan *plan = is_earlier(machine) ? as_earlier(state->plan) : as_stored(state->plan);
     if (plan == NULL)
         return (struct trial_plan){0};
     struct trial_plan result =
-        trial_rules_summarize(plan, state->plan_change, machine_names[machine->number]);
+        trial_rules_summarize(plan, state->plan_change, machine_names[machine->number], &machine->process.place);
+    require(!result.is_member || release_plan_is_member(state->plan, machine_names[machine->number]),
+            "3: a machine takes itself for a member");
     result.was_admitted &= !is_earlier(machine);
     return result;
 }
@@ -260,10 +263,34 @@ static inline bool recall(struct machine *machine)
     return is_connected(machine);
 }
 
+/* The lists are those of the present, however old the plan is. */
+static inline bool read_list(struct machine *machine, const struct state *state)
+{
+    const struct release_plan *plan = as_stored(state->plan);
+    const char *name = machine_names[machine->number];
+    if (!has_open_plan(state) || !plan_for(machine, state).needs_list)
+        return true;
+    const struct bytes *list = head()->lists[release_roster_list_of(plan, name)];
+    return list != NULL && release_roster_locate(plan, bytes_span(list), name, &machine->process.place);
+}
+
+static inline bool locate(struct machine *machine)
+{
+    const struct state *event = machine->process.event;
+    if (!is_connected(machine) || !read_list(machine, event))
+        return false;
+    machine->process.step.plan = plan_for(machine, event);
+    require(event->plan_change != head()->plan_change || event->history != head()->history ||
+                machine->process.step.plan.is_member == is_listed(event->plan, machine->number),
+            "3: a member does not find itself in its list");
+    sights.locate++;
+    return true;
+}
+
 static inline bool confirm(struct machine *machine)
 {
     struct process *process = &machine->process;
-    if (!is_connected(machine))
+    if (!is_connected(machine) || !read_list(machine, head()))
         return false;
     process->step.plan = plan_for(machine, head());
     if (head()->plan != NULL && head()->plan->state == RELEASE_CALLING)
@@ -392,6 +419,8 @@ static inline bool perform(struct machine *machine, enum trial_step step)
         return run_health(machine);
     case TRIAL_CONFIRM:
         return confirm(machine);
+    case TRIAL_LOCATE:
+        return locate(machine);
     case TRIAL_RECALL:
         return recall(machine);
     case TRIAL_ANNOUNCE:

@@ -17,7 +17,8 @@ struct publisher {
     struct release_action action;
     struct release_report reports[MACHINES];
     struct release_facts facts;
-    unsigned slices; /* that it has written */
+    struct release_plan stored; /* with the members from the lists */
+    unsigned slices, lists;     /* that it has written */
     struct writer writer;
 
     /* Only the checks read these. */
@@ -30,6 +31,9 @@ static inline void publisher_close(struct publisher *publisher)
 {
     release_plan_close(&publisher->run.plan);
     release_plan_close(&publisher->action.plan);
+    release_plan_close(&publisher->stored);
+    sights.unfinished_lists += publisher->lists > 0;
+    publisher->lists = 0;
     writer_close(&publisher->writer);
     publisher->is_running = false;
 }
@@ -59,7 +63,8 @@ static inline struct release_plan *publisher_start(struct publisher *publisher,
                                   .history = head()->history,
                                   .base = head()->id,
                                   .fingerprint = fingerprint_of(head()),
-                                  .slices = SLICES};
+                                  .slices = SLICES,
+ .list_count = world.has_lists ? LISTS : 0};
     snprintf(plan->id, sizeof plan->id, "%016x", world.release_count);
     save_u32(plan->tree, tree->number);
     return plan;
@@ -100,11 +105,31 @@ static inline void read_reports(struct publisher *publisher)
     }
 }
 
+static inline const struct release_plan *read_plan(struct publisher *publisher)
+{
+    const struct state *state = head();
+    struct release_plan *plan = &publisher->stored;
+    if (state->plan == NULL || as_stored(state->plan)->range_count == 0 || !has_open_plan(state))
+        return as_stored(state->plan);
+    release_plan_copy(plan, as_stored(state->plan));
+    for (unsigned i = 0; i < LISTS; i++)
+        if (state->lists[i] != NULL)
+            release_roster_add_list(plan, bytes_span(state->lists[i]));
+    require(release_roster_unpack(plan), "2: the lists do not fit an open plan");
+    for (size_t i = 0; i < plan->member_count; i++) {
+        const struct release_member *written = release_plan_find(state->plan, plan->members[i].name);
+        require(written != NULL && written->role == plan->members[i].role &&
+                    written->stage == plan->members[i].stage,
+                "2: the lists give a machine another role");
+    }
+    return plan;
+}
+
 static inline void read_facts(struct publisher *publisher)
 {
     const struct state *state = head();
     const struct release_plan *stored =
-        publisher->is_earlier ? as_earlier(state->plan) : state->plan;
+        publisher->is_earlier ? as_earlier(state->plan) : read_plan(publisher);
     const struct release_plan *subject =
         release_rules_subject(&publisher->run, stored, state->history);
     if (!publisher->run.has_joined && publisher->run.intent == RELEASE_INTENT_START)
@@ -410,6 +435,7 @@ static inline void write_plan(const struct publisher *publisher)
             if (release->result.values[key] != release->base.values[key])
                 put_key(state, key, release->result.values[key], state->release);
         sights.promotion++;
+        sights.promotion_with_lists += publisher->run.plan.list_count > 0;
     }
     put_commit(state);
 }
@@ -449,9 +475,15 @@ static inline void act(struct publisher *publisher)
         begin_large_promotion(publisher);
     } else if (head()->plan_change != action->plan_change ||
                (action->checks_prefix && head()->last_changes[0] > action->plan.base)) {
-        publisher->slices = 0;
+        publisher->slices = publisher->lists = 0;
         sights.lost_race++;
+    } else if (action->writes_lists && publisher->lists < LISTS) {
+        put_list(&action->plan, publisher->lists++);
+        publisher->phase = ACTS;
     } else if (action->step != RELEASE_WRITE_BODY) {
+        sights.lists += action->writes_lists;
+        sights.new_lists += action->writes_lists && head()->plan->last_place > 0;
+        publisher->lists = 0;
         write_plan(publisher);
         finish_action(publisher);
     } else if (write_slice(publisher)) {

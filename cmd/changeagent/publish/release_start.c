@@ -5,6 +5,7 @@
 #include "cmd/changeagent/publish/release_monitor.h"
 #include "common/clock.h"
 #include "common/text.h"
+#include "delivery/format/release_roster.h"
 #include "delivery/release/release.h"
 #include "protocol/tables/settings.h"
 
@@ -82,6 +83,15 @@ static int complete_plan(struct publication *target, const struct source_tree *t
     return EXIT_OK;
 }
 
+static int choose_format(const struct publication *target, struct release_plan *plan)
+{
+    SCOPED(release) known = {0};
+    if (release_read_reports(&known, target->ca, target->prefix, 0) != CA_OK)
+        return args_fail(ca_last_error(target->ca));
+    plan->list_count = release_roster_list_count(known.report_count);
+    return EXIT_OK;
+}
+
 static void sign_plan(const struct prefix_command *command, struct release_plan *plan)
 {
     const char *message = command->flags->message, *writer = credentials_name(command->target->ca);
@@ -148,6 +158,8 @@ int release_start_run(struct prefix_command *command, const struct source_tree *
         return EXIT_OK;
     sign_plan(command, &run.plan);
     exit = complete_plan(target, tree, command->args->publish.deletes_missing, &run.plan);
+    if (exit == EXIT_OK && !run.is_empty)
+        exit = choose_format(target, &run.plan);
     if (exit == EXIT_OK)
         exit = choose_intent(target, &stored, &run);
     if (exit == EXIT_OK)

@@ -191,6 +191,8 @@ static int read_status(struct status *status)
                                     release->has_plan ? RELEASE_IS_OTHER : RELEASE_IS_MISSING,
                                     &release->plan, NULL);
     if (code == CA_OK && status->is_current)
+        code = release_read_members(release, target->ca, target->prefix);
+    if (code == CA_OK && status->is_current)
         code = release_read_reports(release, target->ca, target->prefix, release->change);
     status->age_s = sub_or_zero(ca_log_time(target->ca), status->record.written_ns) / 1000000000;
     return code == CA_OK ? EXIT_OK : args_fail(ca_last_error(target->ca));

@@ -171,6 +171,7 @@ static void run_seed(uint64_t seed)
 {
     open_world(seed);
     world.fault_rate = 1 + below(3);
+    world.has_lists = seed % 3 == 0;
     world.earlier = chance(20) ? below(1 << MACHINES) : 0;
     machines[0].health_ms = chance(10) ? 7000 : 0;
     unsigned writer_percent = chance(25) ? 60 : 1;
@@ -232,6 +233,7 @@ static struct release_plan *begin(uint64_t seed, const char *stages, enum harm h
 {
     kill_commands();
     open_world(seed);
+    world.has_lists = seed % 5 == 4;
     run_round(1000);
     struct release_plan *plan = publisher_start(&publishers[0], &last_tree, harm);
     snprintf(plan->stages, sizeof plan->stages, "%s", stages);

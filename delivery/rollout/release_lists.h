@@ -1,0 +1,21 @@
+/* release_lists.h - reads the lists with the machines of a large release (release_roster.h).
+ *
+ * Both functions leave the detail of an error in ca_last_error. */
+#ifndef DELIVERY_ROLLOUT_RELEASE_LISTS_H
+#define DELIVERY_ROLLOUT_RELEASE_LISTS_H
+
+#include "client/changeagent.h"
+#include "delivery/format/release_roster.h"
+
+/* Gives a packed plan, which `change` has written, its members. After the end of the release, they
+ * come from the log. It is no error if the lists are gone; the plan then stays packed. */
+enum ca_code release_lists_read(struct ca *ca, const char *prefix, uint64_t change,
+                                struct release_plan *plan);
+
+/* Reads the list of one machine. Returns CA_NOT_FOUND if the
+ * release does not have that list. */
+enum ca_code release_lists_locate(struct ca *ca, const char *prefix,
+                                  const struct release_plan *plan, const char *name,
+                                  struct release_place *place);
+
+#endif
