@@ -2,6 +2,7 @@
 
 #include "client/private.h"
 #include "common/clock.h"
+#include "delivery/release/release_log.h"
 #include "delivery/rollout/presence_survey.h"
 
 #include <stdio.h>
@@ -305,6 +306,17 @@ static enum release_drive_end perform(struct release_driver *driver)
 
 /* ---- the end --------------------------------------------------------------------------------- */
 
+/* A job that is repeated after a rollback must not succeed. */
+static enum release_drive_end confirm_effect(struct release_driver *driver)
+{
+    const struct publication *target = driver->promotion.target;
+    bool is_in_effect;
+    if (release_log_is_in_effect(target->ca, target->prefix, &driver->run->plan,
+                                 driver->seen.change, &is_in_effect) != CA_OK)
+        return fail(driver, RELEASE_DRIVE_UNCONFIRMED, ca_last_error(target->ca));
+    return is_in_effect ? RELEASE_DRIVE_CONCLUDED : RELEASE_DRIVE_REPLACED;
+}
+
 /* A release that was already promoted at the first look has no publisher to wait for. */
 static enum release_drive_end finish_promotion(struct release_driver *driver)
 {
@@ -321,6 +333,8 @@ static enum release_drive_end finish_promotion(struct release_driver *driver)
     target->put_count = outcome.put_count;
     if (outcome.put_count > 0)
         release_delete_body(target->ca, target->prefix, driver->seen.change, &ignored);
+    else if (driver->rounds == 1)
+        return confirm_effect(driver);
     return RELEASE_DRIVE_CONCLUDED;
 }
 

@@ -14,6 +14,7 @@ enum release_drive_end {
     RELEASE_DRIVE_GAVE_UP,     /* the release may still be open */
     RELEASE_DRIVE_UNCONFIRMED, /* another publisher has promoted it, and a later read has failed */
     RELEASE_DRIVE_UNFINISHED,  /* it is promoted, but the prefix may be incomplete */
+    RELEASE_DRIVE_REPLACED, /* it was promoted earlier, and the prefix no longer has its change */
 };
 
 /* Set `run` and `promotion`, and zero the rest. To start a release, the target must hold its

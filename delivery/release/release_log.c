@@ -1,9 +1,11 @@
 #include "delivery/release/release_log.h"
 
+#include "client/private.h"
 #include "common/text.h"
 #include "delivery/format/release_body.h"
 #include "delivery/format/split_file.h"
 #include "protocol/log/cursor.h"
+#include "protocol/log/key_filter.h"
 
 /* A node replies with an empty page when it has searched for a while without a result. */
 enum { EMPTY_PAGES_MAX = 100, PAGE_ROWS = 2 };
@@ -275,6 +277,28 @@ enum ca_code release_log_diff_some(struct ca *ca, const char *prefix,
         code = read_body(&reading);
     *is_available = code == CA_OK;
     return code == CA_NOT_FOUND || code == CA_TRUNCATED ? CA_OK : code;
+}
+
+static void note_difference(void *is_in_effect, const struct difference *difference)
+{
+    *(bool *)is_in_effect &= (difference->parts & DIFFERENCE_DATA) == 0;
+}
+
+enum ca_code release_log_is_in_effect(struct ca *ca, const char *prefix,
+                                      const struct release_plan *plan, uint64_t change,
+                                      bool *is_in_effect)
+{
+    const struct release_record record = {.plan = *plan, .last_change = change};
+    const struct reading reading = {.ca = ca,
+                                    .prefix = prefix,
+                                    .record = &record,
+                                    .visit = note_difference,
+                                    .owner = is_in_effect};
+    struct newest_change newest;
+    *is_in_effect = true;
+    enum ca_code code =
+        newest_change_find(ca, &(struct key_filter){SPAN_TEXT(prefix), true}, NULL, &newest);
+    return code != CA_OK || newest.id <= change ? code : read_body(&reading);
 }
 
 void release_record_write(const struct release_record *record, struct json_out *json)

@@ -57,6 +57,13 @@ enum ca_code release_log_diff_some(struct ca *ca, const char *prefix,
                                    void (*visit)(void *owner, const struct difference *difference),
                                    void *owner, bool *is_available);
 
+/* Says whether the keys that a release has changed are still as it left them. `change` has written
+ * its promoted plan. Returns CA_TRUNCATED if the prefix was written since, and the log no longer
+ * has the release. */
+enum ca_code release_log_is_in_effect(struct ca *ca, const char *prefix,
+                                      const struct release_plan *plan, uint64_t change,
+                                      bool *is_in_effect);
+
 /* Writes id, state, stage, reason, message, writer, change, began, began_time, written and
  * written_time into an object that is open. */
 void release_record_write(const struct release_record *record, struct json_out *json);

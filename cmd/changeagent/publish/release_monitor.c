@@ -321,6 +321,13 @@ static int report_failure(const struct release_driver *driver, enum release_driv
     const struct release_run *run = driver->run;
     const struct ca_error *error = &driver->error;
     const char *prefix = driver->promotion.target->prefix;
+    if (end == RELEASE_DRIVE_REPLACED) {
+        print_stderr(
+            "release: %s has ended, and %s no longer has its change, because of a rollback or "
+            "another write after the promotion; see: changeagent history %s",
+            run->plan.id, prefix, prefix);
+        return EXIT_CONFLICT;
+    }
     int exit =
         end == RELEASE_DRIVE_UNFINISHED && error->code == CA_OK ? EXIT_REFUSED : args_fail(error);
     if (end == RELEASE_DRIVE_UNFINISHED)

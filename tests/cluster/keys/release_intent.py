@@ -125,3 +125,16 @@ def test_a_waiting_machine_that_stops_is_reported_and_does_not_fail_the_release(
     gone.end(signal.SIGTERM)
     hold.unlink()
     check("edge.b dropped out" in fleet.finish(publisher, 0), "the machine is not named")
+
+
+def test_a_release_that_was_rolled_back_does_not_count_as_promoted(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    before = fleet.publish(V1).stdout.split()[-1]
+    fleet.publish(V2, "--stages", "1,approve", "--bake", "0s")
+    fleet.release("approve")
+    fleet.run("put", "x", "--key", "app/unrelated")
+    check("is promoted" in fleet.release("approve").stderr, "a repeated job fails")
+    fleet.run("rollback", "app/", "--to", before, "--yes")
+    for action in "approve", "resume", "promote":
+        done = fleet.release(action, code=10)
+        check("no longer has" in done.stderr and done.stdout == "", done)
