@@ -14,6 +14,8 @@ These rows use no credentials:
   rollout   2000 named watchers: `publish --wait-for` of a few bytes, beside one watcher. Then the same fleet idle:
             log entries a second and CPU of the busiest node, beside no watchers.
   stages    200 `sync` processes: three stages without a bake beside `publish --wait-for`, both less health intervals
+  large-release  three stages with 100,000 machines, of which 4 are `sync` processes and scripts answer for the others:
+            the TCP payload to one of those 4, the time, and the peak memory of the publisher
   reads     a read from a Python and a Node mirror of 1000 keys, beside the language's own dictionary
   switch    one changed file among 10,000, from the put until `sync` has switched, beside `cp -al` and sync(1)
   memory    peak resident memory of `sync` for a million keys and one later change, beside one key. The directory needs
@@ -58,7 +60,7 @@ from table import ROOT
 SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.catch_up, "idle": fleet_delivery.idle,
                "growth": fleet_delivery.growth}
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
-              "stages": fleet_stages.stages,
+              "stages": fleet_stages.stages, "large-release": fleet_stages.large_release,
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
               "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines}

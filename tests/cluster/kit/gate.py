@@ -17,6 +17,7 @@ class Gate:
         self.endpoint = "tcp://127.0.0.1:%d" % self.listener.getsockname()[1]
         self.has_held, self.is_open, self.is_closed = False, threading.Event(), False
         self.pending = b""  # the bytes about which `should_hold` is asked
+        self.reply_bytes = 0
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self) -> None:
@@ -37,10 +38,10 @@ class Gate:
                 node.sendall(data)
             node.shutdown(socket.SHUT_RDWR)
 
-    @staticmethod
-    def pass_replies(node: socket.socket, client: socket.socket) -> None:
+    def pass_replies(self, node: socket.socket, client: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while data := node.recv(1 << 20):
+                self.reply_bytes += len(data)
                 client.sendall(data)
         with contextlib.suppress(OSError):
             client.shutdown(socket.SHUT_RDWR)
