@@ -349,7 +349,8 @@ typedef void key_writer(const char *prefix, uint64_t number, char key[RELEASE_KE
 
 /* A scan would download the values. They are written in ascending order and deleted in descending
  * order, so those that exist are always the first ones, and a search finds their number. */
-static enum ca_code count_keys(struct ca *ca, const char *prefix, key_writer *write_key, uint64_t *count)
+static enum ca_code count_keys(struct ca *ca, const char *prefix, key_writer *write_key,
+                               uint64_t *count)
 {
     uint64_t absent = UINT64_MAX;
     for (*count = 0; *count < absent;) {
@@ -369,8 +370,8 @@ static enum ca_code count_keys(struct ca *ca, const char *prefix, key_writer *wr
     return CA_OK;
 }
 
-static enum ca_code delete_keys(struct ca *ca, const char *prefix, key_writer *write_key, uint64_t plan_change,
-                                 struct ca_result *result)
+static enum ca_code delete_keys(struct ca *ca, const char *prefix, key_writer *write_key,
+                                uint64_t plan_change, struct ca_result *result)
 {
     uint64_t left;
     *result = (struct ca_result){0};
@@ -394,7 +395,8 @@ enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t pla
                                  struct ca_result *result)
 {
     enum ca_code code = delete_keys(ca, prefix, release_plan_slice_key, plan_change, result);
-    return code != CA_OK ? code : delete_keys(ca, prefix, release_plan_list_key, plan_change, result);
+    return code != CA_OK ? code
+                         : delete_keys(ca, prefix, release_plan_list_key, plan_change, result);
 }
 
 enum ca_code release_delete_claim(struct ca *ca, const char *prefix, uint64_t before,

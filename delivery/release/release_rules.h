@@ -43,7 +43,7 @@ struct release_facts {
     /* The stored one; NULL if there is none, or it is not valid. Unless it is this run's last
      * write, it is packed only if its lists are incomplete. */
     const struct release_plan *plan;
-    uint64_t plan_change;            /* the last change of its key; 0 if the key does not exist */
+    uint64_t plan_change; /* the last change of its key; 0 if the key does not exist */
     /* These two are about the plan that release_rules_subject returns. The second is needed only
      * until the run has written the plan. */
     bool has_prefix_changed; /* after `base` */

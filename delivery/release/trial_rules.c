@@ -344,7 +344,7 @@ static void finish_trial(struct trial_rules *rules, const struct trial_outcome *
 /* ---- the public functions -------------------------------------------------------------------- */
 
 struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_t change,
-const char *name, const struct release_place *place)
+                                        const char *name, const struct release_place *place)
 {
     static const enum trial_plan_state states[] = {[RELEASE_CALLING] = TRIAL_PLAN_CALLING,
                                                    [RELEASE_RUNNING] = TRIAL_PLAN_RUNNING,

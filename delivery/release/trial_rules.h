@@ -137,7 +137,8 @@ struct trial_rules {
     uint64_t due_ms;                        /* after TRIAL_WAIT; UINT64_MAX: never */
 };
 
-/* `change` has written the plan, `name` is this machine, and `place` is what it has found in a list. */
+/* `change` has written the plan, `name` is this machine, and `place` is what it has found in a
+ * list. */
 struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_t change,
                                         const char *name, const struct release_place *place);
 

@@ -92,7 +92,8 @@ static enum ca_code mark_member(struct search *search, struct stored_plan *store
                                 struct ca_consumer_info *info)
 {
     enum ca_code code = stored->has_read_lists ? CA_OK
-        : release_lists_read(search->ca, info->prefix, stored->change, &stored->plan);
+                                               : release_lists_read(search->ca, info->prefix,
+                                                                    stored->change, &stored->plan);
     stored->has_read_lists = true;
     if (code != CA_OK || !release_plan_is_member(&stored->plan, info->name))
         return code;

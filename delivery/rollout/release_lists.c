@@ -28,7 +28,8 @@ static enum ca_code add_lists(struct ca *ca, const char *prefix, struct ca_point
     return CA_OK;
 }
 
-/* Machines read only the present lists, so an open release cannot continue with those of the log. */
+/* Machines read only the present lists, so an open release cannot continue with those of the log.
+ */
 enum ca_code release_lists_read(struct ca *ca, const char *prefix, uint64_t change,
                                 struct release_plan *plan)
 {

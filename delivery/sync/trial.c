@@ -192,7 +192,8 @@ static enum err read_list(struct trial *trial, const struct release_plan *plan,
 {
     const struct ca_watch_options *main = trial->options.watch;
     struct ca *ca = trial->options.ca;
-    if (!release_plan_is_open(plan, plan->history) || !release_roster_needs_list(plan, &trial->place))
+    if (!release_plan_is_open(plan, plan->history) ||
+        !release_roster_needs_list(plan, &trial->place))
         return ERR_NONE;
     begin_reads(ca);
     enum ca_code code = release_lists_locate(ca, main->prefix, plan, main->consumer, &trial->place);

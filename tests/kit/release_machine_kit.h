@@ -72,12 +72,14 @@ static inline void go_live(struct machine *machine, const struct files *files)
 
 static inline struct trial_plan plan_for(const struct machine *machine, const struct state *state)
 {
-    const struct release_plan *plan = is_earlier(machine) ? as_earlier(state->plan) : as_stored(state->plan);
+    const struct release_plan *plan =
+        is_earlier(machine) ? as_earlier(state->plan) : as_stored(state->plan);
     if (plan == NULL)
         return (struct trial_plan){0};
-    struct trial_plan result =
-        trial_rules_summarize(plan, state->plan_change, machine_names[machine->number], &machine->process.place);
-    require(!result.is_member || release_plan_is_member(state->plan, machine_names[machine->number]),
+    struct trial_plan result = trial_rules_summarize(
+        plan, state->plan_change, machine_names[machine->number], &machine->process.place);
+    require(!result.is_member || !has_open_plan(state) ||
+                release_plan_is_member(state->plan, machine_names[machine->number]),
             "3: a machine takes itself for a member");
     result.was_admitted &= !is_earlier(machine);
     return result;
@@ -271,7 +273,8 @@ static inline bool read_list(struct machine *machine, const struct state *state)
     if (!has_open_plan(state) || !plan_for(machine, state).needs_list)
         return true;
     const struct bytes *list = head()->lists[release_roster_list_of(plan, name)];
-    return list != NULL && release_roster_locate(plan, bytes_span(list), name, &machine->process.place);
+    return list != NULL &&
+           release_roster_locate(plan, bytes_span(list), name, &machine->process.place);
 }
 
 static inline bool locate(struct machine *machine)

@@ -64,7 +64,7 @@ static inline struct release_plan *publisher_start(struct publisher *publisher,
                                   .base = head()->id,
                                   .fingerprint = fingerprint_of(head()),
                                   .slices = SLICES,
- .list_count = world.has_lists ? LISTS : 0};
+                                  .list_count = world.has_lists ? LISTS : 0};
     snprintf(plan->id, sizeof plan->id, "%016x", world.release_count);
     save_u32(plan->tree, tree->number);
     return plan;
@@ -117,7 +117,8 @@ static inline const struct release_plan *read_plan(struct publisher *publisher)
             release_roster_add_list(plan, bytes_span(state->lists[i]));
     require(release_roster_unpack(plan), "2: the lists do not fit an open plan");
     for (size_t i = 0; i < plan->member_count; i++) {
-        const struct release_member *written = release_plan_find(state->plan, plan->members[i].name);
+        const struct release_member *written =
+            release_plan_find(state->plan, plan->members[i].name);
         require(written != NULL && written->role == plan->members[i].role &&
                     written->stage == plan->members[i].stage,
                 "2: the lists give a machine another role");

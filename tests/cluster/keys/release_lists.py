@@ -1,0 +1,96 @@
+"""A release of more than 5,000 machines keeps them in lists beside its plan. Scripts answer for most of them."""
+import json
+import os
+import subprocess
+from collections import Counter
+
+from kit.commands import CHANGEAGENT
+from kit.gateway import Gateway, call
+from kit.harness import Sandbox, check
+from kit.releases import LEVEL7, older_programs
+from kit.scripted_machines import ScriptedMachines
+from kit.stages import Fleet, start_fleet, version
+from kit.validators import StatusValidator, set_validator
+
+V1, V2 = version("v1"), version("v2")
+NAMES = ["script.%04d.%s" % (number, "x" * 108) for number in range(5000)]  # as long as a name can be
+
+
+def start(sandbox: Sandbox) -> tuple[Fleet, ScriptedMachines]:
+    fleet = start_fleet(sandbox, ["edge.canary", "edge.b"])
+    fleet.run("rollout", "1", "--consumers", "edge.*", "--expect", "2", "--wait", "1m")
+    return fleet, ScriptedMachines([fleet.node], fleet.prefix, NAMES)
+
+
+def flags(stages: str) -> list[str]:
+    return ["--stages", stages, "--bake", "0s", "--expect", "5002"]
+
+
+def start_release(fleet: Fleet, action: str) -> subprocess.Popen[bytes]:
+    (log := fleet.home / "publisher.log").write_text("")
+    return fleet.sandbox.run([CHANGEAGENT, "release", action, fleet.prefix, "-e", fleet.endpoint], stdout=log, stderr=log)
+
+
+def test_a_large_release_is_approved_and_replaces_machines_that_go_away(sandbox: Sandbox) -> None:
+    fleet, scripts = start(sandbox)
+    fleet.finish(scripts.serve(fleet.start_publisher(V2, *flags("*.canary,approve,20%,100%"))), 0)
+    check(len(scripts.lists()) == 50, "%d lists" % len(scripts.lists()))
+    status = json.loads(fleet.release("status", "-o", "json").stdout)
+    check([stage["machines"] for stage in status["stages"]] == [1, 1, 1001, 5002], status["stages"])
+    for view in status, call(Gateway(sandbox, [fleet.node]), "GET", "/release?prefix=app/"):
+        states = Counter(row["state"] for row in view["machines"])
+        check(states["waiting"] == 5001 and len(view["machines"]) == 5002, states)
+    fleet.machines[1].check_reloads("v1")
+
+    fleet.add("edge.late").start().check_reloads("v1")
+    scripts.leavers = set(NAMES[::10])
+    said = fleet.finish(scripts.serve(start_release(fleet, "approve")), 0)
+    check("500 machines have not tried" in said and len(scripts.members) == 4500, said)
+    for machine in fleet.machines:
+        machine.check_reloads("v1", "v2")
+        check("trying release" in (fleet.home / (machine.name + ".log")).read_text(), machine.name + " has not tried it")
+    fleet.check_published("v1", "v2")
+    check(scripts.lists() == [], "the lists remain")
+    check(max(map(len, fleet.log(fleet.plan_key))) < 6000, "a plan is large")
+
+
+def test_a_large_release_without_its_lists_is_aborted(sandbox: Sandbox) -> None:
+    fleet, scripts = start(sandbox)
+    canary = fleet.machines[0]
+    publisher = fleet.start_publisher(V2, *flags("*.canary,100%"), "--bake", "1h")
+    scripts.answer_until(lambda: "v2" in canary.noted("reload"))
+    publisher.kill()
+    fleet.run("put", "{}", "--key", scripts.lists_key + "7")
+    check("lists of its machines are incomplete" in fleet.release("resume", code=1).stderr, "another reason")
+    check(scripts.lists() == [], "the lists remain")
+    canary.wait_live(V1)
+
+    validator = StatusValidator()
+    validator.status = 422
+    set_validator(fleet.node, url=validator.url, prefix=scripts.lists_key + "4", timeout_ms=3000)
+    fleet.finish(scripts.serve(fleet.start_publisher(version("v3"), *flags("*.canary,100%"))), 1)
+    check(fleet.document(fleet.plan_key)["cause"] == "rejected", fleet.document(fleet.plan_key))
+    canary.check_reloads("v1", "v2", "v1")
+
+
+def test_earlier_programs_can_only_abort_a_large_release(sandbox: Sandbox) -> None:
+    earlier = os.environ.get("EARLIER_CHANGEAGENT") or os.path.join(older_programs(LEVEL7), "changeagent")
+    fleet, scripts = start(sandbox)
+    old = fleet.add("old.a")
+    old.program = earlier
+    old.start().check_reloads("v1")
+    for action, code in ("promote", 4), ("abort", 0):
+        fleet.program = CHANGEAGENT
+        publisher = fleet.start_publisher(V2, *flags("edge.*"), "--no-promote", "--wait", "4s")
+        said = fleet.finish(scripts.serve(publisher), 0)
+        check("old.a is left out: its sync is too old" in said, said)
+        fleet.program = earlier
+        fleet.publish(version("v3"), "--stages", "1", code=10)
+        fleet.release(action, code=code)
+        for machine in fleet.machines:
+            machine.wait_live(V1)
+    fleet.program = CHANGEAGENT
+    fleet.finish(scripts.serve(fleet.start_publisher(V2, *flags("edge.*"))), 0)
+    old.check_reloads("v1", "v2")
+    fleet.check_published("v1", "v2")
+    check(scripts.lists() == [], "the lists remain")
