@@ -1,10 +1,12 @@
 /* release_rules.h - PURE: decides the next step of the publisher of a staged release.
  *
  * The caller reads the facts, performs the action, and repeats that until the action is
- * RELEASE_STOP. After a put whose condition did not hold, it only reads the facts again. */
+ * RELEASE_STOP. After a put whose condition did not hold, it only reads the facts again. What the
+ * answers of the machines lead to is decided in release_stages.h. */
 #ifndef DELIVERY_RELEASE_RELEASE_RULES_H
 #define DELIVERY_RELEASE_RELEASE_RULES_H
 
+#include "delivery/release/release_action.h"
 #include "delivery/release/release_standing.h"
 
 /* The call ends when no further machine has answered for this long, and none is checking. */
@@ -16,21 +18,6 @@ enum release_intent {
     RELEASE_INTENT_PROMOTE,
     RELEASE_INTENT_ABORT,
     RELEASE_INTENT_APPROVE, /* resumes a release that has already been approved */
-};
-
-enum release_outcome {
-    RELEASE_IS_PROMOTED,
-    RELEASE_HAS_PASSED, /* all stages, with `no_promote` */
-    RELEASE_IS_ABORTED, /* see `cause` and `reason` of the run's plan */
-    RELEASE_HAS_EXPIRED,
-    RELEASE_IS_VOID,     /* the cluster was restored */
-    RELEASE_IS_MISSING,  /* there is no release */
-    RELEASE_IS_OTHER,    /* another release is open, or the id differs */
-    RELEASE_IS_OUTDATED, /* the prefix changed before the plan was written */
-    RELEASE_AWAITS_APPROVAL,
-    RELEASE_NEEDS_NO_APPROVAL, /* RELEASE_INTENT_APPROVE, but it has not reached an `approve` */
-    RELEASE_HAS_OTHER_STAGES,  /* the given ones omit a stage that has passed, or an `approve` */
-    RELEASE_IS_NEEDLESS,       /* `is_empty`, and no release is open any more */
 };
 
 /* Read the reports first, so that whatever made a machine answer is among the other facts. */
@@ -73,25 +60,6 @@ struct release_run {
     bool owns_body;                /* it has begun the release, and has yet to write the body */
     uint64_t since_ms;             /* when it wrote the plan or the body */
     uint64_t answers, answered_ms; /* during the call: their number, and when it last rose */
-};
-
-enum release_step {
-    RELEASE_WAIT,
-    RELEASE_WRITE_PLAN, /* write `plan` */
-    RELEASE_WRITE_BODY, /* delete the slices that exist, and write the new ones */
-    RELEASE_PROMOTE,    /* write the changes of the body and `plan` in one put */
-    RELEASE_STOP,
-    RELEASE_SUPERSEDE, /* write `plan`, which aborts another release, and wait for its members */
-};
-
-/* A zeroed action is empty. Close `plan` at the end. */
-struct release_action {
-    enum release_step step;
-    struct release_plan plan;
-    bool writes_lists;    /* those of `plan`, before it; see release_roster.h */
-    uint64_t plan_change; /* every put requires that this is the last change of the plan's key */
-    bool checks_prefix;   /* and, if set, that the prefix has not changed after plan.base */
-    enum release_outcome outcome; /* of RELEASE_STOP */
 };
 
 /* Returns the plan of the release that this run is about, given the stored one. Both may be NULL.

@@ -1,0 +1,52 @@
+/* release_action.h - PURE: a step of the publisher of a staged release, as release_rules.h decides
+ * it. */
+#ifndef DELIVERY_RELEASE_RELEASE_ACTION_H
+#define DELIVERY_RELEASE_RELEASE_ACTION_H
+
+#include "delivery/format/release_plan.h"
+
+enum release_outcome {
+    RELEASE_IS_PROMOTED,
+    RELEASE_HAS_PASSED, /* all stages, with `no_promote` */
+    RELEASE_IS_ABORTED, /* see `cause` and `reason` of the run's plan */
+    RELEASE_HAS_EXPIRED,
+    RELEASE_IS_VOID,     /* the cluster was restored */
+    RELEASE_IS_MISSING,  /* there is no release */
+    RELEASE_IS_OTHER,    /* another release is open, or the id differs */
+    RELEASE_IS_OUTDATED, /* the prefix changed before the plan was written */
+    RELEASE_AWAITS_APPROVAL,
+    RELEASE_NEEDS_NO_APPROVAL, /* RELEASE_INTENT_APPROVE, but it has not reached an `approve` */
+    RELEASE_HAS_OTHER_STAGES,  /* the given ones omit a stage that has passed, or an `approve` */
+    RELEASE_IS_NEEDLESS,       /* `is_empty`, and no release is open any more */
+};
+
+enum release_step {
+    RELEASE_WAIT,
+    RELEASE_WRITE_PLAN, /* write `plan` */
+    RELEASE_WRITE_BODY, /* delete the slices that exist, and write the new ones */
+    RELEASE_PROMOTE,    /* write the changes of the body and `plan` in one put */
+    RELEASE_STOP,
+    RELEASE_SUPERSEDE, /* write `plan`, which aborts another release, and wait for its members */
+};
+
+/* A zeroed action is empty. Close `plan` at the end. */
+struct release_action {
+    enum release_step step;
+    struct release_plan plan;
+    bool writes_lists;    /* those of `plan`, before it; see release_roster.h */
+    uint64_t plan_change; /* every put requires that this is the last change of the plan's key */
+    bool checks_prefix;   /* and, if set, that the prefix has not changed after plan.base */
+    enum release_outcome outcome; /* of RELEASE_STOP */
+};
+
+/* Makes the action write a copy of `plan`, and returns that copy for the caller to change. */
+struct release_plan *release_action_write(struct release_action *action,
+                                          const struct release_plan *plan);
+
+/* Makes the action write `plan` as aborted. A reason that is too long is truncated. */
+__attribute__((format(printf, 4, 5))) void release_action_abort(struct release_action *action,
+                                                                const struct release_plan *plan,
+                                                                enum release_cause cause,
+                                                                const char *format, ...);
+
+#endif

@@ -1,0 +1,396 @@
+#include "delivery/release/release_stages.h"
+
+#include "delivery/release/release_admission.h"
+#include "protocol/tables/consumer_listing.h"
+
+#include <inttypes.h>
+
+/* One look at the answers to the plan that this publisher has written. */
+struct view {
+    const struct release_plan *plan;
+    const struct release_facts *facts;
+    const struct release_report **reports; /* of each machine of the plan; may be NULL */
+    struct release_tally tally;
+    bool is_late;
+};
+
+static void view_close(struct view *view)
+{
+    bytes_free((void *)view->reports);
+}
+
+static enum release_standing standing_of(const struct view *view, size_t slot)
+{
+    return release_rules_standing_of(view->plan, &view->plan->members[slot], view->reports[slot]);
+}
+
+static bool says(const struct view *view, size_t slot, uint64_t answers)
+{
+    return view->reports[slot] != NULL && (view->reports[slot]->answers & answers) != 0;
+}
+
+/* Without its members, the plan takes little of the put that it shares with the changes. */
+static void promote(struct release_action *action, const struct release_plan *plan)
+{
+    action->step = RELEASE_PROMOTE;
+    action->checks_prefix = true;
+    action->plan = *plan;
+    action->plan.state = RELEASE_PROMOTED;
+    action->plan.members = NULL;
+    action->plan.ranges = NULL;
+    action->plan.member_count = action->plan.list_count = action->plan.last_place = 0;
+}
+
+/* ---- admitting ------------------------------------------------------------------------------- */
+
+/* A member that has not even begun to switch in all that time has fallen silent. */
+static enum release_role role_of(const struct view *view, size_t slot)
+{
+    enum release_role role = view->plan->members[slot].role;
+    enum release_standing standing = standing_of(view, slot);
+    if (standing == RELEASE_MACHINE_UNAFFECTED)
+        return RELEASE_ROLE_UNAFFECTED;
+    if (standing == RELEASE_MACHINE_LEFT)
+        return RELEASE_ROLE_LEFT;
+    if (role == RELEASE_ROLE_WAITING || role == RELEASE_ROLE_DROPPED)
+        return standing == RELEASE_MACHINE_DROPPED ? RELEASE_ROLE_DROPPED : role;
+    bool is_stuck = standing == RELEASE_MACHINE_TRYING && view->is_late && view->plan->asks &&
+                    says(view, slot, RELEASE_ANSWER_UNSWITCHED);
+    return standing == RELEASE_MACHINE_DROPPED || is_stuck ? RELEASE_ROLE_WITHDRAWN
+                                                           : RELEASE_ROLE_ADMITTED;
+}
+
+static struct release_plan *write_roles(const struct view *view, struct release_action *action)
+{
+    struct release_plan *next = release_action_write(action, view->plan);
+    for (size_t i = 0; i < next->member_count; i++)
+        next->members[i].role = role_of(view, i);
+    return next;
+}
+
+static bool lacks_canary(const struct release_plan *plan)
+{
+    return plan->survey == RELEASE_SURVEY_DONE &&
+           release_plan_count(plan, RELEASE_ROLE_ADMITTED) == 0 &&
+           release_plan_current_stage(plan).kind != RELEASE_STAGE_APPROVE;
+}
+
+static void begin_round(struct release_plan *next)
+{
+    if (lacks_canary(next))
+        release_admission_admit_one(next, NULL);
+    else
+        release_admission_admit(next);
+    next->has_passed = release_plan_awaits_approval(next) && !next->is_hurried;
+}
+
+/* ---- the call -------------------------------------------------------------------------------- */
+
+static bool is_ready(const struct release_plan *plan, const struct release_report *report)
+{
+    return release_rules_standing(plan, report->name, report) == RELEASE_MACHINE_READY;
+}
+
+static bool is_met(const struct view *view, struct span pattern)
+{
+    for (size_t i = 0; i < view->facts->report_count; i++) {
+        const struct release_report *report = &view->facts->reports[i];
+        if ((is_ready(view->plan, report) || !release_rules_is_called(view->plan, report->name)) &&
+            consumer_listing_matches(pattern, SPAN_TEXT(report->name)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the first pattern still to come that matches no ready machine, or an empty span. */
+static struct span find_unmet_pattern(const struct view *view)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint32_t count = release_plan_parse_stages(view->plan->stages, stages);
+    for (uint32_t i = view->plan->stage; i < count; i++)
+        if (stages[i].kind == RELEASE_STAGE_PATTERN && !is_met(view, stages[i].text))
+            return stages[i].text;
+    return SPAN("", 0);
+}
+
+/* An earlier `sync` that has passed a stage is ready again only after a restart. */
+static const char *find_restarted_member(const struct view *view)
+{
+    const struct release_plan *plan = view->plan;
+    uint64_t tolerated =
+        release_plan_count(plan, RELEASE_ROLE_ADMITTED) * plan->tolerate_percent / 100;
+    for (size_t i = 0; i < plan->member_count; i++)
+        if (plan->members[i].stage < plan->stage &&
+            standing_of(view, i) == RELEASE_MACHINE_PASSED && view->reports[i]->answers == 0 &&
+            tolerated-- == 0)
+            return plan->members[i].name;
+    return NULL;
+}
+
+static void end_call(const struct view *view, struct release_action *action)
+{
+    const struct release_plan *plan = view->plan;
+    struct release_plan *next = release_action_write(action, plan);
+    next->member_count = 0;
+    next->is_ordered = true;
+    next->asks = false;
+    for (size_t i = 0; i < plan->member_count; i++)
+        if (!release_rules_is_called(plan, plan->members[i].name))
+            *release_plan_add_member(next, SPAN("", 0), 0) = plan->members[i];
+    for (size_t i = 0; i < view->facts->report_count; i++) {
+        const struct release_report *report = &view->facts->reports[i];
+        next->asks |= report->answers != 0;
+        if (is_ready(plan, report))
+            release_plan_add_member(next, SPAN_TEXT(report->name), 0);
+    }
+    release_plan_sort_members(next);
+    next->state = RELEASE_RUNNING;
+    next->stage = plan->stage > 0 ? plan->stage : 1;
+    if (plan->stage == 0)
+        begin_round(next);
+    else
+        release_admission_assign(next);
+    if (plan->list_count > 0)
+        release_admission_place(next);
+    action->writes_lists = next->last_place > plan->last_place;
+}
+
+static void call(struct release_run *run, const struct view *view, struct release_action *action)
+{
+    const struct release_plan *plan = view->plan;
+    const struct release_tally *tally = &view->tally;
+    struct span unmet = find_unmet_pattern(view);
+    const char *restarted = find_restarted_member(view);
+    uint64_t expected = max_u64(plan->expect, 1), now_ms = view->facts->now_ms;
+    uint64_t ready = tally->passed + release_plan_count(plan, RELEASE_ROLE_ADMITTED) +
+                     release_plan_count(plan, RELEASE_ROLE_UNAFFECTED);
+    if (tally->passed + tally->failed + tally->checking > run->answers) {
+        run->answers = tally->passed + tally->failed + tally->checking;
+        run->answered_ms = now_ms;
+    }
+    bool is_quiet = now_ms >= run->answered_ms + RELEASE_QUIET_MS && tally->checking == 0;
+    if (restarted != NULL) {
+        release_action_abort(action, plan, RELEASE_CAUSE_FAILED,
+                             "%s was restarted, and no longer runs the release", restarted);
+    } else if (ready >= expected && unmet.size == 0) {
+        if (tally->silent == 0 || is_quiet || view->is_late)
+            end_call(view, action);
+    } else if (view->is_late && ready < expected) {
+        release_action_abort(action, plan, RELEASE_CAUSE_TOO_FEW,
+                             "too few machines are ready: %" PRIu64 " of the %" PRIu64 " expected",
+                             ready, expected);
+    } else if (view->is_late) {
+        release_action_abort(action, plan, RELEASE_CAUSE_TOO_FEW, "no ready machine matches %.*s",
+                             (int)unmet.size, (const char *)unmet.data);
+    }
+}
+
+/* ---- the survey ------------------------------------------------------------------------------ */
+
+/* Without any trial, only the word of every known machine allows a promotion. */
+static bool abort_if_untested(const struct view *view, struct release_action *action)
+{
+    uint64_t unknown = 0;
+    for (size_t i = 0; i < view->facts->report_count; i++) {
+        const struct release_report *report = &view->facts->reports[i];
+        unknown +=
+            release_rules_standing(view->plan, report->name, report) != RELEASE_MACHINE_UNAFFECTED;
+    }
+    if (view->tally.unaffected == 0)
+        release_action_abort(action, view->plan, RELEASE_CAUSE_SHRUNK,
+                             "no machine of stage %u remains", view->plan->stage);
+    else if (unknown > 0)
+        release_action_abort(action, view->plan, RELEASE_CAUSE_UNTESTED,
+                             "no machine has tried the change: it does not affect %" PRIu64
+                             ", and %" PRIu64 " could not say whether it affects them",
+                             view->tally.unaffected, unknown);
+    return action->step != RELEASE_WAIT;
+}
+
+static void run_survey(const struct view *view, struct release_action *action)
+{
+    bool *is_affected = bytes_zeroed(view->plan->member_count + 1, sizeof *is_affected);
+    uint64_t affected = 0, pending = 0;
+    for (size_t i = 0; i < view->plan->member_count; i++) {
+        if (standing_of(view, i) != RELEASE_MACHINE_WAITING)
+            continue;
+        is_affected[i] = says(view, i, RELEASE_ANSWER_AFFECTED);
+        affected += is_affected[i];
+        pending += !is_affected[i] && says(view, i, RELEASE_ANSWER_UNSWITCHED);
+    }
+    if ((pending == 0 || view->is_late) && (affected > 0 || !abort_if_untested(view, action))) {
+        struct release_plan *next = write_roles(view, action);
+        next->survey = RELEASE_SURVEY_DONE;
+        release_admission_admit_one(next, is_affected);
+    }
+    bytes_free(is_affected);
+}
+
+/* ---- the stages ------------------------------------------------------------------------------ */
+
+/* The share is of the whole stage, or it would matter in which round a broken machine has its turn.
+ * No round begins unless a member has passed. */
+static uint64_t count_tolerated(const struct view *view)
+{
+    const struct release_plan *plan = view->plan;
+    uint64_t size = view->tally.total;
+    if (plan->survey == RELEASE_SURVEY_OPEN)
+        return 0;
+    for (size_t i = 0; i < plan->member_count && !plan->is_hurried; i++)
+        size += release_plan_is_due(plan, &plan->members[i]) &&
+                standing_of(view, i) == RELEASE_MACHINE_WAITING;
+    return min_u64(size * plan->tolerate_percent / 100, sub_or_zero(view->tally.total, 1));
+}
+
+static bool has_lost_pattern(const struct view *view)
+{
+    const struct release_plan *plan = view->plan;
+    uint64_t added = 0, lost = 0;
+    for (size_t i = 0; i < plan->member_count; i++) {
+        enum release_standing standing = standing_of(view, i);
+        if (plan->members[i].stage != plan->stage)
+            continue;
+        added++;
+        lost += standing == RELEASE_MACHINE_DROPPED || standing == RELEASE_MACHINE_LEFT;
+    }
+    return release_plan_current_stage(plan).kind == RELEASE_STAGE_PATTERN && added > 0 &&
+           lost == added;
+}
+
+/* Machines that are replaced while a release waits for a person say nothing about the change. */
+static bool abort_if_shrunk(const struct view *view, struct release_action *action)
+{
+    const struct release_plan *plan = view->plan;
+    const struct release_tally *tally = &view->tally;
+    struct span stage = release_plan_current_stage(plan).text;
+    bool needs_queue = !plan->is_hurried && !release_plan_awaits_approval(plan);
+    if (tally->left > 1 && tally->left * 10 > tally->total + tally->left)
+        release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
+                             "%" PRIu64 " of %" PRIu64
+                             " machines have signed off on the new version",
+                             tally->left, tally->total + tally->left);
+    else if ((tally->left > 0 && tally->total == 0) || has_lost_pattern(view))
+        release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
+                             "no machine of stage %u (%.*s) remains", plan->stage, (int)stage.size,
+                             (const char *)stage.data);
+    else if (needs_queue && tally->dropped > 2 && tally->dropped * 3 > plan->member_count)
+        release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
+                             "%" PRIu64 " of the %zu ready machines have dropped out",
+                             tally->dropped, plan->member_count);
+    return action->step != RELEASE_WAIT;
+}
+
+/* The machine may be switching at this moment. Its place is therefore filled only by the next plan,
+ * for which its report is read again. */
+static bool withdraw(const struct view *view, struct release_action *action)
+{
+    for (size_t i = 0; i < view->plan->member_count; i++)
+        if (view->plan->members[i].role == RELEASE_ROLE_ADMITTED &&
+            role_of(view, i) == RELEASE_ROLE_WITHDRAWN) {
+            release_admission_assign(write_roles(view, action));
+            return true;
+        }
+    return false;
+}
+
+/* Silence that is tolerated must not let rounds overlap. */
+static bool is_round_busy(const struct view *view)
+{
+    for (size_t i = 0; view->plan->at_once > 0 && !view->is_late && i < view->plan->member_count;
+         i++)
+        if (standing_of(view, i) == RELEASE_MACHINE_TRYING && view->reports[i] != NULL &&
+            !view->reports[i]->is_silent)
+            return true;
+    return false;
+}
+
+static void pass_stage(const struct view *view, struct release_action *action)
+{
+    const struct release_plan *plan = view->plan;
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    bool is_held = !plan->is_hurried && release_plan_awaits_approval(plan);
+    if (!is_held && !plan->is_hurried &&
+        plan->stage < release_plan_parse_stages(plan->stages, stages)) {
+        struct release_plan *next = write_roles(view, action);
+        next->stage++;
+        begin_round(next);
+    } else if (is_held || plan->no_promote) {
+        write_roles(view, action)->has_passed = true;
+    } else {
+        promote(action, plan);
+    }
+}
+
+static void pass_round(const struct view *view, struct release_action *action)
+{
+    const struct release_plan *plan = view->plan;
+    bool is_untried =
+        view->tally.total == 0 && release_plan_current_stage(plan).kind != RELEASE_STAGE_APPROVE;
+    if (release_plan_has_next_round(plan) && (!plan->is_hurried || is_untried))
+        begin_round(write_roles(view, action));
+    else if (is_untried && plan->survey == RELEASE_SURVEY_NONE && view->tally.unaffected > 0)
+        write_roles(view, action)->survey = RELEASE_SURVEY_OPEN;
+    else if (is_untried && plan->survey == RELEASE_SURVEY_DONE && view->tally.waiting > 0)
+        release_admission_admit_one(write_roles(view, action), NULL);
+    else if (!is_untried || !abort_if_untested(view, action))
+        pass_stage(view, action);
+}
+
+static uint64_t patience_s(const struct release_plan *plan)
+{
+    bool is_baking = plan->state == RELEASE_RUNNING && plan->survey != RELEASE_SURVEY_OPEN;
+    return (is_baking ? release_plan_bake_s(plan) : 0) + plan->wait_s;
+}
+
+static void run_stage(const struct view *view, struct release_action *action)
+{
+    const struct release_plan *plan = view->plan;
+    const struct release_tally *tally = &view->tally;
+    const struct release_report *first = tally->first_failed;
+    uint64_t tolerated = count_tolerated(view);
+    if (first != NULL && tally->failed > tolerated)
+        release_action_abort(action, plan, RELEASE_CAUSE_FAILED,
+                             "%" PRIu64 " of %" PRIu64 " machines failed in stage %u; %s: %s",
+                             tally->failed, tally->total, plan->stage, first->name,
+                             first->failure != NULL ? first->failure : "no reason was given");
+    else if (abort_if_shrunk(view, action) || withdraw(view, action))
+        return;
+    else if (plan->survey == RELEASE_SURVEY_OPEN)
+        run_survey(view, action);
+    else if (tally->failed + tally->silent <= tolerated && !is_round_busy(view))
+        pass_round(view, action);
+    else if (view->is_late)
+        release_action_abort(action, plan, RELEASE_CAUSE_SILENT,
+                             "%" PRIu64 " of %" PRIu64
+                             " machines did not answer in stage %u within %" PRIu64 " s",
+                             tally->silent, tally->total, plan->stage, patience_s(plan));
+}
+
+/* The name of a member may expire before the next plan records its last answer. Writing one now
+ * would restart the bake. */
+static void remember_answers(struct release_plan *plan, const struct view *view)
+{
+    for (size_t i = 0; i < plan->member_count; i++) {
+        enum release_role role = role_of(view, i);
+        if (plan->members[i].role == RELEASE_ROLE_ADMITTED &&
+            (role == RELEASE_ROLE_LEFT || role == RELEASE_ROLE_UNAFFECTED))
+            plan->members[i].role = role;
+    }
+}
+
+void release_stages_judge(struct release_run *run, const struct release_facts *facts,
+                          struct release_action *action)
+{
+    const struct release_plan *plan = &run->plan;
+    SCOPED(view)
+    view = {.plan = plan,
+            .facts = facts,
+            .reports = release_rules_match(plan, facts->reports, facts->report_count),
+            .tally = release_rules_tally(plan, facts->reports, facts->report_count),
+            .is_late = facts->now_ms >= run->since_ms + patience_s(plan) * 1000};
+    remember_answers(&run->plan, &view);
+    if (plan->state == RELEASE_CALLING)
+        call(run, &view, action);
+    else
+        run_stage(&view, action);
+}
