@@ -290,6 +290,9 @@ static inline void check_call_has_ended(const struct publisher *publisher)
         bool is_kept = !release_rules_is_called(head()->plan, machine_names[i]);
         require(is_ready || is_kept || release_plan_find(plan, machine_names[i]) == NULL,
                 "2: a member was not ready");
+        require(plan->list_count == 0 || !has_bit(world.earlier, i) ||
+                    release_plan_find(plan, machine_names[i]) == NULL,
+                "2: a machine that cannot read its list is listed");
         ready += is_ready || is_kept;
     }
     for (size_t i = 0; i < publisher->facts.report_count && !is_late(publisher); i++) {

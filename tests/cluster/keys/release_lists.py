@@ -74,7 +74,7 @@ def test_a_large_release_without_its_lists_is_aborted(sandbox: Sandbox) -> None:
 
 
 def test_earlier_programs_can_only_abort_a_large_release(sandbox: Sandbox) -> None:
-    earlier = os.environ.get("EARLIER_CHANGEAGENT") or os.path.join(older_programs(LEVEL7), "changeagent")
+    earlier = os.path.join(older_programs(LEVEL7), "changeagent")
     fleet, scripts = start(sandbox)
     old = fleet.add("old.a")
     old.program = earlier
