@@ -35,6 +35,7 @@ enum {
     RELEASE_STAGES_SIZE = 1024,
     RELEASE_MESSAGE_SIZE = 1025,
     RELEASE_WRITER_SIZE = 257,
+    RELEASE_LISTS_MAX = 10000,
 };
 
 enum release_state { RELEASE_CALLING, RELEASE_RUNNING, RELEASE_PROMOTED, RELEASE_ABORTED };
@@ -173,6 +174,11 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out);
 
 /* Replaces `plan`. Returns false if the text is not a plan of RELEASE_FORMAT. */
 bool release_plan_decode(struct release_plan *plan, struct span text);
+
+/* Sets `ranges` of a plan that has only `last_place`. In the text, each range is a character for
+ * the stage ('@' + stage), a letter for the role or '-' for places that are not in use, and the
+ * number of places unless that is 1. Returns false if the text is not valid. */
+bool release_plan_decode_ranges(struct release_plan *plan, struct span text);
 
 /* Replaces `to` by a copy with its own members. */
 void release_plan_copy(struct release_plan *to, const struct release_plan *from);

@@ -6,71 +6,7 @@
 
 #include <stdlib.h>
 
-enum { STAGE_ZERO = '@', UNUSED = '-' };
-
-static const char role_letters[] = {
-    [RELEASE_ROLE_WAITING] = 'w', [RELEASE_ROLE_ADMITTED] = 'a',  [RELEASE_ROLE_UNAFFECTED] = 'u',
-    [RELEASE_ROLE_DROPPED] = 'd', [RELEASE_ROLE_WITHDRAWN] = 'x', [RELEASE_ROLE_LEFT] = 'l'};
-
 /* ---- ranges ---------------------------------------------------------------------------------- */
-
-static int compare_firsts(const void *one, const void *other)
-{
-    uint32_t a = ((const struct release_range *)one)->first;
-    uint32_t b = ((const struct release_range *)other)->first;
-    return (a > b) - (a < b);
-}
-
-/* Returns the number of ranges, of which `ranges` has room for one for each member. */
-static size_t gather_ranges(const struct release_plan *plan, struct release_range *ranges)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < plan->member_count; i++)
-        ranges[i] = (struct release_range){plan->members[i].place, 1, plan->members[i].stage,
-                                           plan->members[i].role};
-    qsort(ranges, plan->member_count, sizeof *ranges, compare_firsts);
-    for (size_t i = 0; i < plan->member_count; i++) {
-        struct release_range *last = &ranges[sub_or_zero(count, 1)];
-        if (count > 0 && last->first + last->count == ranges[i].first &&
-            last->stage == ranges[i].stage && last->role == ranges[i].role)
-            last->count++;
-        else
-            ranges[count++] = ranges[i];
-    }
-    return count;
-}
-
-static void encode_range(uint32_t stage, char letter, uint32_t count, struct bytes *out)
-{
-    char digits[U64_DIGITS_MAX];
-    bytes_append(out, (char[]){(char)(STAGE_ZERO + stage), letter}, 2);
-    if (count > 1)
-        bytes_append(out, digits, format_u64(count, digits));
-}
-
-static void encode_ranges(const struct release_range *ranges, size_t count, struct bytes *out)
-{
-    uint32_t next = 1;
-    for (const struct release_range *range = ranges; range < ranges + count; range++) {
-        if (range->first > next)
-            encode_range(0, UNUSED, range->first - next, out);
-        encode_range(range->stage, role_letters[range->role], range->count, out);
-        next = range->first + range->count;
-    }
-}
-
-/* Returns 0 if the number is not valid. */
-static uint64_t take_count(struct span *rest)
-{
-    uint64_t count = 1;
-    size_t size = 0;
-    while (size < rest->size && rest->data[size] >= '0' && rest->data[size] <= '9')
-        size++;
-    if (size > 0 && !parse_u64(SPAN(rest->data, size), &count))
-        return 0;
-    *rest = SPAN(rest->data + size, rest->size - size);
-    return count;
-}
 
 static int compare_place(const void *place, const void *element)
 {
@@ -139,37 +75,6 @@ uint32_t release_roster_list_count(size_t known)
 uint32_t release_roster_list_of(const struct release_plan *plan, const char *name)
 {
     return (uint32_t)(hash_short(SPAN_TEXT(name)) % plan->list_count);
-}
-
-void release_roster_encode_ranges(const struct release_plan *plan, struct bytes *out)
-{
-    if (plan->range_count > 0) {
-        encode_ranges(plan->ranges, plan->range_count, out);
-        return;
-    }
-    struct release_range *ranges = bytes_zeroed(plan->member_count + 1, sizeof *ranges);
-    encode_ranges(ranges, gather_ranges(plan, ranges), out);
-    bytes_free(ranges);
-}
-
-bool release_roster_decode_ranges(struct release_plan *plan, struct span text)
-{
-    plan->ranges = bytes_zeroed(text.size / 2 + 1, sizeof *plan->ranges);
-    for (uint64_t used = 0; text.size >= 2;) {
-        uint32_t stage = (uint32_t)text.data[0] - STAGE_ZERO;
-        const char *letter = memchr(role_letters, text.data[1], sizeof role_letters);
-        bool is_valid = stage <= RELEASE_STAGES_MAX && (letter != NULL || text.data[1] == UNUSED);
-        text = SPAN(text.data + 2, text.size - 2);
-        uint64_t count = take_count(&text);
-        if (!is_valid || count == 0 || count > plan->last_place - used)
-            return false;
-        if (letter != NULL)
-            plan->ranges[plan->range_count++] =
-                (struct release_range){(uint32_t)used + 1, (uint32_t)count, stage,
-                                       (enum release_role)(letter - role_letters)};
-        used += count;
-    }
-    return text.size == 0;
 }
 
 void release_roster_encode_lists(const struct release_plan *plan, struct bytes *lists)

@@ -16,7 +16,6 @@
 enum {
     RELEASE_INLINE_MAX = 5000, /* known machines, up to which the plan itself names them */
     RELEASE_LIST_NAMES = 100,  /* on average */
-    RELEASE_LISTS_MAX = 10000,
 };
 
 /* What a machine has found in its list. Zeroed: it has read none. */
@@ -29,12 +28,6 @@ struct release_place {
 /* Returns `list_count` for a release that begins with this many known machines. */
 uint32_t release_roster_list_count(size_t known);
 uint32_t release_roster_list_of(const struct release_plan *plan, const char *name);
-
-/* The ranges as text. Each is a character for the stage ('@' + stage), a letter for the role or '-'
- * for places that are not in use, and the number of places unless that is 1. Decoding needs
- * `last_place`, and returns false if the text is not valid. */
-void release_roster_encode_ranges(const struct release_plan *plan, struct bytes *out);
-bool release_roster_decode_ranges(struct release_plan *plan, struct span text);
 
 /* Appends the JSON of each list to its entry of `lists`, which has `list_count` of them. */
 void release_roster_encode_lists(const struct release_plan *plan, struct bytes *lists);

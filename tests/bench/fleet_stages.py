@@ -59,8 +59,8 @@ def large_release(bench: Bench) -> None:
                            "--health-interval", "%ds" % HEALTH_INTERVAL_S], stderr=bench.dir / ("real-%d.txt" % number))
     bench.wait_rollout(head, "real.*", REAL_MACHINES)
     before, begin, log = [gate.reply_bytes for gate in gates], time.monotonic(), bench.dir / "publish.txt"
-    publisher = bench.sandbox.run([*bench.argv, "publish", source, "web/", "--stages", "real.0,10%,100%", "--bake", "0s",
-                                   "--expect", str(count), "--wait", "10m"], stdout=log, stderr=log)
+    publisher = bench.sandbox.run([*bench.argv, "publish", source, "web/", "--stages", "real.0,10%,100%",
+                                   "--bake", "0s", "--expect", str(count), "--wait", "10m"], stdout=log, stderr=log)
     scripts.answer_until(lambda: os.waitid(os.P_PID, publisher.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT), 1800)
     seconds, (_, status, usage) = time.monotonic() - begin, os.wait4(publisher.pid, 0)
     check(status == 0 and "(100%%): %d machines" % count in log.read_text(), log.read_text())
@@ -69,4 +69,4 @@ def large_release(bench: Bench) -> None:
     received = [(gate.reply_bytes - first) / 1000 for gate, first in zip(gates, before)]
     bench.show("%d machines: bytes to one machine in three stages" % count, max(received), "KB", 60, 28,
                "least of %d: %.1f KB; %.1f s; publisher: %.1f s of CPU, peak of %.0f MB" % (
-                   REAL_MACHINES, min(received), seconds, usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6))
+                   REAL_MACHINES, min(received), seconds, sum(usage[:2]), usage.ru_maxrss * 1024 / 1e6))

@@ -6,7 +6,7 @@ from collections import Counter
 
 from kit.commands import CHANGEAGENT
 from kit.gateway import Gateway, call
-from kit.harness import Sandbox, check
+from kit.harness import Sandbox, check, long_only
 from kit.releases import LEVEL7, older_programs
 from kit.scripted_machines import ScriptedMachines
 from kit.stages import Fleet, start_fleet, version
@@ -28,7 +28,8 @@ def flags(stages: str) -> list[str]:
 
 def start_release(fleet: Fleet, action: str) -> subprocess.Popen[bytes]:
     (log := fleet.home / "publisher.log").write_text("")
-    return fleet.sandbox.run([CHANGEAGENT, "release", action, fleet.prefix, "-e", fleet.endpoint], stdout=log, stderr=log)
+    return fleet.sandbox.run([CHANGEAGENT, "release", action, fleet.prefix, "-e", fleet.endpoint],
+                             stdout=log, stderr=log)
 
 
 def test_a_large_release_is_approved_and_replaces_machines_that_go_away(sandbox: Sandbox) -> None:
@@ -48,12 +49,13 @@ def test_a_large_release_is_approved_and_replaces_machines_that_go_away(sandbox:
     check("500 machines have not tried" in said and len(scripts.members) == 4500, said)
     for machine in fleet.machines:
         machine.check_reloads("v1", "v2")
-        check("trying release" in (fleet.home / (machine.name + ".log")).read_text(), machine.name + " has not tried it")
+        check("trying release" in (fleet.home / (machine.name + ".log")).read_text(), "no trial: " + machine.name)
     fleet.check_published("v1", "v2")
     check(scripts.lists() == [], "the lists remain")
     check(max(map(len, fleet.log(fleet.plan_key))) < 6000, "a plan is large")
 
 
+@long_only
 def test_a_large_release_without_its_lists_is_aborted(sandbox: Sandbox) -> None:
     fleet, scripts = start(sandbox)
     canary = fleet.machines[0]

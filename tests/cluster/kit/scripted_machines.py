@@ -17,7 +17,7 @@ WINDOW = 500  # reports in flight on one connection
 
 
 class ScriptedMachines:
-    """They are ready at each call, and pass each stage immediately. Those in `leavers` go away when they are admitted."""
+    """They are ready at each call, and pass each stage. Those in `leavers` go away when they are admitted."""
 
     def __init__(self, nodes: Sequence[tool.Node], prefix: str, names: Sequence[str]) -> None:
         self.node, self.endpoints = nodes[0], [node.places()["api"] for node in nodes]

@@ -59,7 +59,7 @@ TEST(ranges_must_be_well_formed_and_within_the_places)
                                           "Aa0", "Aa11", "Aa10Bw", "Aa99999999999999999999999"};
     for (size_t i = 0; i < COUNT_OF(invalid); i++) {
         SCOPED(release_plan) plan = {.last_place = 10};
-        CHECK(!release_roster_decode_ranges(&plan, SPAN_TEXT(invalid[i])));
+        CHECK(!release_plan_decode_ranges(&plan, SPAN_TEXT(invalid[i])));
     }
 }
 
@@ -77,7 +77,7 @@ TEST(a_list_of_another_release_or_without_a_member_is_not_accepted)
     SCOPED(release_plan) plan = {.id = "0", .state = RELEASE_RUNNING, .last_place = 4};
     struct release_place place = {0};
     struct release_member member;
-    CHECK(release_roster_decode_ranges(&plan, SPAN_TEXT("Aa@-2Bw")));
+    CHECK(release_plan_decode_ranges(&plan, SPAN_TEXT("Aa@-2Bw")));
     for (size_t i = 0; i < COUNT_OF(invalid); i++)
         CHECK(!release_roster_add_list(&plan, SPAN_TEXT(invalid[i])) &&
               !release_roster_locate(&plan, SPAN_TEXT(invalid[i]), "a", &place));
