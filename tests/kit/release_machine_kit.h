@@ -81,6 +81,9 @@ static inline struct trial_plan plan_for(const struct machine *machine, const st
     require(!result.is_member || !has_open_plan(state) ||
                 release_plan_is_member(state->plan, machine_names[machine->number]),
             "3: a machine takes itself for a member");
+    require(state != head() || !has_open_plan(state) || result.needs_list || result.is_member ||
+                !release_plan_is_member(state->plan, machine_names[machine->number]),
+            "3: a member does not know that it is one");
     result.was_admitted &= !is_earlier(machine);
     return result;
 }
