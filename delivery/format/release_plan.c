@@ -15,7 +15,7 @@
 /* No consumer can have this name. An earlier publisher prints it as that of a silent member. */
 #define GUARD_NAME "(this release needs a newer changeagent)"
 
-enum { OVERDUE_MARGIN_S = 30, MEMBERS_STEP = 256 };
+enum { OVERDUE_MARGIN_S = 30, MEMBERS_MIN = 16 };
 
 static const char *const state_names[] = {[RELEASE_CALLING] = "calling",
                                           [RELEASE_RUNNING] = "running",
@@ -51,6 +51,11 @@ void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE])
 void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE])
 {
     snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s/body/%" PRIu64, prefix, slice);
+}
+
+void release_plan_list_key(const char *prefix, uint64_t list, char key[RELEASE_KEY_SIZE])
+{
+    snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s/members/%" PRIu64, prefix, list);
 }
 
 struct span release_plan_prefix_of(struct span key)
@@ -151,6 +156,103 @@ bool release_fingerprint_equal(struct release_fingerprint one, struct release_fi
     return one.keys == other.keys && one.highest_id == other.highest_id;
 }
 
+/* ---- ranges ---------------------------------------------------------------------------------- */
+
+enum { STAGE_ZERO = '@', UNUSED = '-' };
+
+static const char role_letters[] = {
+    [RELEASE_ROLE_WAITING] = 'w', [RELEASE_ROLE_ADMITTED] = 'a',  [RELEASE_ROLE_UNAFFECTED] = 'u',
+    [RELEASE_ROLE_DROPPED] = 'd', [RELEASE_ROLE_WITHDRAWN] = 'x', [RELEASE_ROLE_LEFT] = 'l'};
+
+static int compare_firsts(const void *one, const void *other)
+{
+    uint32_t a = ((const struct release_range *)one)->first;
+    uint32_t b = ((const struct release_range *)other)->first;
+    return (a > b) - (a < b);
+}
+
+/* Returns the number of ranges, of which `ranges` has room for one for each member. */
+static size_t gather_ranges(const struct release_plan *plan, struct release_range *ranges)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < plan->member_count; i++)
+        ranges[i] = (struct release_range){plan->members[i].place, 1, plan->members[i].stage,
+                                           plan->members[i].role};
+    qsort(ranges, plan->member_count, sizeof *ranges, compare_firsts);
+    for (size_t i = 0; i < plan->member_count; i++) {
+        struct release_range *last = &ranges[sub_or_zero(count, 1)];
+        if (count > 0 && last->first + last->count == ranges[i].first &&
+            last->stage == ranges[i].stage && last->role == ranges[i].role)
+            last->count++;
+        else
+            ranges[count++] = ranges[i];
+    }
+    return count;
+}
+
+static void encode_range(uint32_t stage, char letter, uint32_t count, struct bytes *out)
+{
+    char digits[U64_DIGITS_MAX];
+    bytes_append(out, (char[]){(char)(STAGE_ZERO + stage), letter}, 2);
+    if (count > 1)
+        bytes_append(out, digits, format_u64(count, digits));
+}
+
+static void encode_ranges(const struct release_range *ranges, size_t count, struct bytes *out)
+{
+    uint32_t next = 1;
+    for (const struct release_range *range = ranges; range < ranges + count; range++) {
+        if (range->first > next)
+            encode_range(0, UNUSED, range->first - next, out);
+        encode_range(range->stage, role_letters[range->role], range->count, out);
+        next = range->first + range->count;
+    }
+}
+
+/* Returns 0 if the number is not valid. */
+static uint64_t take_count(struct span *rest)
+{
+    uint64_t count = 1;
+    size_t size = 0;
+    while (size < rest->size && rest->data[size] >= '0' && rest->data[size] <= '9')
+        size++;
+    if (size > 0 && !parse_u64(SPAN(rest->data, size), &count))
+        return 0;
+    *rest = SPAN(rest->data + size, rest->size - size);
+    return count;
+}
+
+static void encode_all_ranges(const struct release_plan *plan, struct bytes *out)
+{
+    if (plan->range_count > 0) {
+        encode_ranges(plan->ranges, plan->range_count, out);
+        return;
+    }
+    struct release_range *ranges = bytes_zeroed(plan->member_count + 1, sizeof *ranges);
+    encode_ranges(ranges, gather_ranges(plan, ranges), out);
+    bytes_free(ranges);
+}
+
+bool release_plan_decode_ranges(struct release_plan *plan, struct span text)
+{
+    plan->ranges = bytes_zeroed(text.size / 2 + 1, sizeof *plan->ranges);
+    for (uint64_t used = 0; text.size >= 2;) {
+        uint32_t stage = (uint32_t)text.data[0] - STAGE_ZERO;
+        const char *letter = memchr(role_letters, text.data[1], sizeof role_letters);
+        bool is_valid = stage <= RELEASE_STAGES_MAX && (letter != NULL || text.data[1] == UNUSED);
+        text = SPAN(text.data + 2, text.size - 2);
+        uint64_t count = take_count(&text);
+        if (!is_valid || count == 0 || count > plan->last_place - used)
+            return false;
+        if (letter != NULL)
+            plan->ranges[plan->range_count++] =
+                (struct release_range){(uint32_t)used + 1, (uint32_t)count, stage,
+                                       (enum release_role)(letter - role_letters)};
+        used += count;
+    }
+    return text.size == 0;
+}
+
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
 static bool is_unfinished(const struct release_plan *plan)
@@ -180,7 +282,7 @@ static void guard_flags(struct release_plan *plan)
     plan->tree[0] ^= 1;
     plan->no_promote = true;
     plan->tolerate_percent = 0;
-    if (plan->state == RELEASE_CALLING)
+    if (plan->state == RELEASE_CALLING || plan->list_count > 0)
         plan->expect = UINT32_MAX;
 }
 
@@ -224,18 +326,8 @@ static void encode_flags(const struct release_plan *plan, struct json_out *json)
     json_out_hex(json, "tree", SPAN(plan->tree, HASH_SIZE));
 }
 
-static void encode_extension(const struct release_plan *plan, bool is_guarded,
-                             struct json_out *json)
+static void encode_others(const struct release_plan *plan, bool is_guarded, struct json_out *json)
 {
-    json_out_begin(json, "extension", '{');
-    if (is_guarded)
-        encode_flags(plan, json);
-    json_out_number(json, "at_once", plan->at_once);
-    json_out_flag(json, "at_once_percent", plan->is_at_once_percent);
-    json_out_flag(json, "include_unhealthy", plan->include_unhealthy);
-    json_out_flag(json, "asks", plan->asks);
-    json_out_string(json, "survey", survey_names[plan->survey]);
-    json_out_number(json, "approved", plan->approved);
     json_out_begin(json, "others", '[');
     for (size_t i = 0; i < plan->member_count; i++) {
         const struct release_member *member = &plan->members[i];
@@ -248,6 +340,35 @@ static void encode_extension(const struct release_plan *plan, bool is_guarded,
         json_out_end(json, ']');
     }
     json_out_end(json, ']');
+}
+
+static void encode_roster(const struct release_plan *plan, struct json_out *json)
+{
+    SCOPED(bytes) ranges = {0};
+    encode_all_ranges(plan, &ranges);
+    json_out_number(json, "lists", plan->list_count);
+    json_out_number(json, "last_place", plan->last_place);
+    json_out_text(json, "ranges", bytes_span(&ranges));
+}
+
+/* Format 2 is an extension under another name, and `format` stays. A publisher that could not read
+ * the plan at all would be unable to abort the release, and would write its own over it. */
+static void encode_extension(const struct release_plan *plan, bool is_guarded,
+                             struct json_out *json)
+{
+    json_out_begin(json, plan->list_count > 0 ? "extension2" : "extension", '{');
+    if (is_guarded)
+        encode_flags(plan, json);
+    json_out_number(json, "at_once", plan->at_once);
+    json_out_flag(json, "at_once_percent", plan->is_at_once_percent);
+    json_out_flag(json, "include_unhealthy", plan->include_unhealthy);
+    json_out_flag(json, "asks", plan->asks);
+    json_out_string(json, "survey", survey_names[plan->survey]);
+    json_out_number(json, "approved", plan->approved);
+    if (plan->list_count > 0)
+        encode_roster(plan, json);
+    else
+        encode_others(plan, is_guarded, json);
     json_out_end(json, '}');
 }
 
@@ -255,10 +376,12 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out)
 {
     struct json_out json = {.to = out};
     struct release_plan shown = *plan;
-    bool is_guarded = needs_guard(plan);
+    bool is_guarded = needs_guard(plan) || (plan->list_count > 0 && is_unfinished(plan));
     char history[17];
     if (is_guarded)
         guard_flags(&shown);
+    if (plan->list_count > 0)
+        shown.member_count = 0;
     snprintf(history, sizeof history, "%016" PRIx64, plan->history);
     json_out_begin(&json, NULL, '{');
     json_out_number(&json, "format", RELEASE_FORMAT);
@@ -367,6 +490,20 @@ static bool decode_others(struct release_plan *plan, struct span others)
     return true;
 }
 
+static bool decode_roster(struct release_plan *plan, struct span object)
+{
+    SCOPED(bytes) ranges = {0};
+    struct span text = find(object, "ranges");
+    uint64_t lists, last_place;
+    if (!decode_number(find(object, "lists"), RELEASE_LISTS_MAX, &lists) || lists == 0 ||
+        !decode_number(find(object, "last_place"), INT32_MAX, &last_place))
+        return false;
+    plan->list_count = (uint32_t)lists;
+    plan->last_place = (uint32_t)last_place;
+    return is_kind(text, '"') && json_decode_text(text, &ranges) &&
+           release_plan_decode_ranges(plan, bytes_span(&ranges));
+}
+
 static bool decode_extension(struct release_plan *plan, struct span object)
 {
     size_t survey = decode_name(find(object, "survey"), survey_names, COUNT_OF(survey_names));
@@ -381,8 +518,7 @@ static bool decode_extension(struct release_plan *plan, struct span object)
     plan->include_unhealthy = span_is(find(object, "include_unhealthy"), "true");
     plan->is_at_once_percent = span_is(find(object, "at_once_percent"), "true");
     return decode_number(find(object, "at_once"), plan->is_at_once_percent ? 100 : UINT64_MAX,
-                         &plan->at_once) &&
-           decode_others(plan, find(object, "others"));
+                         &plan->at_once);
 }
 
 /* A text that does not fit is no reason to ignore a release. */
@@ -439,14 +575,21 @@ static bool decode_identity(struct release_plan *plan, struct span object)
            decode_hash(find(object, "sha256"), plan->sha256);
 }
 
+static bool decode_named(struct release_plan *plan, struct span object, struct span extension)
+{
+    return (!plan->is_ordered || decode_others(plan, find(extension, "others"))) &&
+           decode_members(plan, find(object, "members"));
+}
+
 static bool decode_object(struct release_plan *plan, struct span object)
 {
-    struct span extension = find(object, "extension");
+    bool has_lists = is_kind(find(object, "extension2"), '{');
+    struct span extension = find(object, has_lists ? "extension2" : "extension");
     bool is_extended = is_kind(extension, '{');
     bool is_guarded = is_extended && find(extension, "stages").size > 0;
     if (!decode_identity(plan, object) || !decode_flags(plan, is_guarded ? extension : object) ||
         !decode_progress(plan, object) || (is_extended && !decode_extension(plan, extension)) ||
-        !decode_members(plan, find(object, "members")))
+        !(has_lists ? decode_roster(plan, extension) : decode_named(plan, object, extension)))
         return false;
     decode_record(plan, object);
     release_plan_sort_members(plan);
@@ -474,6 +617,10 @@ void release_plan_copy(struct release_plan *to, const struct release_plan *from)
     *to = *from;
     to->members = NULL;
     to->member_count = 0;
+    to->ranges = NULL;
+    if (from->range_count > 0)
+        to->ranges = memcpy(bytes_zeroed(from->range_count, sizeof *to->ranges), from->ranges,
+                            from->range_count * sizeof *to->ranges);
     for (size_t i = 0; i < from->member_count; i++)
         *release_plan_add_member(to, SPAN("", 0), 0) = from->members[i];
 }
@@ -481,15 +628,17 @@ void release_plan_copy(struct release_plan *to, const struct release_plan *from)
 void release_plan_close(struct release_plan *plan)
 {
     bytes_free(plan->members);
+    bytes_free(plan->ranges);
     *plan = (struct release_plan){0};
 }
 
 struct release_member *release_plan_add_member(struct release_plan *plan, struct span name,
                                                uint32_t stage)
 {
-    if (plan->member_count % MEMBERS_STEP == 0)
+    size_t count = plan->member_count;
+    if ((count & (count - 1)) == 0)
         plan->members =
-            bytes_resize(plan->members, plan->member_count + MEMBERS_STEP, sizeof *plan->members);
+            bytes_resize(plan->members, max_u64(2 * count, MEMBERS_MIN), sizeof *plan->members);
     struct release_member *member = &plan->members[plan->member_count++];
     *member = (struct release_member){
         .stage = stage,
@@ -525,16 +674,34 @@ size_t release_plan_count(const struct release_plan *plan, enum release_role rol
     return count;
 }
 
+uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stage)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < plan->member_count; i++)
+        count += plan->members[i].stage == stage && plan->members[i].role <= RELEASE_ROLE_ADMITTED;
+    for (size_t i = 0; i < plan->range_count; i++)
+        if (plan->ranges[i].stage == stage && plan->ranges[i].role <= RELEASE_ROLE_ADMITTED)
+            count += plan->ranges[i].count;
+    return count;
+}
+
+static bool is_due(const struct release_plan *plan, enum release_role role, uint32_t stage)
+{
+    return role == RELEASE_ROLE_WAITING && stage > 0 && stage <= plan->stage;
+}
+
 bool release_plan_is_due(const struct release_plan *plan, const struct release_member *member)
 {
-    return member->role == RELEASE_ROLE_WAITING && member->stage > 0 &&
-           member->stage <= plan->stage;
+    return is_due(plan, member->role, member->stage);
 }
 
 bool release_plan_has_next_round(const struct release_plan *plan)
 {
     for (size_t i = 0; i < plan->member_count; i++)
         if (release_plan_is_due(plan, &plan->members[i]))
+            return true;
+    for (size_t i = 0; i < plan->range_count; i++)
+        if (is_due(plan, plan->ranges[i].role, plan->ranges[i].stage))
             return true;
     return false;
 }

@@ -1,0 +1,159 @@
+#include "delivery/format/release_roster.h"
+
+#include "common/json_out.h"
+#include "common/json_scan.h"
+#include "common/text.h"
+
+#include <stdlib.h>
+
+/* ---- ranges ---------------------------------------------------------------------------------- */
+
+static int compare_place(const void *place, const void *element)
+{
+    const struct release_range *range = element;
+    uint64_t wanted = *(const uint64_t *)place;
+    return wanted < range->first ? -1 : wanted - range->first >= range->count;
+}
+
+static const struct release_range *find_range(const struct release_plan *plan, uint64_t place)
+{
+    if (plan->range_count == 0)
+        return NULL;
+    return bsearch(&place, plan->ranges, plan->range_count, sizeof *plan->ranges, compare_place);
+}
+
+/* The lists of a call that was about to end no longer have the old places of those it has called.
+ */
+static bool must_be_listed(const struct release_plan *plan, enum release_role role)
+{
+    bool is_called = role == RELEASE_ROLE_WAITING || role == RELEASE_ROLE_DROPPED;
+    return !is_called || plan->state == RELEASE_RUNNING;
+}
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+/* A list is {"id": "...", "places": {"NAME": PLACE, ...}}. */
+static bool open_list(const struct release_plan *plan, struct span list, struct span *places)
+{
+    struct json_fault fault;
+    struct span name, id, object = json_check(list, &fault) ? json_trim(list) : SPAN("", 0);
+    return span_starts_with(object, SPAN_TEXT("{")) && json_next_member(&object, &name, &id) &&
+           id.data[0] == '"' && span_is(SPAN(id.data + 1, id.size - 2), plan->id) &&
+           json_next_member(&object, &name, places) && places->data[0] == '{';
+}
+
+/* Skips the places that the plan does not use. */
+static bool next_member(const struct release_plan *plan, struct span *places,
+                        struct release_member *member)
+{
+    SCOPED(bytes) text = {0};
+    struct span name, value;
+    while (json_next_member(places, &name, &value)) {
+        uint64_t place = 0;
+        const struct release_range *range =
+            parse_u64(value, &place) ? find_range(plan, place) : NULL;
+        bytes_clear(&text);
+        if (range == NULL || !json_decode_text(name, &text))
+            continue;
+        *member = (struct release_member){
+            .stage = range->stage, .role = range->role, .place = (uint32_t)place};
+        if (span_to_string(member->name, sizeof member->name, bytes_span(&text)))
+            return true;
+    }
+    return false;
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+uint32_t release_roster_list_count(size_t known)
+{
+    if (known <= RELEASE_INLINE_MAX)
+        return 0;
+    return (uint32_t)min_u64(known / RELEASE_LIST_NAMES, RELEASE_LISTS_MAX);
+}
+
+uint32_t release_roster_list_of(const struct release_plan *plan, const char *name)
+{
+    return (uint32_t)(hash_short(SPAN_TEXT(name)) % plan->list_count);
+}
+
+void release_roster_encode_lists(const struct release_plan *plan, struct bytes *lists)
+{
+    struct json_out *jsons = bytes_zeroed(plan->list_count, sizeof *jsons);
+    for (uint32_t i = 0; i < plan->list_count; i++) {
+        jsons[i].to = &lists[i];
+        json_out_begin(&jsons[i], NULL, '{');
+        json_out_string(&jsons[i], "id", plan->id);
+        json_out_begin(&jsons[i], "places", '{');
+    }
+    for (size_t i = 0; i < plan->member_count; i++) {
+        const struct release_member *member = &plan->members[i];
+        json_out_number(&jsons[release_roster_list_of(plan, member->name)], member->name,
+                        member->place);
+    }
+    for (uint32_t i = 0; i < plan->list_count; i++) {
+        json_out_end(&jsons[i], '}');
+        json_out_end(&jsons[i], '}');
+    }
+    bytes_free(jsons);
+}
+
+bool release_roster_add_list(struct release_plan *plan, struct span list)
+{
+    struct release_member member;
+    struct span places;
+    if (!open_list(plan, list, &places))
+        return false;
+    while (next_member(plan, &places, &member))
+        *release_plan_add_member(plan, SPAN("", 0), 0) = member;
+    return true;
+}
+
+bool release_roster_unpack(struct release_plan *plan)
+{
+    uint64_t expected = 0, found = 0;
+    for (size_t i = 0; i < plan->range_count; i++)
+        expected += must_be_listed(plan, plan->ranges[i].role) ? plan->ranges[i].count : 0;
+    for (size_t i = 0; i < plan->member_count; i++)
+        found += must_be_listed(plan, plan->members[i].role);
+    if (found != expected) {
+        plan->member_count = 0;
+        return false;
+    }
+    plan->range_count = 0;
+    release_plan_sort_members(plan);
+    return true;
+}
+
+bool release_roster_needs_list(const struct release_plan *plan, const struct release_place *place)
+{
+    return plan->range_count > 0 &&
+           (strcmp(place->id, plan->id) != 0 ||
+            (place->last_place != plan->last_place && find_range(plan, place->place) == NULL));
+}
+
+bool release_roster_locate(const struct release_plan *plan, struct span list, const char *name,
+                           struct release_place *place)
+{
+    struct release_member member;
+    struct span places;
+    if (!open_list(plan, list, &places))
+        return false;
+    *place = (struct release_place){.last_place = plan->last_place};
+    memcpy(place->id, plan->id, sizeof place->id);
+    while (next_member(plan, &places, &member))
+        if (strcmp(member.name, name) == 0)
+            place->place = member.place;
+    return true;
+}
+
+bool release_roster_find(const struct release_plan *plan, const struct release_place *place,
+                         struct release_member *member)
+{
+    const struct release_range *range = find_range(plan, place->place);
+    if (range == NULL || strcmp(place->id, plan->id) != 0)
+        return false;
+    *member =
+        (struct release_member){.stage = range->stage, .role = range->role, .place = place->place};
+    return true;
+}
