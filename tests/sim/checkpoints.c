@@ -117,10 +117,10 @@ void checkpoints_check_cut(struct world *world, uint32_t at, const struct entry 
         return;
     for (uint64_t slot = 0; slot < checkpoints->count; slot++)
         passes = passes || passes_checkpoint(&checkpoints->at[slot], entry->ts, before, after);
-    for (uint64_t slot = 0; slot < consumers->count; slot++) {
-        const struct consumer_row *consumer = consumers->at[slot];
-        passes = passes || (consumer->acked + consumer->hold_s * 1000000000 > entry->ts &&
-                            is_passed(consumer->position + 1, before, after));
+    for (uint32_t slot = 0; slot < consumers->count; slot++) {
+        struct consumer_row consumer = consumer_set_at(consumers, slot);
+        passes = passes || (consumer.acked + consumer.hold_s * 1000000000 > entry->ts &&
+                            is_passed(consumer.position + 1, before, after));
     }
     if (passes)
         world_violated(world, "I27: the cut at index %llu from %llu to %llu passes a hold",
