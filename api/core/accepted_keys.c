@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+enum { EXAMINED_MAX = 8 }; /* keys, for each one that is added */
+
 static void link_newest(struct accepted_keys *keys, struct accepted_key *at)
 {
     hash_table_add(&keys->table, &at->link, SPAN(at->key, CLIENT_WRITER_SIZE), at);
@@ -31,15 +33,24 @@ void accepted_keys_close(struct accepted_keys *keys)
         remove_key(keys, hash_table_oldest(&keys->table));
 }
 
-/* If connections hold all keys, the table grows, and the number of connections bounds it. */
+static void mark_used(struct accepted_keys *keys, struct accepted_key *at)
+{
+    if (&at->link == keys->table.newest)
+        return;
+    hash_table_remove(&keys->table, &at->link);
+    link_newest(keys, at);
+}
+
+/* A key that a connection holds counts as used, so the next call examines others. The table grows
+ * only while nearly all keys are held, and so the number of connections bounds it. */
 static void make_room(struct accepted_keys *keys)
 {
-    struct accepted_key *at = hash_table_oldest(&keys->table);
-    while (at != NULL && keys->table.count >= ACCEPTED_KEYS_MAX) {
-        struct accepted_key *newer = hash_table_newer(&at->link);
+    for (int i = 0; i < EXAMINED_MAX && keys->table.count >= ACCEPTED_KEYS_MAX; i++) {
+        struct accepted_key *at = hash_table_oldest(&keys->table);
         if (at->newest->holders == 0 && at->newest->next == NULL)
             remove_key(keys, at);
-        at = newer;
+        else
+            mark_used(keys, at);
     }
 }
 
@@ -122,10 +133,8 @@ struct accepted_key *accepted_keys_find(struct accepted_keys *keys, const uint8_
     struct accepted_key *at = accepted_keys_find_writer(keys, key);
     while (at != NULL && memcmp(at->key, key, KEY_SIZE) != 0)
         at = hash_table_find_next(&at->link);
-    if (at != NULL && &at->link != keys->table.newest) {
-        hash_table_remove(&keys->table, &at->link);
-        link_newest(keys, at);
-    }
+    if (at != NULL)
+        mark_used(keys, at);
     return at;
 }
 

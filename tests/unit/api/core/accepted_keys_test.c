@@ -92,6 +92,20 @@ TEST(the_key_that_was_unused_for_the_longest_time_goes_first)
     keys.table.count = 3;
 }
 
+TEST(only_a_few_held_keys_are_examined_at_a_time)
+{
+    signing_keys_new(&authority);
+    for (uint32_t number = 10; number < 20; number++)
+        CHECK(show(number, 100) != NULL);
+    add(1, 100);
+    keys.table.count = ACCEPTED_KEYS_MAX;
+    add(2, 100);
+    CHECK(keys.table.count == ACCEPTED_KEYS_MAX + 1);
+    add(3, 100); /* it continues after the keys that were examined */
+    CHECK(find(1) == NULL && find(2) != NULL && find(3) != NULL && find(10) != NULL);
+    keys.table.count = 12;
+}
+
 TEST(a_body_that_cannot_be_read_is_refused)
 {
     const char *reason = NULL;
