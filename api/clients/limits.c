@@ -226,7 +226,7 @@ struct pending_read *limits_add_read(struct api *api, const struct frontend_rout
     struct pending_read *pending;
     enum pending_read_kind kind = pending_reads_kind_of(verb, query);
     enum client_limit limit = kind == READ_KIND_POLL ? LIMIT_LONG_POLLS : LIMIT_PENDING_READS;
-    const struct usage_pool pool = {api->pending_reads.counts[kind], PENDING_READS_KIND_MAX};
+    const struct usage_pool pool = {api->pending_reads.counts[kind], pending_reads_capacity(kind)};
     if (!limits_check(api, route, request, limit, pool))
         return NULL;
     enum err err = pending_reads_add(&api->pending_reads, route, request, verb, query, &pending);

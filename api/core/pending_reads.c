@@ -91,6 +91,13 @@ static void remove_terms(struct pending_reads *reads, struct pending_read *pendi
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
+static void set_busy(struct pending_reads *reads, const struct pending_read *pending, bool is_busy)
+{
+    uint64_t slot = pending->ticket % PENDING_READS_MAX, bit = UINT64_C(1) << slot % 64;
+    uint64_t *word = &reads->busy[slot / 64];
+    *word = is_busy ? *word | bit : *word & ~bit;
+}
+
 enum pending_read_kind pending_reads_kind_of(enum message_type verb, const struct read_query *query)
 {
     if (verb == MESSAGE_PUT || verb == MESSAGE_OUTCOME)
@@ -103,7 +110,7 @@ enum err pending_reads_add(struct pending_reads *reads, const struct frontend_ro
                            struct pending_read **added)
 {
     enum pending_read_kind kind = pending_reads_kind_of(verb, query);
-    if (reads->counts[kind] == PENDING_READS_KIND_MAX)
+    if (reads->counts[kind] == pending_reads_capacity(kind))
         return ERR_BUSY;
     uint32_t slot = reads->low;
     while (reads->slots[slot] != NULL)
@@ -117,6 +124,7 @@ enum err pending_reads_add(struct pending_reads *reads, const struct frontend_ro
     if (query != NULL)
         copy_query(pending, query);
     reads->slots[slot] = pending;
+    set_busy(reads, pending, true);
     if (pending->query.block_ms > 0)
         add_terms(reads, pending);
     reads->low = slot + 1;
@@ -154,6 +162,7 @@ void pending_reads_remove(struct pending_reads *reads, struct pending_read *pend
     uint32_t slot = (uint32_t)(pending->ticket % PENDING_READS_MAX);
     assert(reads->slots[slot] == pending);
     pending_reads_set_state(reads, pending, PENDING_READ_BARRIER);
+    set_busy(reads, pending, false);
     reads->slots[slot] = NULL;
     remove_terms(reads, pending);
     reads->low = slot < reads->low ? slot : reads->low;
@@ -170,7 +179,7 @@ void pending_reads_remove(struct pending_reads *reads, struct pending_read *pend
 
 void pending_reads_close(struct pending_reads *reads)
 {
-    for (uint32_t i = 0; i < PENDING_READS_MAX; i++)
+    for (uint32_t i = 0; i < reads->high; i++)
         if (reads->slots[i] != NULL)
             pending_reads_remove(reads, reads->slots[i]);
 }
@@ -193,6 +202,20 @@ void pending_reads_set_state(struct pending_reads *reads, struct pending_read *p
     pending->reserved_bytes = 0;
     pending->wait = READ_WAIT_NONE;
     pending->state = state;
+    set_busy(reads, pending, state == PENDING_READ_BARRIER);
+}
+
+struct pending_read *pending_reads_next_busy(const struct pending_reads *reads, uint32_t *slot)
+{
+    for (uint32_t at = *slot; at < reads->high; at = (at / 64 + 1) * 64) {
+        uint64_t bits = reads->busy[at / 64] >> at % 64;
+        if (bits == 0)
+            continue;
+        at += (uint32_t)__builtin_ctzll(bits);
+        *slot = at + 1;
+        return reads->slots[at];
+    }
+    return NULL;
 }
 
 void pending_reads_advance(struct pending_read *pending, uint64_t id)
@@ -224,6 +247,7 @@ static void wake_poll(struct pending_reads *reads, struct pending_read *pending,
     pending_reads_advance(pending, reads->seen_id);
     pending->deadline_ms = 0;
     reads->woken = true;
+    set_busy(reads, pending, true);
 }
 
 static void wake_term(struct pending_reads *reads, struct span text, const struct effect *effect,

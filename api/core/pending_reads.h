@@ -16,8 +16,9 @@
 enum pending_read_kind { READ_KIND_PLAIN, READ_KIND_POLL, READ_KIND_OUTCOME, READ_KIND_COUNT };
 
 enum {
-    PENDING_READS_KIND_MAX = 16384,
-    PENDING_READS_MAX = READ_KIND_COUNT * PENDING_READS_KIND_MAX,
+    PENDING_READS_POLLS_MAX = 65536,
+    PENDING_READS_KIND_MAX = 16384, /* of each other kind */
+    PENDING_READS_MAX = PENDING_READS_POLLS_MAX + (READ_KIND_COUNT - 1) * PENDING_READS_KIND_MAX,
     PENDING_READS_BARRIER_MS = 2000,
     PENDING_READS_SLICED_MAX = 16, /* each can hold a page of 4 MiB */
 };
@@ -68,6 +69,7 @@ struct pending_read {
 
 struct pending_reads {
     struct pending_read *slots[PENDING_READS_MAX];
+    uint64_t busy[PENDING_READS_MAX / 64]; /* a bit for each slot; see pending_reads_next_busy */
     /* Long polls by their terms: a change looks only at those that it may concern. */
     struct hash_table terms;
     uint32_t key_polls[CHANGE_KEY_MAX + 1]; /* how many have a key or prefix of each size */
@@ -88,6 +90,11 @@ void pending_reads_close(struct pending_reads *reads);
 /* `query` may be NULL. */
 enum pending_read_kind pending_reads_kind_of(enum message_type verb,
                                              const struct read_query *query);
+
+static inline uint32_t pending_reads_capacity(enum pending_read_kind kind)
+{
+    return kind == READ_KIND_POLL ? PENDING_READS_POLLS_MAX : PENDING_READS_KIND_MAX;
+}
 
 /* Adds a read with a new ticket and lends it. `query` may be NULL; it is copied with its texts.
  * ERR_BUSY: too many reads of its kind wait. */
@@ -116,6 +123,10 @@ static inline bool pending_reads_is_busy(const struct pending_reads *reads)
 {
     return reads->woken || reads->count > reads->polling + reads->querying;
 }
+
+/* Returns the first read from `*slot` on that is at the barrier or was woken, and moves `*slot`
+ * past it. Returns NULL if there is none. The polls of an idle fleet are not visited. */
+struct pending_read *pending_reads_next_busy(const struct pending_reads *reads, uint32_t *slot);
 
 /* Ends the wait (deadline_ms = 0) of all long polls that a change of this effect matches, or may
  * match: it came without its changes. */

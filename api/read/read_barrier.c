@@ -17,8 +17,7 @@ void read_barrier_open(struct api *api)
 
 static bool needs_index(const struct pending_read *pending)
 {
-    return pending != NULL && pending->state == PENDING_READ_BARRIER && pending->needs_index &&
-           !pending->has_index;
+    return pending->state == PENDING_READ_BARRIER && pending->needs_index && !pending->has_index;
 }
 
 /* Also used to send it again, under the same ticket, to the next leader. */
@@ -45,8 +44,8 @@ void read_barrier_flush(struct api *api)
         send_request(api);
     if (barrier->in_flight || now < barrier->due_ms)
         return;
-    for (uint32_t i = 0; i < api->pending_reads.high; i++) {
-        struct pending_read *pending = api->pending_reads.slots[i];
+    struct pending_read *pending;
+    for (uint32_t i = 0; (pending = pending_reads_next_busy(&api->pending_reads, &i)) != NULL;) {
         if (!needs_index(pending))
             continue;
         pending->index_ticket = barrier->ticket + 1;
@@ -75,8 +74,8 @@ enum err read_barrier_on_reply(void *owner, uint32_t neighbour, const struct mes
         barrier->known_ms = barrier->sent_ms;
         barrier->took_ms = min_u64(api->base.loop.now_ms - barrier->sent_ms, TOOK_MAX_MS);
     }
-    for (uint32_t i = 0; i < api->pending_reads.high; i++) {
-        struct pending_read *pending = api->pending_reads.slots[i];
+    struct pending_read *pending;
+    for (uint32_t i = 0; (pending = pending_reads_next_busy(&api->pending_reads, &i)) != NULL;) {
         if (!needs_index(pending) || pending->index_ticket != is->ticket)
             continue;
         pending->has_index = is->error.size == 0;

@@ -438,11 +438,9 @@ static bool is_ahead(const struct api *api, const struct pending_read *pending)
 
 void reads_wake(struct api *api)
 {
+    struct pending_read *pending;
     api->pending_reads.woken = false;
-    for (uint32_t i = 0; i < api->pending_reads.high; i++) {
-        struct pending_read *pending = api->pending_reads.slots[i];
-        if (pending == NULL)
-            continue;
+    for (uint32_t i = 0; (pending = pending_reads_next_busy(&api->pending_reads, &i)) != NULL;) {
         if (pending->is_held && api->state.holds_back)
             continue;
         if (pending->state == PENDING_READ_BARRIER && is_applied(api, pending))

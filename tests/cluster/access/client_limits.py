@@ -128,19 +128,19 @@ def test_long_polls_of_one_client_leave_room_for_others(sandbox):
     south, poll = tenant(node, "south"), {"verb": "list", "now": True, "block_ms": 60000}
     north = tenant(node, "north")
     pipeline = Pipeline(node, north)
-    pipeline.send([poll] * 16385)
+    pipeline.send([poll] * 4097)
     first = pipeline.receive()[0]
     check_served(south, "south")
     check_limited(first, "E_BUSY", "long_polls")
     check(north.ask("list")["verb"] == "list_is", "long polls take the place of the client's other reads")
 
     fleet = Pipeline(node, tenant(node, "fleet", "long_polls=unlimited"))
-    fleet.send([poll] * 8193)
+    fleet.send([poll] * (49152 - 4096 + 1))
     check("reserves it for clients that use less" in fleet.receive()[0]["detail"], "there is no reserve")
     check_served(south, "south")
     operator = Pipeline(node, node.operator)
-    operator.send([poll] * 4097)
-    check(operator.receive()[0]["error"] == "E_BUSY", "there are more than 16384 long polls")
+    operator.send([poll] * (65536 - 49152 + 1))
+    check(operator.receive()[0]["error"] == "E_BUSY", "there are more than 65536 long polls")
     check(south.ask("list")["verb"] == "list_is", "long polls take the slots of plain reads")
     for each in (pipeline, fleet, operator):
         each.socket.close()

@@ -83,6 +83,23 @@ TEST(each_of_many_polls_is_woken_by_its_own_tag_alone)
         CHECK(is_woken(polls[i]) == (i == 500));
 }
 
+TEST(only_woken_polls_and_reads_at_the_barrier_are_busy)
+{
+    struct pending_read *polls[300];
+    uint32_t slot = 0;
+    for (uint32_t i = 0; i < COUNT_OF(polls); i++)
+        polls[i] = poll_for(i == 63 || i == 64 || i == 70 || i == 299 ? "a" : "b");
+    CHECK(pending_reads_next_busy(&reads, &slot) == NULL);
+    apply_change("a");
+    pending_reads_set_state(&reads, polls[0], PENDING_READ_BARRIER);
+    pending_reads_set_state(&reads, polls[70], PENDING_READ_STORAGE);
+    pending_reads_remove(&reads, polls[1]);
+    const uint32_t busy[] = {0, 63, 64, 299};
+    for (size_t i = 0; i < COUNT_OF(busy); i++)
+        CHECK(pending_reads_next_busy(&reads, &slot) == polls[busy[i]]);
+    CHECK(pending_reads_next_busy(&reads, &slot) == NULL);
+}
+
 TEST(polls_of_one_tag_end_in_any_order)
 {
     struct pending_read *polls[5];
@@ -116,7 +133,7 @@ TEST(each_kind_of_read_has_its_own_slots)
     const struct read_query poll = {.block_ms = 1000};
     struct pending_read *pending, *last = NULL;
     uint64_t held = 1;
-    for (uint32_t i = 0; i < PENDING_READS_KIND_MAX; i++)
+    for (uint32_t i = 0; i < PENDING_READS_POLLS_MAX; i++)
         last = poll_for(NULL);
     CHECK(pending_reads_add(&reads, &route, 1, MESSAGE_LIST, &poll, &pending) == ERR_BUSY);
     for (uint32_t i = 0; i < PENDING_READS_KIND_MAX; i++)
