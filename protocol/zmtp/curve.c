@@ -1,4 +1,7 @@
-/* curve.c - HELLO, WELCOME, INITIATE, READY, and then MESSAGE. */
+/* curve.c - HELLO, WELCOME, INITIATE, READY, and then MESSAGE.
+ *
+ * HELLO and WELCOME use the same pair of keys, so each side computes their secret once. It stays in
+ * curve->shared until the secret of the two short-term keys replaces it. */
 #include "protocol/zmtp/curve.h"
 
 #include "common/clock.h"
@@ -109,8 +112,9 @@ static enum err receive_hello(struct curve *curve, struct span command, struct b
     memcpy(curve->peer_short, command.data + HELLO_KEY, KEY_SIZE);
     curve->received = load_nonce(command.data + HELLO_NONCE);
     make_nonce(nonce, "CurveZMQHELLO---", command.data + HELLO_NONCE);
-    if (crypto_box_open_easy(plain, command.data + HELLO_BOX, HELLO_PLAIN + CURVE_MAC_SIZE, nonce,
-                             curve->peer_short, curve->secret_key) != 0)
+    if (crypto_box_beforenm(curve->shared, curve->peer_short, curve->secret_key) != 0 ||
+        crypto_box_open_easy_afternm(plain, command.data + HELLO_BOX, HELLO_PLAIN + CURVE_MAC_SIZE,
+                                     nonce, curve->shared) != 0)
         return ERR_BAD_MESSAGE;
     /* Keys are made only now: a silent client costs nothing. */
     crypto_box_keypair(curve->short_public, curve->short_secret);
@@ -124,9 +128,9 @@ static enum err receive_hello(struct curve *curve, struct span command, struct b
     make_nonce(nonce, "WELCOME-", at + 8);
     memcpy(plain, curve->short_public, KEY_SIZE);
     memcpy(plain + KEY_SIZE, curve->cookie, CURVE_COOKIE_SIZE);
-    if (crypto_box_easy(at + 8 + LONG_NONCE, plain, sizeof plain, nonce, curve->peer_short,
-                        curve->secret_key) != 0)
-        return ERR_BAD_MESSAGE;
+    int rc =
+        crypto_box_easy_afternm(at + 8 + LONG_NONCE, plain, sizeof plain, nonce, curve->shared);
+    assert(rc == 0);
     curve->step = CURVE_INITIATE;
     return ERR_NONE;
 }
@@ -194,6 +198,9 @@ void curve_send_hello(struct curve *curve, struct bytes *out)
     uint8_t nonce[NONCE_SIZE], *at = begin_command(out, "HELLO", HELLO_SIZE);
     assert(!curve->server && curve->step == CURVE_HELLO);
     crypto_box_keypair(curve->short_public, curve->short_secret);
+    /* If the server key is not valid, no peer knows the random secret, and so none can reply. */
+    if (crypto_box_beforenm(curve->shared, curve->peer_key, curve->short_secret) != 0)
+        random_fill(curve->shared, sizeof curve->shared);
     curve->step = CURVE_WELCOME;
     if (at == NULL)
         return;
@@ -201,10 +208,8 @@ void curve_send_hello(struct curve *curve, struct bytes *out)
     memcpy(at + HELLO_KEY, curve->short_public, KEY_SIZE);
     save_nonce(at + HELLO_NONCE, ++curve->sent);
     make_nonce(nonce, "CurveZMQHELLO---", at + HELLO_NONCE);
-    if (crypto_box_easy(at + HELLO_BOX, zeros, sizeof zeros, nonce, curve->peer_key,
-                        curve->short_secret) != 0)
-        /* The server key is not valid: the server will refuse this. */
-        memset(at + HELLO_BOX, 0, HELLO_PLAIN + CURVE_MAC_SIZE);
+    int rc = crypto_box_easy_afternm(at + HELLO_BOX, zeros, sizeof zeros, nonce, curve->shared);
+    assert(rc == 0);
 }
 
 static enum err send_initiate(struct curve *curve, struct span own, struct bytes *out)
@@ -239,8 +244,8 @@ static enum err receive_welcome(struct curve *curve, struct span command, struct
     if (!is_named(command, "WELCOME", WELCOME_SIZE) || command.size != WELCOME_SIZE)
         return ERR_BAD_MESSAGE;
     make_nonce(nonce, "WELCOME-", command.data + 8);
-    if (crypto_box_open_easy(plain, command.data + 8 + LONG_NONCE, sizeof plain + CURVE_MAC_SIZE,
-                             nonce, curve->peer_key, curve->short_secret) != 0)
+    if (crypto_box_open_easy_afternm(plain, command.data + 8 + LONG_NONCE,
+                                     sizeof plain + CURVE_MAC_SIZE, nonce, curve->shared) != 0)
         return ERR_BAD_MESSAGE;
     memcpy(curve->peer_short, plain, KEY_SIZE);
     memcpy(curve->cookie, plain + KEY_SIZE, CURVE_COOKIE_SIZE);
