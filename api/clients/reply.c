@@ -34,6 +34,7 @@ static bool send_filtered(struct api *api, const struct frontend_route *route, u
     if (query != NULL && message->type == MESSAGE_WATCH_PAGE &&
         message->watch_page.changes.size <= query->decoded_max)
         page_encoder_apply(&api->page_encoder, query->encoding, api_now_ms(api),
+                           shared_pages_lender(&api->downloads.pages, message->watch_page.changes),
                            &message->watch_page);
     bool *stale = is_stale ? message_stale_field(message) : NULL;
     if (stale != NULL)

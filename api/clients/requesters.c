@@ -202,7 +202,12 @@ void requesters_filter(struct api *api, const struct frontend_route *route, stru
         answer_failed(&api->state, ERR_DENIED, NULL, message);
         message->request = request;
     }
-    reply_filter_apply(&api->reply_filter, is_known ? limits : &nothing, by_key, message);
+    const struct shared_pages *pages = &api->downloads.pages;
+    if (message->type == MESSAGE_WATCH_PAGE &&
+        shared_pages_lender(pages, message->watch_page.changes) != NULL)
+        reply_filter_watch_page(&api->reply_filter, &pages->served->hidden, &message->watch_page);
+    else
+        reply_filter_apply(&api->reply_filter, is_known ? limits : &nothing, by_key, message);
 }
 
 /* ---- members --------------------------------------------------------------------------------- */

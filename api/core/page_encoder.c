@@ -1,26 +1,40 @@
 #include "api/core/page_encoder.h"
 
+#include <assert.h>
 #include <zlib.h>
 #include <zstd.h>
 
 /* Other clients wait while a page is compressed, so these are among the fastest levels. */
 enum { ZSTD_LEVEL = 3, DEFLATE_LEVEL = 2 };
 
-/* A page that is sent this often is worth compressing again, at three times the cost. */
-enum { POPULAR_USES = 32, POPULAR_ZSTD_LEVEL = 7, POPULAR_BYTES_MAX = 2 << 20 };
+/* A page that is sent this often is worth compressing again, at three times the cost. Clients
+ * decompress it faster if its matches are long, and near enough to be in the processor's cache. */
+enum { POPULAR_USES = 32, POPULAR_BYTES_MAX = 2 << 20 };
+
+/* 0 selects the default of the level. */
+struct zstd_tuning {
+    int level, match_min, window_log;
+};
+
+static const struct zstd_tuning first_tuning = {.level = ZSTD_LEVEL};
+static const struct zstd_tuning popular_tuning = {.level = 7, .match_min = 6, .window_log = 17};
 
 static const char *const encoding_names[] = {
     [PAGE_ENCODING_ZSTD] = "zstd", [PAGE_ENCODING_DEFLATE] = "deflate"};
 
 /* These two return 0 if the output does not fit. */
-static size_t compress_zstd(struct page_encoder *encoder, int level, struct span input,
-                            uint8_t *output, size_t capacity)
+static size_t compress_zstd(struct page_encoder *encoder, struct zstd_tuning tuning,
+                            struct span input, uint8_t *output, size_t capacity)
 {
     if (encoder->zstd == NULL)
         encoder->zstd = ZSTD_createCCtx();
     if (encoder->zstd == NULL)
         return 0;
-    size_t size = ZSTD_compressCCtx(encoder->zstd, output, capacity, input.data, input.size, level);
+    ZSTD_CCtx_reset(encoder->zstd, ZSTD_reset_session_only); /* the last output may not have fit */
+    ZSTD_CCtx_setParameter(encoder->zstd, ZSTD_c_compressionLevel, tuning.level);
+    ZSTD_CCtx_setParameter(encoder->zstd, ZSTD_c_minMatch, tuning.match_min);
+    ZSTD_CCtx_setParameter(encoder->zstd, ZSTD_c_windowLog, tuning.window_log);
+    size_t size = ZSTD_compress2(encoder->zstd, output, capacity, input.data, input.size);
     return ZSTD_isError(size) ? 0 : size;
 }
 
@@ -33,12 +47,12 @@ static size_t compress_deflate(struct span input, uint8_t *output, size_t capaci
 /* Returns NULL unless a tenth is saved. zstd gives up on random bytes about fifty times as fast as
  * deflate, so it also decides whether deflate is tried. */
 static struct blob *compress_input(struct page_encoder *encoder, enum page_encoding encoding,
-                                   int zstd_level, struct span input)
+                                   struct zstd_tuning tuning, struct span input)
 {
     SCOPED(bytes) scratch = {0};
     size_t capacity = input.size - input.size / 10;
     uint8_t *output = bytes_reserve(&scratch, capacity);
-    size_t size = compress_zstd(encoder, zstd_level, input, output, capacity);
+    size_t size = compress_zstd(encoder, tuning, input, output, capacity);
     if (size > 0 && encoding == PAGE_ENCODING_DEFLATE)
         size = compress_deflate(input, output, capacity);
     encoder->compressed++;
@@ -70,17 +84,44 @@ static void add_result(struct page_encoder *encoder, struct encoded_page result)
     encoder->bytes += result.input->size;
 }
 
+/* A blob never changes, so the one that a result holds is equal to itself without a comparison. */
+static bool has_input(const struct encoded_page *result, struct span input)
+{
+    struct span own = blob_span(result->input);
+    return (own.data == input.data && own.size == input.size) || span_equal(own, input);
+}
+
 static struct encoded_page take_or_compress(struct page_encoder *encoder,
                                             enum page_encoding encoding, struct span input)
 {
     for (uint32_t i = encoder->count; i-- > 0;) {
         const struct encoded_page *result = &encoder->results[i];
-        if (result->encoding == encoding && span_equal(blob_span(result->input), input))
+        if (result->encoding == encoding && has_input(result, input))
             return take_result(encoder, i);
     }
     return (struct encoded_page){.encoding = encoding,
-                                 .input = blob_copy(input),
-                                 .output = compress_input(encoder, encoding, ZSTD_LEVEL, input)};
+                                 .output = compress_input(encoder, encoding, first_tuning, input)};
+}
+
+static void keep_input(struct encoded_page *result, struct blob *lender, struct span input)
+{
+    struct blob *former = result->input;
+    if (lender == NULL && former != NULL)
+        return;
+    assert(lender == NULL || (lender->data == input.data && lender->size == input.size));
+    result->input = lender != NULL ? blob_acquire(lender) : blob_copy(input);
+    blob_release(former);
+}
+
+/* The first output stays if it is smaller, as it is when the input repeats itself from afar. */
+static void compress_again(struct page_encoder *encoder, struct encoded_page *result)
+{
+    struct blob *output =
+        compress_input(encoder, result->encoding, popular_tuning, blob_span(result->input));
+    bool is_smaller = output != NULL && output->size < result->output->size;
+    blob_release(is_smaller ? result->output : output);
+    if (is_smaller)
+        result->output = output;
 }
 
 void page_encoder_close(struct page_encoder *encoder)
@@ -101,16 +142,15 @@ enum page_encoding page_encoding_choose(const struct texts *names)
 }
 
 void page_encoder_apply(struct page_encoder *encoder, enum page_encoding encoding, uint64_t now_ms,
-                        struct message_watch_page *page)
+                        struct blob *lender, struct message_watch_page *page)
 {
     if (encoding == PAGE_ENCODING_NONE || page->changes.size < PAGE_ENCODER_INPUT_MIN)
         return;
     struct encoded_page result = take_or_compress(encoder, encoding, page->changes);
+    keep_input(&result, lender, page->changes);
     if (++result.uses == POPULAR_USES && encoding == PAGE_ENCODING_ZSTD && result.output != NULL &&
-        page->changes.size <= POPULAR_BYTES_MAX) {
-        blob_release(result.output);
-        result.output = compress_input(encoder, encoding, POPULAR_ZSTD_LEVEL, page->changes);
-    }
+        page->changes.size <= POPULAR_BYTES_MAX)
+        compress_again(encoder, &result);
     result.used_ms = now_ms;
     add_result(encoder, result);
     if (result.output == NULL)

@@ -39,9 +39,10 @@ void page_encoder_close(struct page_encoder *encoder);
 enum page_encoding page_encoding_choose(const struct texts *names);
 
 /* Replaces the changes of the page with their compressed form, unless that saves little. The page
- * borrows it until the next call. */
+ * borrows it until the next call. `lender` is NULL, or a blob that consists of these changes, which
+ * then need not be copied or compared. */
 void page_encoder_apply(struct page_encoder *encoder, enum page_encoding encoding, uint64_t now_ms,
-                        struct message_watch_page *page);
+                        struct blob *lender, struct message_watch_page *page);
 
 /* Frees the results that were not used for PAGE_ENCODER_KEEP_MS. */
 void page_encoder_expire(struct page_encoder *encoder, uint64_t now_ms);

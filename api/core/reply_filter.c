@@ -198,9 +198,7 @@ static bool filter_read(struct reply_filter *filter, const struct reader *reader
         filter_estimate(reader, &reply->estimate_is);
         return true;
     case MESSAGE_WATCH_PAGE:
-        filter_list(filter, 0, reader, may_see_all, &reply->watch_page.changes);
-        hide_cursor(filter, 0, &reply->watch_page.cursor);
-        reply->watch_page.cpu_us = 0;
+        reply_filter_watch_page(filter, NULL, &reply->watch_page);
         return true;
     case MESSAGE_SCAN_AT_IS:
         filter_list(filter, 0, reader, may_see_all, &reply->scan_at_is.changes);
@@ -219,6 +217,20 @@ bool reply_filter_is_all_or_nothing(enum message_type type)
 {
     return type == MESSAGE_WATCH_PAGE || type == MESSAGE_SCAN_AT_IS ||
            type == MESSAGE_KEY_HISTORY_IS;
+}
+
+void reply_filter_watch_page(struct reply_filter *filter, struct blob **hidden,
+                             struct message_watch_page *page)
+{
+    hide_cursor(filter, 0, &page->cursor);
+    page->cpu_us = 0;
+    if (hidden == NULL || *hidden == NULL)
+        filter_list(filter, 0, NULL, may_see_all, &page->changes);
+    if (hidden == NULL)
+        return;
+    if (*hidden == NULL)
+        *hidden = blob_copy(page->changes);
+    page->changes = blob_span(*hidden);
 }
 
 void reply_filter_apply(struct reply_filter *filter, const struct certificate *client, bool by_key,

@@ -23,6 +23,12 @@ void reply_filter_close(struct reply_filter *filter);
  * them, so the caller must not send them unless the client may read all keys of the request. */
 bool reply_filter_is_all_or_nothing(enum message_type type);
 
+/* Does what reply_filter_apply does for a watch page, which is the same for all clients. If
+ * `hidden` is not NULL, the filtered changes are taken from there, or are stored there if it has
+ * none yet. The caller releases them, and must use them only for these same changes. */
+void reply_filter_watch_page(struct reply_filter *filter, struct blob **hidden,
+                             struct message_watch_page *page);
+
 /* `by_key`: the request named a key or prefix within the client's `read_keys`. */
 void reply_filter_apply(struct reply_filter *filter, const struct certificate *client, bool by_key,
                         struct message *reply);

@@ -1,5 +1,7 @@
 #include "api/core/shared_pages.h"
 
+#include "protocol/wire.h"
+
 #include <assert.h>
 
 /* What a page is assumed to cost besides its rows. */
@@ -44,7 +46,8 @@ static void move_to_end(struct shared_pages *pages, struct shared_page *page,
 
 static void drop_result(struct shared_page *page)
 {
-    struct blob **blobs[] = {&page->rows, &page->position, &page->hash, &page->error};
+    struct blob **blobs[] = {&page->changes, &page->hidden, &page->position, &page->hash,
+                             &page->error};
     for (size_t i = 0; i < COUNT_OF(blobs); i++) {
         blob_release(*blobs[i]);
         *blobs[i] = NULL;
@@ -60,6 +63,8 @@ static void read_again(struct shared_pages *pages, struct shared_page *page)
 
 static void remove_page(struct shared_pages *pages, struct shared_page *page)
 {
+    if (pages->served == page)
+        pages->served = NULL;
     unlist(pages, page);
     hash_table_remove(&pages->by_query, &page->link);
     drop_result(page);
@@ -136,6 +141,23 @@ static struct span keep(struct blob **blob, struct span bytes)
     return blob_span(*blob);
 }
 
+static struct span keep_rows(struct blob **blob, uint64_t count, struct span rows)
+{
+    SCOPED(bytes) head = {0};
+    wire_pack_array(&head, (uint32_t)count);
+    size_t size = head.size + rows.size;
+    *blob = bytes_resize(blob_copy(bytes_span(&head)), 1, sizeof **blob + size);
+    (*blob)->size = (uint32_t)size;
+    if (rows.size > 0)
+        memcpy((*blob)->data + head.size, rows.data, rows.size);
+    return SPAN((*blob)->data + head.size, rows.size);
+}
+
+static bool lends(const struct blob *blob, struct span bytes)
+{
+    return blob != NULL && bytes.size > 0 && bytes.data + bytes.size == blob->data + blob->size;
+}
+
 static void shorten(struct shared_pages *pages, struct shared_page *page, uint64_t bytes)
 {
     struct message query;
@@ -200,7 +222,7 @@ void shared_pages_on_result(struct shared_pages *pages, const struct message_wat
         return;
     page->since_ms = now_ms;
     page->result = *result;
-    page->result.rows = keep(&page->rows, result->rows);
+    page->result.rows = keep_rows(&page->changes, result->count, result->rows);
     page->result.position = keep(&page->position, result->position);
     page->result.hash = keep(&page->hash, result->hash);
     page->result.error = keep(&page->error, result->error);
@@ -226,10 +248,21 @@ bool shared_pages_next_reader(struct shared_pages *pages, bool is_network_full, 
     result->ticket = first_reader(page).ticket;
     page->result.cpu_us = 0;
     pages->was_paced = is_paced(page);
+    pages->served = page;
     page->uses++;
     remove_first_reader(page);
     move_to_end(pages, page, page->readers.size > 0 ? SHARED_PAGE_READY : SHARED_PAGE_IDLE);
     return true;
+}
+
+struct blob *shared_pages_lender(const struct shared_pages *pages, struct span bytes)
+{
+    const struct shared_page *page = pages->served;
+    if (page == NULL)
+        return NULL;
+    if (lends(page->changes, bytes))
+        return page->changes;
+    return lends(page->hidden, bytes) ? page->hidden : NULL;
 }
 
 void shared_pages_shorten(struct shared_pages *pages, uint64_t bytes)

@@ -45,7 +45,9 @@ struct shared_page {
     uint64_t bytes_max, bytes;          /* of a result; what it counts toward its state */
     uint64_t ticket, version, since_ms; /* of the last query; when it was sent, or answered */
     struct message_watch_read result;
-    struct blob *rows, *position, *hash, *error; /* that `result` borrows */
+    /* `result` borrows these. `changes` is an array of its rows, as a reply has it. */
+    struct blob *changes, *position, *hash, *error;
+    struct blob *hidden; /* NULL, or `changes` without hashes; see reply_filter_watch_page */
 };
 
 struct shared_page_list {
@@ -59,6 +61,7 @@ struct shared_pages {
     struct hash_table by_query;
     struct shared_page_list lists[SHARED_PAGE_STATES];
     uint64_t last_ticket;
+    struct shared_page *served; /* of the reader that was taken last; NULL once it is removed */
     bool was_paced; /* the reader that was taken last would have waited for a full network */
 };
 
@@ -83,6 +86,10 @@ void shared_pages_on_result(struct shared_pages *pages, const struct message_wat
  * reader gets its `cpu_us`. */
 bool shared_pages_next_reader(struct shared_pages *pages, bool is_network_full, uint64_t version,
                               uint64_t now_ms, struct message_watch_read *result);
+
+/* Returns `changes` or `hidden` of the page `served` if these bytes are borrowed from its end, and
+ * otherwise NULL. Equal bytes at another address do not count. */
+struct blob *shared_pages_lender(const struct shared_pages *pages, struct span bytes);
 
 /* Moves the readers of all queries that allow more than `bytes` to queries with that limit. Those
  * in storage are left until their result has arrived. */

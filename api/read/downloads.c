@@ -269,9 +269,10 @@ static void send_large_page(struct api *api, download_reply *reply,
     uint64_t began_us = clock_thread_us(), unsent = frontend_unsent_to(&api->frontend, route);
     reply(api, result);
     cpu_limits_charge_reply(api, route, clock_thread_us() - began_us);
+    uint64_t bytes = frontend_unsent_to(&api->frontend, route) - unsent;
+    frontend_flush(&api->frontend); /* while the page is in the processor's cache */
     if (!api->downloads.pages.was_paced)
         return; /* readers that never wait must not be able to starve those that do */
-    uint64_t bytes = frontend_unsent_to(&api->frontend, route) - unsent;
     transfers_count_newest(&api->downloads.transfers, bytes);
     api->downloads.new_bytes += bytes;
 }

@@ -98,8 +98,10 @@ static void answer_watch(struct api *api, const struct message_watch_read *read,
 {
     *out = (struct message){.type = MESSAGE_WATCH_PAGE};
     struct message_watch_page *page = &out->watch_page;
+    const struct blob *shared = shared_pages_lender(&api->downloads.pages, read->rows);
     page->reset = read->reset;
-    page->changes = answer_rows(read->count, read->rows, &api->texts);
+    page->changes =
+        shared != NULL ? blob_span(shared) : answer_rows(read->count, read->rows, &api->texts);
     page->synced = read->synced;
     page->stale = api->state.is_stale || api->state.holds_back || !api->state.synced ||
                   api->state.leader == 0 || api->state.behind_ms > REQUEST_BEHIND_MS;

@@ -541,6 +541,12 @@ enum err frontend_offer(struct frontend *frontend, const struct frontend_route *
     return send_reply(frontend, route, message, true);
 }
 
+void frontend_flush(struct frontend *frontend)
+{
+    zmtp_socket_flush(&frontend->plain);
+    zmtp_socket_flush(&frontend->keyed);
+}
+
 size_t frontend_held_bytes(const struct frontend *frontend)
 {
     return frontend->plain.held + frontend->keyed.held + frontend->payloads.bytes;

@@ -126,6 +126,9 @@ bool frontend_reply(struct frontend *frontend, const struct frontend_route *rout
 MUST_USE enum err frontend_offer(struct frontend *frontend, const struct frontend_route *route,
                                  const struct message *message);
 
+/* Sends the replies that wait for the end of this turn of the loop. */
+void frontend_flush(struct frontend *frontend);
+
 /* Returns the memory that replies occupy because their clients have not read them. */
 size_t frontend_held_bytes(const struct frontend *frontend);
 

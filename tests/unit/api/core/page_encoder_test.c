@@ -10,7 +10,7 @@ static uint8_t input[MiB(7)];
 static struct message_watch_page encode(enum page_encoding encoding, size_t size)
 {
     struct message_watch_page page = {.changes = SPAN(input, size)};
-    page_encoder_apply(&encoder, encoding, 0, &page);
+    page_encoder_apply(&encoder, encoding, 0, NULL, &page);
     return page;
 }
 
@@ -35,6 +35,36 @@ TEST(a_result_is_reused_only_for_the_same_bytes_and_encoding)
     CHECK(encoder.compressed == before + 5); /* the first two again, when they became popular */
     page_encoder_expire(&encoder, PAGE_ENCODER_KEEP_MS);
     CHECK(encoder.count == 0 && encoder.bytes == 0);
+}
+
+TEST(a_blob_is_held_instead_of_copied)
+{
+    struct blob *first = blob_copy(SPAN(input, KiB(100))), *second = blob_copy(blob_span(first));
+    struct blob *lenders[] = {first, first, second};
+    uint64_t before = encoder.compressed;
+    for (size_t i = 0; i < COUNT_OF(lenders); i++) {
+        struct message_watch_page page = {.changes = blob_span(lenders[i])};
+        page_encoder_apply(&encoder, PAGE_ENCODING_ZSTD, 0, lenders[i], &page);
+        CHECK(decode(&page, KiB(100)) == ERR_NONE && lenders[i]->references == 2);
+    }
+    CHECK(encoder.compressed == before + 1 && first->references == 1);
+    page_encoder_close(&encoder);
+    CHECK(second->references == 1);
+    blob_release(first);
+    blob_release(second);
+}
+
+TEST(a_popular_page_never_becomes_larger)
+{
+    random_fill(input, KiB(200));
+    memcpy(input + KiB(200), input, KiB(200));
+    size_t first = encode(PAGE_ENCODING_ZSTD, KiB(400)).encoded.size;
+    for (uint32_t turn = 0; turn < 40; turn++) {
+        struct message_watch_page page = encode(PAGE_ENCODING_ZSTD, KiB(400));
+        CHECK(page.encoded.size > 0 && page.encoded.size <= first);
+    }
+    memset(input, 0, KiB(400));
+    page_encoder_close(&encoder);
 }
 
 TEST(the_results_are_bounded)

@@ -62,6 +62,24 @@ TEST(a_reader_that_arrives_after_a_change_gets_a_new_result)
     shared_pages_close(&pages);
 }
 
+TEST(only_the_result_that_was_served_last_lends_its_changes)
+{
+    add(1, "a", 1);
+    add(2, "b", 1);
+    CHECK(answer(1, 0, 10) == 2);
+    struct span first = serve(1, 0).rows;
+    const struct blob *changes = shared_pages_lender(&pages, first);
+    CHECK(changes != NULL && changes->size == 11 && changes->data[0] == 0x91); /* an array of one */
+    struct span second = serve(1, 0).rows;
+    CHECK(span_equal(first, second) && shared_pages_lender(&pages, first) == NULL);
+    pages.served->hidden = blob_copy(second);
+    CHECK(shared_pages_lender(&pages, blob_span(pages.served->hidden)) == pages.served->hidden);
+    add(3, "b", 2);
+    CHECK(answer(2, 0, 10) == 1 && serve(2, 0).ticket == 3 && pages.served->hidden == NULL);
+    shared_pages_close(&pages);
+    CHECK(pages.served == NULL);
+}
+
 TEST(the_end_of_a_long_queue_gets_the_present_state)
 {
     for (uint64_t ticket = 1; ticket <= 4; ticket++)
