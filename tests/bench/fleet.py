@@ -22,6 +22,9 @@ In these rows, watchers with their own certificates get one file of 5 KB:
   one-file  CPU of `api` for each watcher, 10,000 against 1000, and the peak memory of a node
   one-node  18,000 watchers on a cluster of one node, and the peak memory of `api`
 
+The row `connections` counts the connections and packets of watchers with certificates: with 8 members once their clocks
+have advanced by ten minutes, while they are idle, after a rolling restart, and when a node vanishes or is full.
+
 These rows use no credentials:
 
   rollout   2000 named watchers: `publish --wait-for` of a few bytes, beside one watcher. Then the same fleet idle:
@@ -61,6 +64,7 @@ from pathlib import Path
 
 import fleet_builds
 import fleet_capacity
+import fleet_connections
 import fleet_consumers
 import fleet_delivery
 import fleet_large
@@ -80,6 +84,7 @@ PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
               "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines}
+SIGNED_ROWS["connections"] = fleet_connections.connections
 CONTROLS = ["nginx", "etcd"]
 
 
