@@ -10,8 +10,8 @@
 
 struct ca_page {
     struct bytes copy;
-    struct ca_row *rows;
-    struct ca_bytes *tags; /* of all rows */
+    struct bytes rows; /* of struct ca_row */
+    struct bytes tags; /* of struct ca_bytes, for all rows */
     uint32_t count;
     uint64_t cpu_us;
     struct ca_page_info info;
@@ -31,49 +31,58 @@ static void fill_row(struct ca_row *row, const struct change *change, struct ca_
     row->headers = client_bytes(change->headers);
     row->writer = client_bytes(change->writer);
     row->unchecked = change->unchecked;
-    row->tags = tags;
     row->tag_count = change->tags.count;
     for (uint32_t i = 0; i < change->tags.count; i++)
         tags[i] = client_bytes(change->tags.at[i]);
 }
 
-/* Called twice: first without page->rows, to count the tags for which memory is needed. */
-static enum err walk_rows(struct ca_page *page, struct span rest, uint64_t count, uint64_t *tags)
+static enum err add_row(struct ca_page *page, struct span encoded)
 {
-    uint64_t used = 0;
-    for (uint64_t i = 0; i < count; i++) {
-        struct span whole, hash;
-        struct change change;
-        uint64_t id, ts;
-        if (!wire_take(&rest, &whole))
-            return ERR_BAD_MESSAGE;
-        TRY(change_row_decode(whole, &id, &ts, &hash, &change));
-        if (page->rows != NULL) {
-            page->rows[i] = (struct ca_row){.id = id, .ts = ts, .hash = client_bytes(hash)};
-            fill_row(&page->rows[i], &change, page->tags + used);
-        }
-        used += change.tags.count;
-    }
-    *tags = used;
+    struct span hash;
+    struct change change;
+    uint64_t id, ts;
+    TRY(change_row_decode(encoded, &id, &ts, &hash, &change));
+    size_t tags_size = change.tags.count * sizeof(struct ca_bytes);
+    struct ca_row *row = (void *)bytes_reserve(&page->rows, sizeof *row);
+    struct ca_bytes *tags = (void *)bytes_reserve(&page->tags, tags_size + 1); /* also if 0 */
+    if (row == NULL || tags == NULL)
+        return ERR_NOMEM;
+    *row = (struct ca_row){.id = id, .ts = ts, .hash = client_bytes(hash)};
+    fill_row(row, &change, tags);
+    page->rows.size += sizeof *row;
+    page->tags.size += tags_size;
+    page->count++;
     return ERR_NONE;
+}
+
+static struct ca_row *rows_of(const struct ca_page *page)
+{
+    return (void *)page->rows.data;
+}
+
+/* The tags move while their array grows, so the rows point to them only at the end. */
+static void link_tags(struct ca_page *page)
+{
+    const struct ca_bytes *tags = (void *)page->tags.data;
+    for (uint32_t i = 0; i < page->count; i++) {
+        rows_of(page)[i].tags = tags;
+        tags += rows_of(page)[i].tag_count;
+    }
 }
 
 static enum err read_rows(struct ca_page *page, bool single)
 {
-    struct span rest = bytes_span(&page->copy);
+    struct span rest = bytes_span(&page->copy), encoded;
     struct wire_value array = {.number = 1};
-    uint64_t tags;
     if (!single && rest.size > 0 && (!wire_next(&rest, &array) || array.kind != WIRE_ARRAY))
         return ERR_BAD_MESSAGE;
-    uint64_t count = page->copy.size > 0 ? array.number : 0;
-    TRY(walk_rows(page, rest, count, &tags));
-    struct ca_row *rows = calloc(count + 1, sizeof *rows);
-    page->tags = calloc(tags + 1, sizeof *page->tags);
-    page->rows = rows;
-    if (rows == NULL || page->tags == NULL)
-        return ERR_NOMEM;
-    page->count = (uint32_t)count;
-    return walk_rows(page, rest, count, &tags);
+    for (uint64_t left = page->copy.size > 0 ? array.number : 0; left > 0; left--) {
+        if (!wire_take(&rest, &encoded))
+            return ERR_BAD_MESSAGE;
+        TRY(add_row(page, encoded));
+    }
+    link_tags(page);
+    return ERR_NONE;
 }
 
 static enum err open_with(struct bytes *rows, bool single, struct ca_page **page)
@@ -82,6 +91,7 @@ static enum err open_with(struct bytes *rows, bool single, struct ca_page **page
     if (*page == NULL)
         return ERR_NOMEM;
     (*page)->copy = *rows;
+    (*page)->rows.soft = (*page)->tags.soft = true;
     *rows = (struct bytes){.soft = true};
     enum err err = read_rows(*page, single);
     if (err != ERR_NONE) {
@@ -148,9 +158,10 @@ enum ca_code page_set_cursor(const struct ca *ca, struct ca_page *page, enum ca_
         return code;
     cursor.id = page->info.last_id;
     if (cursor.id == 0 && page->count == 1) {
-        cursor.id = page->rows[0].id;
-        if (page->rows[0].hash.size == sizeof cursor.hash)
-            memcpy(cursor.hash, page->rows[0].hash.data, sizeof cursor.hash);
+        const struct ca_row *row = rows_of(page);
+        cursor.id = row->id;
+        if (row->hash.size == sizeof cursor.hash)
+            memcpy(cursor.hash, row->hash.data, sizeof cursor.hash);
     }
     cursor_print(&cursor, page->cursor);
     return code;
@@ -171,8 +182,8 @@ void ca_page_close(struct ca_page *page)
     if (page == NULL)
         return;
     bytes_close(&page->copy);
-    free(page->rows);
-    free(page->tags);
+    bytes_close(&page->rows);
+    bytes_close(&page->tags);
     free(page);
 }
 
@@ -183,7 +194,7 @@ uint32_t ca_page_count(const struct ca_page *page)
 
 const struct ca_row *ca_page_row(const struct ca_page *page, uint32_t slot)
 {
-    return slot < page->count ? &page->rows[slot] : NULL;
+    return slot < page->count ? &rows_of(page)[slot] : NULL;
 }
 
 void ca_page_info(const struct ca_page *page, struct ca_page_info *info)
