@@ -14,7 +14,7 @@
 #include "common/clock.h"
 
 enum {
-    TURN_US = 5000, /* of CPU time, so that a busy machine does not starve downloads */
+    TURN_US = 2000, /* of CPU time, so that a busy machine does not starve downloads */
     SHORT_PAGE_BYTES = 64 << 10,
     STORAGE_BYTES_MAX = 64 << 20, /* that the pages in storage may have, apart from watches */
     /* A fleet starts no faster than this, so that congestion is noticed before all have started. */

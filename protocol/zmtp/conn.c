@@ -13,6 +13,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+enum { LARGE_READ_BYTES = 16 << 10, CLIENT_READS_MAX = 16 };
 enum { SETTLE_MS = 500, TURN_RECEIVE_MAX = 256 << 10 };
 /* A peer that closes a handshake later than this has run out of time, and not rejected a key. */
 enum { REFUSAL_MS = 4000 };
@@ -352,8 +353,9 @@ void conn_close(struct conn *conn)
 static int epoll_of(const struct conn *conn)
 {
     const struct zmtp_socket *socket = conn->socket;
-    return conn->accepted && !conn->up && socket->handshakes >= 0 ? socket->handshakes
-                                                                  : socket->epoll;
+    if (!conn->accepted || conn->up || socket->handshakes < 0)
+        return socket->epoll;
+    return conn->is_background ? socket->background : socket->handshakes;
 }
 
 /* Operation and events are those of epoll_ctl(2). */
@@ -362,6 +364,20 @@ static void conn_watch(struct conn *conn, int operation, uint32_t events)
     struct epoll_event event = {.events = events, .data.u64 = conn->id};
     int rc = epoll_ctl(epoll_of(conn), operation, conn->fd, &event);
     conn->ended = conn->ended || rc != 0;
+}
+
+bool conn_defer_handshake(struct conn *conn)
+{
+    uint8_t start[ZMTP_GREETING_SIZE];
+    if (epoll_of(conn) != conn->socket->handshakes || conn->received_ms != 0)
+        return false;
+    ssize_t size = recv(conn->fd, start, sizeof start, MSG_PEEK | MSG_DONTWAIT);
+    if (size <= 0 || !zmtp_handshake_is_background(SPAN(start, (size_t)size)))
+        return false;
+    conn_watch(conn, EPOLL_CTL_DEL, 0);
+    conn->is_background = true;
+    conn_watch(conn, EPOLL_CTL_ADD, EPOLLIN | (conn->blocked ? EPOLLOUT : 0));
+    return !conn->ended;
 }
 
 void conn_set_up(struct conn *conn)
@@ -446,7 +462,8 @@ void conn_flush(struct conn *conn)
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
-void conn_receive(struct conn *conn)
+/* Returns true if so much has arrived that more is likely to follow. */
+static bool receive_once(struct conn *conn)
 {
     size_t capacity;
     uint8_t *at = zmtp_receive_buffer(&conn->zmtp, &capacity);
@@ -460,6 +477,16 @@ void conn_receive(struct conn *conn)
     } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
         conn->ended = true;
     }
+    return size >= LARGE_READ_BYTES;
+}
+
+/* If a program has many handles, each should finish a large reply before the next one begins, so
+ * that they use the same memory in turn. */
+void conn_receive(struct conn *conn)
+{
+    int reads = conn->socket->loop == NULL ? CLIENT_READS_MAX : 1;
+    while (receive_once(conn) && --reads > 0)
+        continue;
 }
 
 enum err conn_next(struct conn *conn, struct zmtp_message *message)
@@ -548,6 +575,8 @@ static void conn_begin_handshake(struct conn *conn)
     int on = 1;
     setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* fails for ipc:// */
     zmtp_open(&conn->zmtp, options, keys, socket->owner);
+    if (socket->is_background)
+        zmtp_handshake_mark_background(&conn->zmtp);
     conn->state = CONN_OPEN;
     conn->motion = (struct motion){0};
     conn->began_ms = conn->heard_ms = conn->pinged_ms = clock_now_ms();

@@ -21,6 +21,10 @@ void zmtp_socket_keep_path(struct zmtp_socket *socket, uint64_t now_ms);
 /* Takes the descriptor of an accepted connection, and begins the handshake. */
 void conn_accept(struct zmtp_socket *socket, int fd);
 
+/* Call this before reading. Returns true if the first bytes of an accepted connection have moved it
+ * to the queue of handshakes that can wait; it is read when it has its turn there. */
+bool conn_defer_handshake(struct conn *conn);
+
 /* The handshake is complete. */
 void conn_set_up(struct conn *conn);
 
@@ -41,7 +45,7 @@ void conn_end(struct conn *conn, enum err err);
  * must end, because that is too much for its group. */
 bool conn_count_incomplete(struct conn *conn);
 
-/* Reads from the descriptor once. */
+/* Reads from the descriptor once, or a few times if the socket has no loop. */
 void conn_receive(struct conn *conn);
 
 /* As zmtp_next; also sends what the protocol itself has to reply. */

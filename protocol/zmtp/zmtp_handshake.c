@@ -5,6 +5,8 @@
 
 enum {
     SIGNATURE_SIZE = 10,
+    BACKGROUND_AT = 1, /* in the padding of the signature, which other implementations ignore */
+    BACKGROUND_MARK = 'B',
     VERSION_AT = 10,
     MECHANISM_AT = 12,
     MECHANISM_SIZE = 20,
@@ -26,6 +28,17 @@ void zmtp_handshake_greet(struct zmtp *zmtp)
     save_mechanism(zmtp, greeting + MECHANISM_AT);
     greeting[SERVER_AT] = zmtp->secure && zmtp->options->listens;
     bytes_append(&zmtp->out, greeting, sizeof greeting);
+}
+
+void zmtp_handshake_mark_background(struct zmtp *zmtp)
+{
+    if (zmtp->out.size == ZMTP_GREETING_SIZE) /* otherwise there was no memory for it */
+        zmtp->out.data[BACKGROUND_AT] = BACKGROUND_MARK;
+}
+
+bool zmtp_handshake_is_background(struct span in)
+{
+    return in.size > BACKGROUND_AT && in.data[BACKGROUND_AT] == BACKGROUND_MARK;
 }
 
 bool zmtp_handshake_may_be_greeting(struct span in)

@@ -9,6 +9,12 @@
 /* Writes our greeting. */
 void zmtp_handshake_greet(struct zmtp *zmtp);
 
+/* Marks the greeting, which must not have been sent yet, as that of a client that can wait. */
+void zmtp_handshake_mark_background(struct zmtp *zmtp);
+
+/* Returns true if these first bytes of a peer have that mark. */
+bool zmtp_handshake_is_background(struct span in);
+
 /* False as soon as these first bytes cannot become a greeting: a peer that speaks another protocol
  * may never send 64 of them. */
 bool zmtp_handshake_may_be_greeting(struct span in);

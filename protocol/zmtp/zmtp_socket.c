@@ -26,6 +26,8 @@ enum {
 
 static void receive(struct conn *conn)
 {
+    if (conn_defer_handshake(conn))
+        return;
     conn_set_ready(conn);
     conn_receive(conn);
 }
@@ -239,6 +241,12 @@ static uint32_t on_handshakes(void *owner)
     return drain_for_a_turn(socket, socket->handshakes, HANDSHAKE_EVENTS_MAX);
 }
 
+static uint32_t on_background(void *owner)
+{
+    struct zmtp_socket *socket = owner;
+    return drain_for_a_turn(socket, socket->background, HANDSHAKE_EVENTS_MAX);
+}
+
 static void on_timer(void *owner)
 {
     zmtp_socket_tick(owner);
@@ -260,7 +268,7 @@ enum err zmtp_socket_open(struct zmtp_socket *socket, const struct zmtp_socket_h
     assert(socket->handlers == NULL);
     *socket =
         (struct zmtp_socket){.handlers = handlers, .keys = keys, .owner = owner, .loop = loop};
-    socket->listener = socket->handshakes = -1;
+    socket->listener = socket->handshakes = socket->background = -1;
     socket->due_ms = UINT64_MAX;
     socket->ready_last = &socket->ready;
     socket->slots.soft =
@@ -278,9 +286,11 @@ enum err zmtp_socket_open(struct zmtp_socket *socket, const struct zmtp_socket_h
     if (keys == NULL || handlers->accept_options == NULL)
         return ERR_NONE;
     socket->handshakes = epoll_create1(EPOLL_CLOEXEC);
-    if (socket->handshakes < 0)
+    socket->background = epoll_create1(EPOLL_CLOEXEC);
+    if (socket->handshakes < 0 || socket->background < 0)
         return ERR_SYSTEM;
     loop_add_fd(loop, socket->handshakes, on_handshakes, socket);
+    loop_add_fd(loop, socket->background, on_background, socket);
     return ERR_NONE;
 }
 
@@ -309,6 +319,8 @@ void zmtp_socket_close(struct zmtp_socket *socket)
         close(socket->epoll);
     if (socket->handshakes >= 0)
         close(socket->handshakes);
+    if (socket->background >= 0)
+        close(socket->background);
     bytes_close(&socket->slots);
     *socket = (struct zmtp_socket){0};
 }
@@ -317,7 +329,7 @@ void zmtp_socket_close(struct zmtp_socket *socket)
 
 /* The listener of a socket, and the connections that it accepts. */
 
-enum { ACCEPT_MAX = 64, PAUSE_MS = 1000, PATH_CHECK_MS = 1000 };
+enum { ACCEPT_MAX = 256, PAUSE_MS = 1000, PATH_CHECK_MS = 1000 };
 
 static bool watch_listener(struct zmtp_socket *socket)
 {

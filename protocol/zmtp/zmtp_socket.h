@@ -72,9 +72,10 @@ struct conn {
     bool is_silent; /* it is up, but the peer is taken for dead until it sends something */
     bool is_ready, needs_flush, is_paused;
     bool is_quiet, is_timed;
-    bool is_arriving; /* a message has arrived in part */
-    bool was_cut;     /* it last ended in that state */
-    uint8_t flags;    /* the owner's */
+    bool is_background; /* it was accepted, and its handshake can wait for others */
+    bool is_arriving;   /* a message has arrived in part */
+    bool was_cut;       /* it last ended in that state */
+    uint8_t flags;      /* the owner's */
     struct conn *next_ready, **ready_link, *next_to_flush, **flush_link;
     size_t waiting;           /* bytes to be sent, as of the last flush or conn_flush_later */
     size_t kept;              /* capacity of its buffers, as counted in the socket */
@@ -129,6 +130,9 @@ struct zmtp_socket {
     /* A second epoll, for accepted connections in their CURVE handshake. Few of them are handled in
      * each turn, so that a fleet that connects does not delay requests. -1: none. */
     int handshakes;
+    /* A third one, for those whose greeting says that they can wait. -1: none. */
+    int background;
+    bool is_background; /* set by an owner whose own greetings are to say so */
     /* Set by an owner that has other peers to use while it waits for the greeting of one. A single
      * endpoint may be a load balancer, at which a new connection reaches another peer. */
     bool is_patient;

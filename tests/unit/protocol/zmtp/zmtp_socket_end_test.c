@@ -134,6 +134,31 @@ TEST(who_does_not_finish_the_handshake_is_closed)
     party_close(&party);
 }
 
+TEST(a_handshake_that_can_wait_does_not_hold_up_another)
+{
+    static struct party listener, watcher, writer;
+    listener = watcher = writer = party_new();
+    party_open(&listener, true);
+    party_listen(&listener, "tcp://127.0.0.1:*");
+    party_open(&watcher, true);
+    party_open(&writer, true);
+    uint32_t last = --listener.loop.source_count; /* as if its queue were endless */
+    CHECK(listener.loop.sources[last].fd == listener.socket.background);
+    watcher.socket.is_background = true;
+    party_call(&watcher, listener.endpoint, &listener);
+    UNTIL(watcher.conn.zmtp.step == ZMTP_HANDSHAKE);
+    party_call(&writer, listener.endpoint, &listener);
+    UNTIL(writer.conn.up);
+    CHECK(!watcher.conn.up && listener.ups == 1);
+    listener.loop.source_count++;
+    UNTIL(watcher.conn.up);
+    say_text(&watcher.conn, "hello");
+    UNTIL(listener.messages == 1);
+    party_close(&writer);
+    party_close(&watcher);
+    party_close(&listener);
+}
+
 TEST(who_does_not_answer_a_call_is_called_again)
 {
     struct party party = party_new();

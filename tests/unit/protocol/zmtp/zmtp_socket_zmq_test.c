@@ -172,6 +172,7 @@ static void call_who_listens(bool secure, const char *endpoint)
         wear_keys(&other, &server.keys, NULL);
     CHECK(zmq_bind(other.socket, endpoint) == 0);
     CHECK(zmq_getsockopt(other.socket, ZMQ_LAST_ENDPOINT, bound, &size) == 0);
+    party.socket.is_background = secure; /* libzmq must ignore the mark */
     party_call(&party, bound, &server);
     UNTIL(party.conn.up);
     speak_both_ways(&party, &party.conn, &other);
