@@ -258,7 +258,7 @@ void home_begin(struct ca *ca)
 {
     if (ca->home.is_on || ca->last_number != 0 || ca->follows != NULL || ca->options.spread)
         return;
-    ca->home.is_on = true;
+    ca->home.is_on = ca->socket.is_background = true;
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
         home_close(ca, slot);
     begin_search(ca);
@@ -269,7 +269,7 @@ void home_end(struct ca *ca)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count && ca->home.is_on; slot++)
         open_node(ca, slot, clock_now_ms());
-    ca->home.is_on = false;
+    ca->home.is_on = ca->socket.is_background = false;
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
