@@ -198,9 +198,9 @@ void curve_send_hello(struct curve *curve, struct bytes *out)
     uint8_t nonce[NONCE_SIZE], *at = begin_command(out, "HELLO", HELLO_SIZE);
     assert(!curve->server && curve->step == CURVE_HELLO);
     crypto_box_keypair(curve->short_public, curve->short_secret);
-    /* If the server key is not valid, no peer knows the random secret, and so none can reply. */
-    if (crypto_box_beforenm(curve->shared, curve->peer_key, curve->short_secret) != 0)
-        random_fill(curve->shared, sizeof curve->shared);
+    bool is_valid = crypto_box_beforenm(curve->shared, curve->peer_key, curve->short_secret) == 0;
+    if (!is_valid)
+        random_fill(curve->shared, sizeof curve->shared); /* so that no WELCOME is accepted */
     curve->step = CURVE_WELCOME;
     if (at == NULL)
         return;
@@ -208,6 +208,8 @@ void curve_send_hello(struct curve *curve, struct bytes *out)
     memcpy(at + HELLO_KEY, curve->short_public, KEY_SIZE);
     save_nonce(at + HELLO_NONCE, ++curve->sent);
     make_nonce(nonce, "CurveZMQHELLO---", at + HELLO_NONCE);
+    if (!is_valid)
+        return; /* the server will reject a box of zeros */
     int rc = crypto_box_easy_afternm(at + HELLO_BOX, zeros, sizeof zeros, nonce, curve->shared);
     assert(rc == 0);
 }
