@@ -51,6 +51,7 @@ enum err page_decoder_read(const struct message_watch_page *reply, struct bytes 
     /* The code of an error is never a valid size. */
     if (zstd.decompress(output, size, reply->encoded.data, reply->encoded.size) != size)
         return ERR_BAD_MESSAGE;
+    buffer->size += size;
     *changes = SPAN(output, size);
     return ERR_NONE;
 }

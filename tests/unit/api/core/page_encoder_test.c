@@ -20,6 +20,7 @@ static enum err decode(const struct message_watch_page *page, size_t size)
     struct span changes;
     TRY(page_decoder_read(page, &buffer, &changes));
     CHECK(span_equal(changes, SPAN(input, size)));
+    CHECK(page->encoding.size == 0 || buffer.size == size); /* so a page can take the buffer */
     return ERR_NONE;
 }
 
