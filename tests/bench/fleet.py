@@ -7,9 +7,10 @@ and 250 watchers share a process. In these rows, 2000 watchers, each with its ow
   delivery  the cold start, and `publish --wait-for` of one more line in each file, beside nginx and etcd; the bytes
             sent, and the peak memory of a node. nginx serves the files compressed beforehand, and sends the update
             over open connections. Its clients do not decompress them.
-            Also the slowest put of a client that stays connected, and of one that connects for each put. The latter
-            is repeated after all nodes were stopped for a second, from the moment that one logs its election until
-            all watchers have confirmed another change.
+            No other client writes during these comparisons. Both events are repeated on another cluster with two
+            writers, for the bytes, the memory, and the slowest put of a client that stays connected and of one that
+            connects for each put. The latter is repeated after all nodes were stopped for a second, from the moment
+            that one logs its election until all watchers have confirmed another change.
   catch-up  the peak memory of a node in a cold start, while one node catches up over 500,000 changes
   idle      the bytes sent to a watcher while nothing changes
   growth    both events of `delivery` with 10,000 watchers against 1000, and the peak memory of a node

@@ -17,6 +17,7 @@ from kit.releases import LEVEL, start_with
 
 NAMES_PER_COMMAND = 50
 DOWN_S = 1  # how long all nodes are stopped in a restart
+REST_S = 2  # before a change, because a watcher reports at most once a second
 ELECTED = "role=leader"
 
 
@@ -129,10 +130,13 @@ class Fleet:
             writer.skip_first()
         return Meter(self.pids())
 
-    def end_event(self, meter: Meter, version: int) -> Event:
+    def check_version(self, version: int) -> None:
         assert self.watchers
-        usage = meter.read(self.pids())
         harness.check(self.watchers.have(version), "the rollout was confirmed before all watchers had the files")
+
+    def end_event(self, meter: Meter, version: int) -> Event:
+        usage = meter.read(self.pids())
+        self.check_version(version)
         return Event(usage, *(writer.finish() for writer in self.writers))
 
     def start_watchers(self) -> None:
@@ -159,10 +163,22 @@ class Fleet:
         self.wait_rollout(self.published)
         return self.end_event(meter, 0)
 
-    def change(self) -> Event:
-        time.sleep(2)  # a watcher reports at most once a second
-        meter = self.begin_event()
+    def publish_second(self) -> None:
         self.command("publish", self.files / "1", PREFIX, "--wait-for", "w*", *self.wait_flags())
+
+    def update(self) -> Usage:
+        """A change without other clients."""
+        time.sleep(REST_S)
+        meter = Meter(self.pids())
+        self.publish_second()
+        usage = meter.read(self.pids())
+        self.check_version(1)
+        return usage
+
+    def change(self) -> Event:
+        time.sleep(REST_S)
+        meter = self.begin_event()
+        self.publish_second()
         return self.end_event(meter, 1)
 
     def count_elections(self) -> int:

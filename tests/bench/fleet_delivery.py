@@ -37,7 +37,7 @@ def measure_events(fleet: Fleet) -> Delivery:
     events = []
     for name, action in zip(EVENTS, (fleet.cold_start, fleet.change)):
         events.append(event := action())
-        print_usage("%d watchers, %s" % (fleet.count, name), event.usage, fleet.count)
+        print_usage("%d watchers and 2 writers, %s" % (fleet.count, name), event.usage, fleet.count)
         print("    slowest put: %.2f s if connected, %.2f s if connecting; peaks of the nodes: %s" % (
             event.connected_put_s, event.connecting_put_s, list_mb(fleet.peaks_mb())), flush=True)
     return Delivery(events[0], events[1], fleet.peaks_mb())
@@ -49,6 +49,17 @@ def measure_with_restart(run: Run, count: int) -> Delivery:
     print("  restart of all nodes: a leader after %.2f s, all watchers back after %.2f s; slowest put %.2f s" % restart,
           flush=True)
     return events._replace(restart=restart)
+
+
+def measure_alone(run: Run, count: int) -> list[Usage]:
+    """No other client writes meanwhile, as with the controls."""
+    with run.fleet(count) as fleet:
+        usages = [fleet.join()]
+        fleet.check_version(0)
+        usages.append(fleet.update())
+    for name, usage in zip(EVENTS, usages):
+        print_usage("%d watchers, %s" % (count, name), usage, count)
+    return usages
 
 
 def measure_nginx(run: Run, count: int) -> list[Usage]:
@@ -72,8 +83,8 @@ def measure_etcd(run: Run, count: int) -> list[Usage]:
 
 
 def show_ratios(run: Run, results: dict[str, list[Any]]) -> None:
-    cold = [turn.cold.usage.seconds for turn in results["changeagent"]]
-    change = [turn.change.usage.seconds for turn in results["changeagent"]]
+    cold = [turn[0].seconds for turn in results["changeagent"]]
+    change = [turn[1].seconds for turn in results["changeagent"]]
     if "nginx" in results:
         run.compare("cold start, against nginx", cold, [turn[0].seconds for turn in results["nginx"]], (0.75, 0.5))
         run.compare("a line in each file, against nginx on open connections", change,
@@ -101,13 +112,14 @@ def delivery(run: Run) -> None:
     print("%d watchers of the C library, on the same %d processors as the nodes" % (count, PROCESSORS))
     print("%d files, %d bytes; zstd -3 shrinks them %.2f times" % (
         fleet_files.COUNT, len(content), fleet_files.zstd_ratio(content)), flush=True)
-    measures: dict[str, Callable[[], Any]] = {"changeagent": lambda: measure_with_restart(run, count)}
+    measures: dict[str, Callable[[], Any]] = {"with writers": lambda: measure_with_restart(run, count),
+                                              "changeagent": lambda: measure_alone(run, count)}
     if "nginx" in run.options.controls:
         measures.update(nginx=lambda: measure_nginx(run, count))
     if "etcd" in run.options.controls:
         measures.update(etcd=lambda: measure_etcd(run, count))
     results = run.take_turns(measures)
-    turns: list[Delivery] = results["changeagent"]
+    turns: list[Delivery] = results["with writers"]
     show_ratios(run, results)
     show_slowest_puts(run, turns)
     run.show("bytes sent per watcher for the added lines", max(turn.change.usage.sent for turn in turns) / count / 1e6,

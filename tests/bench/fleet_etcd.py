@@ -1,7 +1,7 @@
 """The second control: three members of etcd deliver the same files over TLS, with a range and a watch for each client.
 
-etcd has less to do than changeagent: its clients have no certificates and confirm nothing, its members talk to each
-other without TLS, and no other client writes meanwhile."""
+etcd has less to do than changeagent: its clients have no certificates and confirm nothing, and its members talk to
+each other without TLS."""
 import base64
 import json
 import urllib.request
