@@ -225,7 +225,7 @@ static void on_flush(void *owner)
     downloads_start_due(api);
     interest_raise(api);
     deletions_flush(api);
-    writes_flush(api);
+    writes_end_turn(api);
     admin_flush(api);
 }
 
@@ -298,6 +298,7 @@ static enum err api_open(void *owner)
     hello_open(api);
     api->write_queues.ticket = random_u64() / 2;
     read_barrier_open(api);
+    writes_open(api);
     ack_all_open(api);
     downloads_open(api);
     subscriptions_open(api);

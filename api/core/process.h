@@ -159,6 +159,14 @@ struct api_counters {
     struct latency write_latency; /* from the arrival of a write until its outcome is applied */
 };
 
+/* Reports of watchers that wait in `proposals`; see writes_end_turn. */
+struct report_batch {
+    uint64_t connection; /* of the last report */
+    size_t bytes;        /* of the proposals that may wait */
+    uint64_t pause_ms, until_ms;
+    uint32_t timer;
+};
+
 struct api {
     struct service_base base;
     const char *listen, *stream, *keyed_listen, *keyed_stream, *key_file;
@@ -204,6 +212,7 @@ struct api {
     uint64_t topic_warning_ms, stream_warning_ms; /* these warnings are not repeated until then */
     struct process_counters consensus_counters, storage_counters;
     struct reply_texts texts;
+    struct report_batch report_batch;
     struct bytes proposals;   /* sent at the end of the turn */
     uint64_t log_now_ms;      /* when state.log_now was reported */
     uint64_t clock_now;       /* the clocks of a majority, as last reported; 0: never */

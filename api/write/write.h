@@ -23,7 +23,9 @@ void writes_propose_held(struct api *api); /* the retry that waits for a lookup,
 void writes_propose_again(struct api *api);
 void writes_give_up_all(struct api *api, const char *detail); /* this node, from the cluster */
 void writes_expire(struct api *api);
-void writes_flush(struct api *api); /* sends the proposals of this turn */
+void writes_flush(struct api *api);    /* sends all proposals */
+void writes_end_turn(struct api *api); /* the same, but reports of watchers may wait briefly */
+void writes_open(struct api *api);
 
 /* ---- writer_names.c -------------------------------------------------------------------------- */
 

@@ -13,6 +13,7 @@
 #include "protocol/tables/consumers.h"
 
 enum { PROPOSE_BYTES_MAX = 1 << 20, LARGE_RECORD_BYTES = 1024 };
+enum { BATCH_PAUSE_MIN_MS = 4, BATCH_PAUSE_STEP_MS = 2, BATCH_PAUSE_MAX_MS = 80 };
 
 static struct pending_writes *table_of(struct api *api, const struct pending_write *write)
 {
@@ -36,6 +37,16 @@ void writes_refuse_all(struct api *api, struct pending_write *write, enum err er
 
 /* ---- proposals ------------------------------------------------------------------------------- */
 
+/* The pause grows while reports keep arriving, so a small fleet is hardly delayed. */
+static void end_batch(struct report_batch *batch, uint64_t now_ms)
+{
+    bool continues = now_ms < batch->until_ms + BATCH_PAUSE_MAX_MS;
+    batch->pause_ms = continues ? min_u64(batch->pause_ms + BATCH_PAUSE_STEP_MS, BATCH_PAUSE_MAX_MS)
+                                : BATCH_PAUSE_MIN_MS;
+    batch->until_ms = now_ms + batch->pause_ms;
+    batch->bytes = 0;
+}
+
 static void send_proposals(struct api *api)
 {
     struct message message = {.type = MESSAGE_PROPOSE};
@@ -45,6 +56,24 @@ static void send_proposals(struct api *api)
     if (err != ERR_NONE) /* they are proposed again when consensus is back */
         log_warn("propose_failed", kv_err(err));
     bytes_clear(&api->proposals);
+    if (api->report_batch.bytes > 0)
+        end_batch(&api->report_batch, api->base.loop.now_ms);
+}
+
+static bool is_report_of_watcher(struct span record)
+{
+    struct entry entry;
+    struct consumer_report report;
+    return entry_kind_of(record) == ENTRY_CONSUMER && entry_decode(record, &entry) == ERR_NONE &&
+           consumer_reports_parse(entry.body, &report) == ERR_NONE && report.prefix.data != NULL;
+}
+
+/* A client that sends one report after another is not slowed down. */
+static void add_to_batch(struct report_batch *batch, uint64_t connection, struct span report)
+{
+    if (connection != batch->connection)
+        batch->bytes += report.size;
+    batch->connection = connection;
 }
 
 /* The reply to `ack` = `sent`: there is no id yet. */
@@ -71,6 +100,8 @@ void writes_propose(struct api *api, struct pending_write *write)
     if (api->proposals.size > 0 && api->proposals.size + record.size > PROPOSE_BYTES_MAX)
         send_proposals(api);
     bytes_append_span(&api->proposals, record);
+    if (!write->until_sent && is_report_of_watcher(record))
+        add_to_batch(&api->report_batch, write->connection, record);
     write->copies++;
     write->needs_copy = false;
     if (write->until_sent)
@@ -96,6 +127,28 @@ void writes_flush(struct api *api)
 {
     if (api->proposals.size > 0)
         send_proposals(api);
+}
+
+/* A round of Raft costs far more than the report in it, and a fleet confirms a change one watcher
+ * at a time. So reports that closely follow others wait for more, or for any other write. */
+void writes_end_turn(struct api *api)
+{
+    const struct report_batch *batch = &api->report_batch;
+    uint64_t wait_ms = sub_or_zero(batch->until_ms, api->base.loop.now_ms);
+    if (batch->bytes > 0 && batch->bytes == api->proposals.size && wait_ms > 0)
+        loop_move_timer(&api->base.loop, batch->timer, wait_ms);
+    else
+        writes_flush(api);
+}
+
+/* The turn of the loop that this timer causes ends by sending the batch. */
+static void on_batch_due(void *owner)
+{
+}
+
+void writes_open(struct api *api)
+{
+    api->report_batch.timer = loop_add_timer(&api->base.loop, 0, 0, on_batch_due, api);
 }
 
 /* ---- quotas ---------------------------------------------------------------------------------- */

@@ -1,6 +1,7 @@
-/* writes_test.c - when the retry of a pending write is proposed. */
+/* writes_test.c - when a retry, or the report of a watcher, is proposed. */
 #include "api/write/write.h"
 
+#include "protocol/tables/consumer_reports.h"
 #include "tests/kit/test.h"
 
 static const uint8_t txid[TXID_SIZE] = {7};
@@ -35,6 +36,49 @@ TEST(a_retry_is_proposed_if_one_copy_was_lost_and_the_next_one_failed)
     CHECK(send_put(api, 3));
     CHECK(!send_put(api, 4));
     pending_writes_close(&api->pending_writes);
+    bytes_close(&api->proposals);
+    bytes_free(api);
+}
+
+/* Returns true if the report still waits at the end of the turn. One without a prefix is that of a
+ * consumer, not of a watcher. */
+static bool report_waits(struct api *api, uint64_t connection, struct span prefix)
+{
+    SCOPED(bytes) body = {0};
+    struct pending_write write = {.connection = connection};
+    const struct consumer_report report = {.name = SPAN_TEXT("web"),
+                                           .history = SPAN_TEXT("0123456789abcdef"),
+                                           .hold_s = CONSUMER_UNCHANGED,
+                                           .prefix = prefix};
+    consumer_reports_encode(&report, &body);
+    entry_encode(&(struct entry){.kind = ENTRY_CONSUMER, .body = bytes_span(&body)}, &write.record);
+    writes_propose(api, &write);
+    bytes_close(&write.record);
+    writes_end_turn(api);
+    return api->proposals.size > 0;
+}
+
+TEST(only_reports_of_different_watchers_wait_for_each_other)
+{
+    const struct span prefix = SPAN_TEXT("app/");
+    struct api *api = bytes_zeroed(1, sizeof *api);
+    api->base.loop.now_ms = 1000;
+    writes_open(api);
+    CHECK(!report_waits(api, 1, prefix));
+    CHECK(report_waits(api, 2, prefix));
+    CHECK(!report_waits(api, 2, prefix));
+    CHECK(report_waits(api, 3, prefix));
+    CHECK(!report_waits(api, 4, (struct span){0}));
+    for (uint64_t connection = 5; connection < 100; connection++) {
+        CHECK(report_waits(api, connection, prefix));
+        CHECK(api->report_batch.until_ms <= api->base.loop.now_ms + 80);
+        api->base.loop.now_ms = api->report_batch.until_ms;
+        writes_end_turn(api);
+        CHECK(api->proposals.size == 0);
+    }
+    api->base.loop.now_ms += 1000;
+    CHECK(!report_waits(api, 1, prefix));
+    CHECK(api->report_batch.until_ms < api->base.loop.now_ms + 10);
     bytes_close(&api->proposals);
     bytes_free(api);
 }
