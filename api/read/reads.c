@@ -436,6 +436,14 @@ static bool is_ahead(const struct api *api, const struct pending_read *pending)
     return read_barrier_is_done(api, pending) && pending->query.read.since > api->state.last_id;
 }
 
+/* A restored node has the history of its backup until it has a leader. A watch that it has accepted
+ * in that time waits for a position that may never come, and must be sent again. */
+static bool has_lost_history(const struct api *api, const struct pending_read *pending)
+{
+    return pending->verb == MESSAGE_WATCH_KEYS && pending->query.wait_for_id > 0 &&
+           pending->query.watch.history != api->state.history;
+}
+
 void reads_wake(struct api *api)
 {
     struct pending_read *pending;
@@ -443,7 +451,9 @@ void reads_wake(struct api *api)
     for (uint32_t i = 0; (pending = pending_reads_next_busy(&api->pending_reads, &i)) != NULL;) {
         if (pending->is_held && api->state.holds_back)
             continue;
-        if (pending->state == PENDING_READ_BARRIER && is_applied(api, pending))
+        if (pending->state == PENDING_READ_BARRIER && has_lost_history(api, pending))
+            reply_fail_read(api, pending, ERR_NOT_READY, "a new history has begun");
+        else if (pending->state == PENDING_READ_BARRIER && is_applied(api, pending))
             continue_read(api, pending);
         else if (pending->state == PENDING_READ_BARRIER && is_ahead(api, pending))
             reply_fail_read(api, pending, ERR_AHEAD, NULL);
@@ -479,7 +489,8 @@ static void expire(struct api *api, struct pending_read *pending)
     if (pending->is_held) {
         key_reads_reply_held(api, pending);
     } else if (pending->state == PENDING_READ_BARRIER) {
-        if (!is_applied(api, pending)) /* otherwise reads_wake continues it in this turn */
+        /* Otherwise, reads_wake deals with it in this turn. */
+        if (!is_applied(api, pending) && !has_lost_history(api, pending))
             give_up_barrier(api, pending);
     } else if (pending->verb == MESSAGE_STATUS) {
         status_reply(api, pending);

@@ -1,13 +1,18 @@
 """The steps of a watch, at the level of the protocol."""
 import os
+import re
 import shutil
+import signal
 
 import msgpack
 import zmq
 from kit.backups import backup, restored
+from kit.commands import CHANGEAGENTD
 from kit.disks import Filler
+from kit.files import text_of
 from kit.harness import check, context, long_only, status, wait_for, wait_leader
 from kit.keys import Model, Watcher, expect, node_and_model, request, rows_of_keys, set_settings, trim, try_put
+from kit.members import make_node
 
 
 def test_a_watch_that_returns_after_a_trim_gets_only_the_difference(sandbox):
@@ -95,6 +100,32 @@ def test_a_watch_continues_after_a_restore_unless_it_was_ahead(sandbox):
     check(request(stranger, "watch_keys", **behind.position)["error"] == "E_HISTORY", "another cluster is accepted")
     for fields in {"cursor": "ca1.x"}, {"resume": b"x"}, {"prefix": "p" * 1025}:
         check(request(new, "watch_keys", **fields)["verb"] == "failed", "%r is accepted" % fields)
+
+
+def test_a_watch_is_not_ahead_of_a_node_that_has_yet_to_apply_its_restore(sandbox):
+    cluster, node, model = node_and_model(sandbox)
+    watcher, directory = Watcher(""), os.path.join(sandbox.dir, "backup")
+    model.put(node, [("a", b"1")])
+    backup(node, directory)
+    model.put(node, [("lost", b"1")])
+    watcher.sync(node)
+    new = make_node(cluster, "r1")
+    sandbox.run([CHANGEAGENTD, "--config", new.config, "--restore", directory], stdout=new.log, stderr=new.log)
+    started = r"(?s)child_started child=consensus pid=(\d+).*child_ready child=consensus"
+    consensus = int(wait_for("consensus", 30, lambda: re.search(started, text_of(new.log)), every=0.0001)[1])
+    os.kill(consensus, signal.SIGSTOP)  # nearly always before it has a leader
+    wait_for("the state of the backup", 30, lambda: (status(new) or {}).get("last_id"), every=0.01)
+    with context.socket(zmq.DEALER) as client:
+        client.linger, client.rcvtimeo = 0, 30000
+        client.connect(new.places()["api"])
+        for number, fields in enumerate(({"verb": "watch_keys", **watcher.position}, {"verb": "hello"}), 1):
+            client.send(msgpack.packb(dict(fields, req=number)))
+        replies = [msgpack.unpackb(client.recv())]
+        os.kill(consensus, signal.SIGCONT)
+        replies.append(msgpack.unpackb(client.recv()))
+    reply = next(each for each in replies if each["req"] == 1)
+    check(reply.get("retryable") or reply.get("reset"), reply)
+    check(watcher.sync(new) == model.state(1), "%r" % vars(watcher))
 
 
 def test_a_node_without_a_leader_serves_a_stale_watch(sandbox):
