@@ -280,16 +280,23 @@ static enum ca_code put_changes(struct ca *ca, const char *prefix, uint64_t plan
     return result->error.code;
 }
 
-/* Writes the lists from `first` on that fit into one put, and returns their number. */
+/* The cluster's settings may allow less than CHANGES_PER_PUT. Returns true if a put that has failed
+ * is worth repeating with the lowered `most`. */
+static bool shrink_puts(const struct ca_error *error, uint32_t *most)
+{
+    *most /= 2;
+    return *most > 0 && strcmp(error->name, err_name(ERR_LIMIT)) == 0;
+}
+
+/* Writes up to `most` lists from `first` on that fit into one put, and returns their number. */
 static uint32_t put_some_lists(struct ca *ca, const char *prefix,
                                const struct release_action *action, const struct bytes *lists,
-                               uint32_t first, struct ca_result *result)
+                               uint32_t first, uint32_t most, struct ca_result *result)
 {
     char keys[CHANGES_PER_PUT][RELEASE_KEY_SIZE];
     struct change changes[CHANGES_PER_PUT];
     uint32_t count = 0;
-    for (size_t size = 0; count < CHANGES_PER_PUT && first + count < action->plan.list_count;
-         count++) {
+    for (size_t size = 0; count < most && first + count < action->plan.list_count; count++) {
         size += lists[first + count].size;
         if (count > 0 && size > RELEASE_SLICE_BYTES)
             break;
@@ -310,8 +317,13 @@ static enum ca_code put_lists(struct ca *ca, const char *prefix,
     struct bytes *lists = bytes_zeroed(count, sizeof *lists);
     release_roster_encode_lists(&action->plan, lists);
     *result = (struct ca_result){0};
-    for (uint32_t done = 0; done < count && result->error.code == CA_OK;)
-        done += put_some_lists(ca, prefix, action, lists, done, result);
+    for (uint32_t done = 0, most = CHANGES_PER_PUT; done < count;) {
+        uint32_t sent = put_some_lists(ca, prefix, action, lists, done, most, result);
+        if (result->error.code == CA_OK)
+            done += sent;
+        else if (!shrink_puts(&result->error, &most))
+            break;
+    }
     for (uint32_t i = 0; i < count; i++)
         bytes_close(&lists[i]);
     bytes_free(lists);
@@ -375,18 +387,23 @@ static enum ca_code delete_keys(struct ca *ca, const char *prefix, key_writer *w
 {
     uint64_t left;
     *result = (struct ca_result){0};
-    if (count_keys(ca, prefix, write_key, &left) != CA_OK)
+    if (count_keys(ca, prefix, write_key, &left) != CA_OK) {
         result->error = *ca_last_error(ca);
-    while (result->error.code == CA_OK && left > 0) {
+        return result->error.code;
+    }
+    for (uint32_t most = CHANGES_PER_PUT; left > 0;) {
         char keys[CHANGES_PER_PUT][RELEASE_KEY_SIZE];
         struct change changes[CHANGES_PER_PUT];
         uint32_t count = 0;
-        for (; count < CHANGES_PER_PUT && left > 0; count++) {
-            write_key(prefix, --left, keys[count]);
+        for (; count < most && count < left; count++) {
+            write_key(prefix, left - 1 - count, keys[count]);
             changes[count] =
                 (struct change){.has_key = true, .key = SPAN_TEXT(keys[count]), .removes = true};
         }
-        put_changes(ca, prefix, plan_change, changes, count, result);
+        if (put_changes(ca, prefix, plan_change, changes, count, result) == CA_OK)
+            left -= count;
+        else if (!shrink_puts(&result->error, &most))
+            break;
     }
     return result->error.code;
 }

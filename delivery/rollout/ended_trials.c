@@ -2,9 +2,9 @@
 
 #include "common/clock.h"
 #include "common/string_table.h"
+#include "delivery/format/release_answer.h"
 #include "delivery/format/release_plan.h"
 #include "delivery/rollout/consumer_list.h"
-#include "delivery/rollout/release_lists.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 struct stored_plan {
     struct release_plan plan; /* empty if there is none */
     uint64_t change, written_ns;
-    bool is_known, is_open, has_read_lists;
+    bool is_known, is_open;
 };
 
 struct search {
@@ -68,6 +68,15 @@ static int compare_name(const void *name, const void *row)
     return strcmp(name, ((const struct ca_consumer_info *)row)->name);
 }
 
+/* The lists of a large release are deleted at its end, and may be trimmed from the log. They are
+ * not needed, because all its members store a flag before they switch. */
+static bool may_have_switched(const struct release_plan *plan,
+                              const struct ca_consumer_info *answer)
+{
+    uint64_t flags = answer->flags & (RELEASE_ANSWER_SWITCHING | RELEASE_ANSWER_BACK);
+    return plan->list_count == 0 || flags == RELEASE_ANSWER_SWITCHING;
+}
+
 /* This also finds a canary whose report of the trial has not arrived, or that sends none. */
 static enum ca_code mark_unanswered(struct search *search, const struct stored_plan *stored,
                                     struct ca_consumer_info *info)
@@ -83,21 +92,10 @@ static enum ca_code mark_unanswered(struct search *search, const struct stored_p
     snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, info->name);
     const struct ca_consumer_info *answer =
         bsearch(name, all->at, all->count, sizeof *all->at, compare_name);
-    if (answer != NULL && max_u64(answer->position, answer->failed_at) < stored->change)
+    if (answer != NULL && max_u64(answer->position, answer->failed_at) < stored->change &&
+        may_have_switched(&stored->plan, answer))
         info->flags |= CA_REPORT_REVERTING;
     return CA_OK;
-}
-
-static enum ca_code mark_member(struct search *search, struct stored_plan *stored,
-                                struct ca_consumer_info *info)
-{
-    enum ca_code code = stored->has_read_lists ? CA_OK
-                                               : release_lists_read(search->ca, info->prefix,
-                                                                    stored->change, &stored->plan);
-    stored->has_read_lists = true;
-    if (code != CA_OK || !release_plan_is_member(&stored->plan, info->name))
-        return code;
-    return mark_unanswered(search, stored, info);
 }
 
 static enum ca_code examine(struct search *search, struct ca_consumer_info *info)
@@ -108,8 +106,9 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
         return code;
     if ((info->flags & CA_REPORT_TRYING) != 0)
         info->flags |= CA_REPORT_REVERTING;
-    else if (stored->plan.state == RELEASE_ABORTED && info->acked < stored->written_ns)
-        return mark_member(search, stored, info);
+    else if (stored->plan.state == RELEASE_ABORTED && info->acked < stored->written_ns &&
+             (stored->plan.list_count > 0 || release_plan_is_member(&stored->plan, info->name)))
+        return mark_unanswered(search, stored, info);
     return CA_OK;
 }
 
