@@ -10,6 +10,7 @@
 #include "delivery/release/release_log.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { REPLY_BYTES = 1 << 20 };
 
@@ -73,17 +74,26 @@ static void write_members(struct json_out *json, const struct release *release)
     json_out_end(json, '}');
 }
 
-static void write_return(struct json_out *json, const struct release_plan *plan,
-                         const struct release_report *report)
+/* Returns NULL unless the release is aborted, and the machine may have switched. */
+static const char *name_return(const struct release_plan *plan, const struct release_report *report)
 {
-    static const char *const names[] = {[RELEASE_RETURN_PENDING] = "not_back",
+    static const char *const names[] = {[RELEASE_RETURN_NEEDLESS] = NULL,
+                                        [RELEASE_RETURN_PENDING] = "not_back",
                                         [RELEASE_RETURN_HEALTHY] = "back",
                                         [RELEASE_RETURN_UNHEALTHY] = "unhealthy",
                                         [RELEASE_RETURN_UNKNOWN] = "unknown"};
-    enum release_return where = release_rules_return(plan, report->name, report);
-    if (where != RELEASE_RETURN_NEEDLESS)
-        json_out_string(json, "revert", names[where]);
-    if (where == RELEASE_RETURN_UNHEALTHY && report->detail != NULL)
+    return plan->state == RELEASE_ABORTED ? names[release_rules_return(plan, report->name, report)]
+                                          : NULL;
+}
+
+static void write_return(struct json_out *json, const struct release_plan *plan,
+                         const struct release_report *report)
+{
+    const char *name = name_return(plan, report);
+    if (name != NULL)
+        json_out_string(json, "revert", name);
+    if (release_rules_return(plan, report->name, report) == RELEASE_RETURN_UNHEALTHY &&
+        report->detail != NULL)
         json_out_string(json, "reason", report->detail);
 }
 
@@ -108,23 +118,96 @@ static void write_machine(struct json_out *json, const struct release *release,
     json_out_end(json, '}');
 }
 
-/* The plan also names machines whose consumers have been removed since the call. */
-static void write_machines(struct json_out *json, const struct release *release)
+/* A row's `revert`, or else its `state`. Those that need attention come first. */
+static const char *const conditions[] = {
+    "failed", "unhealthy", "unknown", "not_back", "trying",  "checking",   "silent", "left_out",
+    "left",   "back",      "passed",  "ready",    "waiting", "unaffected", "idle"};
+
+struct row {
+    const char *name;
+    const struct release_report *report; /* NULL: its consumer has been removed since the call */
+    uint32_t condition, stage;
+};
+
+static struct release_report report_of(const struct row *row)
+{
+    struct release_report absent = {.state = ROLLOUT_BEHIND, .is_silent = true};
+    if (row->report != NULL)
+        return *row->report;
+    span_to_string(absent.name, sizeof absent.name, SPAN_TEXT(row->name));
+    return absent;
+}
+
+static struct row make_row(const struct release *release, const char *name,
+                           const struct release_report *known)
+{
+    struct row row = {name, known, 0, release_plan_stage_of(&release->plan, name)};
+    const struct release_report report = report_of(&row);
+    const char *condition = name_return(&release->plan, &report);
+    if (condition == NULL)
+        condition = release_machine_state(release, &report);
+    while (row.condition + 1 < COUNT_OF(conditions) &&
+           strcmp(conditions[row.condition], condition) != 0)
+        row.condition++;
+    return row;
+}
+
+/* Returns their number. */
+static size_t list_rows(const struct release *release, struct row *rows)
 {
     const struct release_plan *plan = &release->plan;
     const struct release_report **reports =
         release_rules_match(plan, release->reports, release->report_count);
-    json_out_begin(json, "machines", '[');
+    size_t count = 0;
     for (size_t i = 0; i < release->report_count; i++)
-        write_machine(json, release, &release->reports[i]);
-    for (size_t i = 0; i < plan->member_count; i++) {
-        struct release_report absent = {.state = ROLLOUT_BEHIND, .is_silent = true};
-        memcpy(absent.name, plan->members[i].name, sizeof absent.name);
+        rows[count++] = make_row(release, release->reports[i].name, &release->reports[i]);
+    for (size_t i = 0; i < plan->member_count; i++)
         if (reports[i] == NULL)
-            write_machine(json, release, &absent);
+            rows[count++] = make_row(release, plan->members[i].name, NULL);
+    bytes_free(reports);
+    return count;
+}
+
+static int compare_rows(const void *left, const void *right)
+{
+    const struct row *one = left, *other = right;
+    if (one->condition != other->condition)
+        return one->condition < other->condition ? -1 : 1;
+    if (one->stage != other->stage)
+        return one->stage < other->stage ? -1 : 1;
+    return strcmp(one->name, other->name);
+}
+
+static void write_counts(struct json_out *json, const struct row *rows, size_t count)
+{
+    uint64_t counts[COUNT_OF(conditions)] = {0};
+    for (size_t i = 0; i < count; i++)
+        counts[rows[i].condition]++;
+    json_out_begin(json, "counts", '{');
+    for (size_t i = 0; i < COUNT_OF(conditions); i++)
+        if (counts[i] > 0)
+            json_out_number(json, conditions[i], counts[i]);
+    json_out_end(json, '}');
+}
+
+static void write_machines(struct json_out *json, const struct release *release,
+                           const struct params *params)
+{
+    struct row *rows =
+        bytes_zeroed(release->report_count + release->plan.member_count + 1, sizeof *rows);
+    size_t count = list_rows(release, rows);
+    write_counts(json, rows, count);
+    if (params_has(params, PARAM_LIMIT)) {
+        qsort(rows, count, sizeof *rows, compare_rows);
+        count = min_u64(count, params_limit(params));
+    }
+    json_out_begin(json, "machines", '[');
+    for (size_t i = 0; i < count; i++) {
+        const struct release_report report = report_of(&rows[i]);
+        write_machine(json, release, &report);
     }
     json_out_end(json, ']');
-    bytes_free(reports);
+    bytes_free(rows);
 }
 
 static void write_release(struct json_out *json, const struct release *release, uint64_t now_ns)
@@ -138,7 +221,6 @@ static void write_release(struct json_out *json, const struct release *release, 
                         sub_or_zero(release_plan_ttl_s(&release->plan), publish.idle_s));
     if (release_is_open(release) && release->plan.state == RELEASE_RUNNING)
         write_members(json, release);
-    write_machines(json, release);
 }
 
 static bool read_status(struct http_request *request, struct reader *reader)
@@ -153,10 +235,12 @@ static bool read_status(struct http_request *request, struct reader *reader)
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');
     json_out_string(&json, "prefix", prefix);
-    if (release.has_plan)
+    if (release.has_plan) {
         write_release(&json, &release, ca_log_time(ca));
-    else
+        write_machines(&json, &release, &request->params);
+    } else {
         json_out_string(&json, "state", "none");
+    }
     json_out_end_line(&json, '}');
     return true;
 }

@@ -1,12 +1,14 @@
 """A release of more than 5,000 machines keeps them in lists beside its plan. Scripts answer for most of them."""
 import json
 import os
+import signal
 import subprocess
 from collections import Counter
 
 from kit.commands import CHANGEAGENT
 from kit.gateway import Gateway, call
 from kit.harness import Sandbox, check, long_only
+from kit.keys import trim
 from kit.releases import LEVEL7, older_programs
 from kit.scripted_machines import ScriptedMachines
 from kit.stages import Fleet, start_fleet, version
@@ -34,13 +36,17 @@ def start_release(fleet: Fleet, action: str) -> subprocess.Popen[bytes]:
 
 def test_a_large_release_is_approved_and_replaces_machines_that_go_away(sandbox: Sandbox) -> None:
     fleet, scripts = start(sandbox)
+    fleet.run("cluster", "config", "set", "limits.changes=10")  # fewer than the lists of one put
     fleet.finish(scripts.serve(fleet.start_publisher(V2, *flags("*.canary,approve,20%,100%"))), 0)
     check(len(scripts.lists()) == 50, "%d lists" % len(scripts.lists()))
     status = json.loads(fleet.release("status", "-o", "json").stdout)
     check([stage["machines"] for stage in status["stages"]] == [1, 1, 1001, 5002], status["stages"])
-    for view in status, call(Gateway(sandbox, [fleet.node]), "GET", "/release?prefix=app/"):
+    gateway = Gateway(sandbox, [fleet.node])
+    for view in status, call(gateway, "GET", "/release?prefix=app/"):
         states = Counter(row["state"] for row in view["machines"])
         check(states["waiting"] == 5001 and len(view["machines"]) == 5002, states)
+    view = call(gateway, "GET", "/release?prefix=app/&limit=3")
+    check([row["stage"] for row in view["machines"]] == [1, 3, 3] and view["counts"] == states, view["counts"])
     fleet.machines[1].check_reloads("v1")
 
     fleet.add("edge.late").start().check_reloads("v1")
@@ -53,6 +59,27 @@ def test_a_large_release_is_approved_and_replaces_machines_that_go_away(sandbox:
     fleet.check_published("v1", "v2")
     check(scripts.lists() == [], "the lists remain")
     check(max(map(len, fleet.log(fleet.plan_key))) < 6000, "a plan is large")
+
+
+def test_a_frozen_canary_is_behind_after_the_lists_of_its_release_are_trimmed(sandbox: Sandbox) -> None:
+    fleet, scripts = start(sandbox)
+    canary = fleet.machines[0]
+    (canary.home / "holds-reload-v2").touch()  # it has switched, but has not reported its trial
+    publisher = fleet.start_publisher(V2, *flags("*.canary,100%"))
+    scripts.answer_until(lambda: canary.noted("holds-reload"))
+    publisher.kill()
+    assert canary.process is not None
+    canary.process.send_signal(signal.SIGSTOP)
+    fleet.release("abort")
+    for _ in range(3):
+        fleet.run("put", "x", "--key", "other")
+    trim(fleet.node)
+    check(canary.files() == V2, "the canary has reverted")
+    check("1 of 2 has" in fleet.run("rollout", "1", "app/", code=4).stdout, "another number is behind")
+    (canary.home / "holds-reload-v2").unlink()
+    canary.process.send_signal(signal.SIGCONT)
+    fleet.run("rollout", "1", "app/", "--wait", "1m")
+    check(canary.files() == V1, "the canary has not reverted")
 
 
 @long_only

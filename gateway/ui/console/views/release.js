@@ -10,7 +10,6 @@ import { releaseKeys } from "../published.js";
 import { badge, card, empty, facts, form, link, meter, notice, table, tableRow, time, whileBusy, writeErrorNotice } from "../widgets.js";
 
 const REFRESH_MS = 1000, MACHINES_SHOWN = 200, KEYS_PAGE = 20, RELEASES_PAGE = 10;
-// In the order in which machines are listed.
 const MACHINE_TONES = {
   failed: "bad", unhealthy: "bad", unknown: "warn", not_back: "warn", trying: "warn", checking: "warn", silent: "warn", left_out: "warn",
   left: "plain", back: "good", passed: "good", ready: "good", waiting: "plain", unaffected: "plain",
@@ -18,8 +17,6 @@ const MACHINE_TONES = {
 
 const isOpen = ({ state }) => state === "calling" || state === "running";
 const stateName = state => state.replace("_", " ");
-const machinesOf = ({ machines = [] }) => machines.map(machine => ({ ...machine, state: machine.revert ?? machine.state }));
-const amountIn = (machines, state) => machines.filter(machine => machine.state === state).length;
 
 // The user pastes the command into a shell, and any client that may publish can choose the prefix.
 const shellWord = word => /^[\w./][\w./:@+-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
@@ -48,8 +45,8 @@ function nextStep(release) {
 }
 
 function summary(release) {
-  const { prefix, id, message, reason, writerName, began, written, bakeS, atOnce, idleS, expiresS } = release;
-  const machines = machinesOf(release), states = Object.keys(MACHINE_TONES).filter(state => amountIn(machines, state) > 0);
+  const { prefix, id, message, reason, writerName, began, written, bakeS, atOnce, idleS, expiresS, counts = {} } = release;
+  const states = Object.keys(MACHINE_TONES).filter(state => counts[state] > 0);
   return h("section.card.stack",
     h("div.bar", { role: "status" },
       h("h2", message ? h("bdi", message) : ["Release of ", h("span.mono", shownName(prefix))]), releaseBadge(release)),
@@ -66,7 +63,7 @@ function summary(release) {
       "Bake time": duration(bakeS),
       "Rounds": atOnce && `${atOnce} at once`,
       "Machines": states.length > 0 &&
-        h("span.tags", states.map(state => badge(MACHINE_TONES[state], `${number(amountIn(machines, state))} ${stateName(state)}`))),
+        h("span.tags", states.map(state => badge(MACHINE_TONES[state], `${number(counts[state])} ${stateName(state)}`))),
     }));
 }
 
@@ -99,12 +96,11 @@ const MACHINE_COLUMNS = [
     reason && h(MACHINE_TONES[state] === "bad" ? "span.toned.bad" : "span", reason) },
 ];
 
-function machineList(release) {
-  const machines = machinesOf(release);
-  const states = Object.keys(MACHINE_TONES), rank = ({ state }) => states.includes(state) ? states.indexOf(state) : states.length;
-  const shown = [...machines].sort((a, b) => rank(a) - rank(b) || a.stage - b.stage).slice(0, MACHINES_SHOWN);
-  return card("Machines", machines.length === 0 ? empty("No machine has answered.") : table("Machines", MACHINE_COLUMNS, shown),
-    machines.length > shown.length && h("p.quiet", `${count(machines.length - shown.length, "more machine")} not shown.`));
+function machineList({ machines, counts }) {
+  const shown = machines.map(machine => ({ ...machine, state: machine.revert ?? machine.state }));
+  const total = Object.values(counts).reduce((sum, amount) => sum + amount, 0);
+  return card("Machines", total === 0 ? empty("No machine has answered.") : table("Machines", MACHINE_COLUMNS, shown),
+    total > shown.length && h("p.quiet", `${count(total - shown.length, "more machine")} not shown.`));
 }
 
 // Calls `onMissing` if the cluster does not have the changes: not yet, or no longer.
@@ -176,7 +172,7 @@ function confirmAbort(parent, { prefix, id }, signal) {
 function releaseReader(prefix, wantedId, signal) {
   let record, version;
   return async () => {
-    const stored = await get("release", { prefix }, signal), id = wantedId ?? stored.id;
+    const stored = await get("release", { prefix, limit: MACHINES_SHOWN }, signal), id = wantedId ?? stored.id;
     if (version !== `${stored.id} ${stored.state}`)
       record = id ? await get("release", { prefix, release: id }, signal) : (await get("releases", { prefix, limit: 1 }, signal)).releases[0];
     // A release that has begun between the two requests is shown after the next ones.
