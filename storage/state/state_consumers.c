@@ -4,6 +4,8 @@
 #include "protocol/tables/consumer_rejections.h"
 #include "storage/file/columns.h"
 
+#include <stdlib.h>
+
 enum { ALIVE_ROWS = 256 };
 
 static enum err write_row(struct store *store, sqlite3_stmt *replace, sqlite3_stmt *remove,
@@ -14,6 +16,31 @@ static enum err write_row(struct store *store, sqlite3_stmt *replace, sqlite3_st
     if (update->saved.size > 0)
         bind_blob(statement, 2, update->saved);
     return store_step(store, statement, NULL);
+}
+
+/* Of the updates of one name, the newest comes last. */
+static int compare_updates(const void *one, const void *other)
+{
+    const struct consumer_update *a = one, *b = other;
+    int order = span_compare(a->name, b->name);
+    return order != 0 ? order : (a->name.data > b->name.data) - (a->name.data < b->name.data);
+}
+
+/* In the order of arrival, a large table would not fit into the cache, and SQLite would write and
+ * read each page many times. */
+static enum err write_rows(struct store *store, sqlite3_stmt *replace, sqlite3_stmt *remove,
+                           struct span updates)
+{
+    SCOPED(bytes) list = {0};
+    for (struct consumer_update update; consumer_set_next_update(&updates, &update);)
+        bytes_append(&list, &update, sizeof update);
+    struct consumer_update *sorted = (void *)list.data;
+    size_t count = list.size / sizeof *sorted;
+    if (count > 1)
+        qsort(sorted, count, sizeof *sorted, compare_updates);
+    for (size_t i = 0; i < count; i++)
+        TRY(write_row(store, replace, remove, &sorted[i]));
+    return ERR_NONE;
 }
 
 static enum err read_rows(struct store *store, sqlite3_stmt *read, struct consumer_set *set)
@@ -40,16 +67,14 @@ static enum err read_rows(struct store *store, sqlite3_stmt *read, struct consum
 enum err state_consumers_write(struct store *store, struct span updates, uint64_t checksum)
 {
     SCOPED_STATEMENT *replace = NULL, *remove = NULL;
-    struct consumer_update update;
     if (updates.size == 0)
         return ERR_NONE;
     TRY(store_run(store, "CREATE TABLE IF NOT EXISTS consumers(name BLOB PRIMARY KEY,"
                          " row BLOB NOT NULL) STRICT, WITHOUT ROWID"));
     TRY(store_prepare(store, "REPLACE INTO consumers VALUES(?1, ?2)", &replace));
     TRY(store_prepare(store, "DELETE FROM consumers WHERE name = ?1", &remove));
-    while (consumer_set_next_update(&updates, &update))
-        TRY(write_row(store, replace, remove, &update));
-    update = (struct consumer_update){SPAN_TEXT(""), SPAN(&checksum, sizeof checksum)};
+    TRY(write_rows(store, replace, remove, updates));
+    const struct consumer_update update = {SPAN_TEXT(""), SPAN(&checksum, sizeof checksum)};
     return write_row(store, replace, remove, &update);
 }
 
