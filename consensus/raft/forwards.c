@@ -1,6 +1,7 @@
 #include "consensus/raft/forwards.h"
 
 #include "protocol/log/entry.h"
+#include "protocol/log/inheritance.h"
 
 enum {
     RECORD_BYTES_MIN = 1024, /* another copy of a smaller one costs little */
@@ -69,6 +70,19 @@ static uint64_t first_unanswered(const struct raft *raft, uint32_t slot)
     return min_u64(raft->commit, is_known ? raft->peers.at[slot].match : UINT64_MAX) + 1;
 }
 
+static struct span body_of(struct span record)
+{
+    return SPAN(record.data + ENTRY_HEADER_SIZE, record.size - ENTRY_HEADER_SIZE);
+}
+
+/* A stale entry answers nothing. The peer can apply it and forward the write again before its
+ * acknowledgement leaves, and that copy has a mark of inheritance or another body. */
+static bool may_follow_stale(struct span entry, struct span record)
+{
+    struct inheritance mark;
+    return !span_equal(body_of(entry), body_of(record)) || inheritance_find(body_of(record), &mark);
+}
+
 bool forwards_is_replicating(const struct raft *raft, uint32_t slot, struct span record)
 {
     if (raft->majority_round_trip_ms == 0 || record.size < RECORD_BYTES_MIN ||
@@ -79,7 +93,8 @@ bool forwards_is_replicating(const struct raft *raft, uint32_t slot, struct span
         struct span entry = raft_log_record(&raft->log, i);
         if (entry.size == record.size && entry_kind_of(entry) == entry_kind_of(record) &&
             entry_scope_of(entry) == entry_scope_of(record) &&
-            memcmp(entry_txid_of(entry), entry_txid_of(record), TXID_SIZE) == 0)
+            memcmp(entry_txid_of(entry), entry_txid_of(record), TXID_SIZE) == 0 &&
+            (i > raft->commit || !may_follow_stale(entry, record)))
             return true;
     }
     return false;

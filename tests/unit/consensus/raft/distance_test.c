@@ -1,6 +1,8 @@
 /* distance_test.c - timeouts allow for round trips, and for messages that are still arriving. */
 #include "consensus/raft/forwards.h"
 
+#include "protocol/log/inheritance.h"
+#include "protocol/wire.h"
 #include "tests/kit/raft_kit.h"
 
 enum { FAR_MS = 600 };
@@ -211,6 +213,48 @@ TEST(a_leader_does_not_append_a_committed_write_again_that_its_sender_is_still_r
     sender->match = index;
     CHECK(!forwards_is_replicating(kit.raft, SLOT_3, record));
     kit_close(&kit);
+}
+
+static void encode_put(uint8_t filler, bool is_marked, struct bytes *record)
+{
+    uint8_t data[4096];
+    SCOPED(bytes) body = {0};
+    memset(data, filler, sizeof data);
+    wire_pack_map(&body, is_marked ? 2 : 1);
+    wire_pack_text(&body, SPAN_TEXT("changes"));
+    wire_pack_array(&body, 1);
+    wire_pack_map(&body, 1);
+    wire_pack_text(&body, SPAN_TEXT("data"));
+    wire_pack_bin(&body, SPAN(data, sizeof data));
+    if (is_marked) {
+        wire_pack_text(&body, SPAN_TEXT("inherit"));
+        inheritance_encode(&(struct inheritance){.ticket = 1}, 1, &body);
+    }
+    entry_encode(&(struct entry){.kind = ENTRY_DATA, .txid = {7}, .body = bytes_span(&body)},
+                 record);
+}
+
+/* A follower can find an entry stale, and forward the write again, before it acknowledges it. */
+TEST(a_leader_appends_a_write_again_whose_committed_entry_may_be_stale)
+{
+    for (int is_marked = 0; is_marked < 2; is_marked++) {
+        struct kit kit;
+        SCOPED(bytes) first = {0};
+        SCOPED(bytes) second = {0};
+        encode_put('a', is_marked, &first);
+        encode_put(is_marked ? 'a' : 'b', is_marked, &second);
+        kit_lead_together(&kit);
+        tick_with(&kit, 1, far, far);
+        kit_tell(&kit, INPUT_PROPOSE,
+                 &(struct message){.type = MESSAGE_PROPOSE, .propose.records = bytes_span(&first)});
+        kit_flush(&kit);
+        CHECK(forwards_is_replicating(kit.raft, SLOT_3, bytes_span(&second)));
+        kit_store_together(&kit);
+        kit.raft->peers.at[SLOT_3].match = kit.raft->commit - 1;
+        kit.raft->peers.at[SLOT_3].probing = false;
+        CHECK(!forwards_is_replicating(kit.raft, SLOT_3, bytes_span(&second)));
+        kit_close(&kit);
+    }
 }
 
 TEST_MAIN()
