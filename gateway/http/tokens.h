@@ -32,7 +32,8 @@ struct rights {
     struct http_limits limits;
     struct token_cpu cpu;
     uint64_t report_second, reports; /* in that second; only for the thread of libmicrohttpd */
-    struct bytes text;               /* of the terms */
+    _Atomic uint64_t names, names_until_ms; /* a large number of consumers, valid until then */
+    struct bytes text;                      /* of the terms */
     struct bytes keys; /* the key prefixes and names, each after its kind and before a NUL */
 };
 
