@@ -14,6 +14,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+enum { EXACT_NAMES_MAX = 1000, COUNT_KEPT_MS = 10000 };
+
 /* ---- in a thread that asks the cluster ------------------------------------------------------- */
 
 static bool reply_with(struct http_request *request, struct reader *reader, enum ca_code code)
@@ -53,17 +55,34 @@ static enum ca_code count_names(struct ca *ca, struct span name, const char *suf
     return code;
 }
 
+/* Counting lists all names, so a large result is kept. Until it expires, it misses the names that
+ * are removed, and those that other gateways add. */
+static enum ca_code count_owned(struct rights *rights, struct ca *ca, uint64_t *count)
+{
+    enum ca_code code = CA_OK;
+    if (clock_now_ms() < rights->names_until_ms) {
+        *count = rights->names++;
+        return CA_OK;
+    }
+    for (uint32_t i = 0; code == CA_OK && i < rights->report_as.count; i++) {
+        code = count_names(ca, rights->report_as.at[i], "", count);
+        if (code == CA_OK)
+            code = count_names(ca, rights->report_as.at[i], ".*", count);
+    }
+    if (code == CA_OK && *count > EXACT_NAMES_MAX) {
+        rights->names = *count + 1;
+        rights->names_until_ms = clock_now_ms() + COUNT_KEPT_MS;
+    }
+    return code;
+}
+
 /* The nodes limit the names of the gateway's key, which all tokens share. */
 static enum ca_code check_room(const struct http_request *request, struct ca *ca, bool *has_room)
 {
-    const struct texts *owned = &request->rights->report_as;
     uint64_t known = 0, count = 0;
     enum ca_code code = count_names(ca, request->params.key, "", &known);
-    for (uint32_t i = 0; code == CA_OK && known == 0 && i < owned->count; i++) {
-        code = count_names(ca, owned->at[i], "", &count);
-        if (code == CA_OK)
-            code = count_names(ca, owned->at[i], ".*", &count);
-    }
+    if (code == CA_OK && known == 0)
+        code = count_owned(request->rights, ca, &count);
     *has_room = count < request->limits.at[HTTP_LIMIT_CONSUMERS];
     return code;
 }

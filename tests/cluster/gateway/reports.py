@@ -8,12 +8,12 @@ import subprocess
 from typing import Any
 
 from kit.commands import CHANGEAGENT, execute
-from kit.consumers import report as report_directly
+from kit.consumers import report as report_directly, report_many
 from kit.files import write_file
 from kit.gateway import JSON, Gateway, Tenant, call, new_token, node_and_gateway, put_keys, token_flags
 from kit.harness import Sandbox, Skipped, check, tool, wait_for
 from kit.manual import blocks
-from kit.nodes import wait_level
+from kit.nodes import counter, wait_level
 from kit.shell import same
 
 APPLY = "#!/bin/sh\nif tail -n 1 | grep -q wrong; then seq 500; echo 'the flag is wrong'; exit 1; fi\n"
@@ -102,6 +102,19 @@ def test_gateway_stores_only_the_reports_that_a_token_permits(sandbox: Sandbox) 
     report("web.2")
     same(consumers(gateway, admin), [("web", "behind"), ("web.2", "has")])
     wait_for("the limit of the rate", 30, lambda: gateway.ask("DELETE", "/consumers/slow", None, slow)[0] == 429)
+
+
+def test_gateway_does_not_list_a_large_fleet_for_each_new_name(sandbox: Sandbox) -> None:
+    web, line = new_token("web", "--read-keys", "flags/", "--report-as", "web", "--limit", "consumers=3020")
+    node, gateway = node_and_gateway(sandbox, *token_flags(sandbox, line))
+    wait_level(node, 7)
+    report_many(node, ["web.old-%d" % number for number in range(3000)], prefix="flags/", position=0)
+    before = counter(node, "storage", "reads")
+    for number in range(21):
+        call(gateway, "PUT", "/consumers/web.%d?prefix=flags/" % number, None, web, status=200 if number < 20 else 429)
+    call(gateway, "PUT", "/consumers/web.0?prefix=flags/", None, web)
+    reads = counter(node, "storage", "reads") - before
+    check(reads < 2 * 22, "%d reads" % reads)
 
 
 def roll_back(gateway: Gateway, prefix: str, to: int, more: str = "") -> int:
