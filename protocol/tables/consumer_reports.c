@@ -379,7 +379,8 @@ const char *consumer_reports_explain(enum err err, uint64_t feature_level)
     if (feature_level < SETTINGS_LEVEL_MANY_CONSUMERS)
         return "this client has reached its limit of consumers, or the cluster has 10000; remove "
                "some, or sign the certificate with --limit consumers=N; more than 10000 need "
-               "cluster.feature_level 10, so upgrade all servers";
+               "cluster.feature_level 10, so upgrade all servers, and start or remove those that "
+               "are down";
     return "this client has reached its limit of consumers, or the cluster has 500000; remove some "
            "(`consumer list` shows which have been silent), or sign the certificate with --limit "
            "consumers=N";
