@@ -77,6 +77,7 @@ static void stop(struct apply_thread *thread, const char *event, enum err err)
 static enum err load_state(struct apply_thread *thread)
 {
     TRY(state_source_open(&thread->source, storage_home(thread->context), &thread->apply));
+    thread->apply.tables.consumer_set.show_alive = worker_show_alive;
     if (thread->apply.at.index > apply_queue_last(&thread->queue))
         return ERR_CORRUPT;
     apply_queue_set_applied(&thread->queue, thread->apply.at.index);
@@ -120,6 +121,7 @@ static enum err apply_record(struct apply_thread *thread, struct span record)
     TRY(entry_decode(record, &entry));
     TRY(apply_entry(&thread->apply, &entry, &source, &thread->effects));
     bytes_append_span(&thread->consumers, bytes_span(&thread->apply.tables.consumer_updates));
+    bytes_close(&thread->apply.tables.consumer_updates); /* they can have 100 MB */
     if (thread->effects.size > before)
         return pending_outcomes_add_effects(
             &thread->source.pending,
@@ -176,6 +178,7 @@ static enum err apply_slice(struct apply_thread *thread, uint64_t first, uint64_
 /* The state thread comes first: a read after a reply must find what the reply reports. */
 static enum err publish(struct apply_thread *thread, uint64_t first)
 {
+    worker_show_alive();
     struct blob *effects = blob_copy(bytes_span(&thread->effects));
     struct work_item *item = applied_item_new(&thread->apply, first, bytes_span(&thread->configs),
                                               bytes_span(&thread->consumers), effects);

@@ -12,10 +12,18 @@ static const char *lockout_at(const struct consumer_expiry *at, const struct con
     return has_ended ? "its certificate has expired" : NULL;
 }
 
+/* One entry can change every row, which takes longer than a thread may be silent. */
+static void show_alive(const struct consumer_set *set)
+{
+    if (set->show_alive != NULL)
+        set->show_alive();
+}
+
 /* Dropping the last row of a block removes the block. */
 static void sweep_block(const struct consumer_expiry *at, struct consumer_set *set,
                         struct consumer_block *block, struct bytes *updates)
 {
+    show_alive(set);
     block->sweep_at = UINT64_MAX;
     block->has_overdue = false;
     for (uint32_t i = block->rows.count; i-- > 0;) {
@@ -33,6 +41,7 @@ static void sweep_block(const struct consumer_expiry *at, struct consumer_set *s
 static void reprieve_block(const struct consumer_expiry *at, uint64_t ts, struct consumer_set *set,
                            const struct consumer_block *block, struct bytes *updates)
 {
+    show_alive(set);
     for (uint32_t i = 0; i < block->rows.count; i++) {
         struct consumer_row row = consumer_pack_row(block->rows.at[i]);
         uint64_t end = consumer_set_expires_at(&row);

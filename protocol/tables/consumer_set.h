@@ -81,7 +81,8 @@ struct consumer_set {
     uint32_t block_count, count;
     struct consumer_order rejections; /* borrowed from the blocks */
     uint64_t swept_history;           /* in which the overdue rows were kept */
-    uint64_t checksum; /* of all rows, whatever the order in which they were stored */
+    uint64_t checksum;        /* of all rows, whatever the order in which they were stored */
+    void (*show_alive)(void); /* may be NULL; called for each block that consumer_expiry.h visits */
 };
 
 void consumer_set_close(struct consumer_set *set);

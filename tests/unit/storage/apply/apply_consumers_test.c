@@ -279,4 +279,34 @@ TEST(a_sweep_can_empty_the_set)
     CHECK(add("a") == ERR_NONE && set->count == 1 && set->block_count == 1);
 }
 
+static uint32_t signs_of_life;
+
+static void count_sign_of_life(void)
+{
+    signs_of_life++;
+}
+
+/* Consensus gives up on a storage that is silent for a second, and the next term repeats the work.
+ */
+TEST(a_thread_that_extends_or_removes_every_name_shows_that_it_is_alive)
+{
+    enum { COUNT = 10000, ROWS_PER_SIGN = 512 };
+    begin(SETTINGS_LEVEL_MANY_CONSUMERS);
+    for (uint32_t number = 0; number < COUNT; number++) {
+        char name[16];
+        snprintf(name, sizeof name, "c%u", number);
+        const struct consumer_row row = {
+            .name = SPAN_TEXT(name), .expire_s = 3, .report_history = at_log.history};
+        consumer_set_store(set, &row);
+    }
+    set->show_alive = count_sign_of_life;
+    const struct consumer_expiry before = expiry();
+    at_log.ts += 100 * TABLE_NS_PER_S;
+    consumer_expiry_begin_term(&before, at_log.ts, set, &tables.consumer_updates);
+    CHECK(set->count == COUNT && signs_of_life > COUNT / ROWS_PER_SIGN);
+    signs_of_life = 0;
+    at_log.ts += 100 * TABLE_NS_PER_S;
+    CHECK(add("a") == ERR_NONE && set->count == 1 && signs_of_life > COUNT / ROWS_PER_SIGN);
+}
+
 TEST_MAIN_FIXTURE(NULL, tear_down)
