@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 enum { SWEEP_MS = 1000, WARN_MS = 60000, DETAIL_MAX = 384, FAILED_WRITE_UNIT = 1024 };
+enum { QUOTED_NAME_MAX = 20 };
 
 /* A key whose writes fail while it has more than this many pending is slowed down like one that is
  * over a limit. A client that merely loses a race has fewer. */
@@ -38,21 +39,24 @@ void limits_note_reached(struct api *api, struct usage *usage, enum client_limit
              kv_u64("value", usage->limits.at[limit]));
 }
 
+/* The C library keeps only the beginning of a long detail, so a long name is left out. */
 static void explain_limit(const struct api *api, const struct usage *usage, enum client_limit limit,
                           char detail[DETAIL_MAX])
 {
     const struct client_limit_info *info = client_limit_info(limit);
+    bool is_named = strlen(usage->name) <= QUOTED_NAME_MAX;
     int used = snprintf(detail, DETAIL_MAX,
-                        "client %s has reached its limit of %llu %s on this node; retry later, or "
+                        "%s %s has reached its limit of %llu %s on this node; retry later, or "
                         "have an operator raise it with ",
-                        usage->name, (unsigned long long)usage->limits.at[limit], info->unit);
+                        is_named ? "client" : "this", is_named ? usage->name : "client",
+                        (unsigned long long)usage->limits.at[limit], info->unit);
     if (clients_of_key(&api->state.clients, usage->key) != NULL)
         snprintf(detail + used, DETAIL_MAX - (size_t)used, "the option api/limit = %s=N",
                  info->name);
     else
         snprintf(detail + used, DETAIL_MAX - (size_t)used,
-                 "`changeagent authority sign DIR client %s --limit %s=N`", usage->name,
-                 info->name);
+                 "`changeagent authority sign DIR client %s --limit %s=N`",
+                 is_named ? usage->name : "NAME", info->name);
 }
 
 void limits_reply(struct api *api, const struct frontend_route *route, uint64_t request,

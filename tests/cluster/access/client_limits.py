@@ -51,6 +51,15 @@ def test_limits_are_kept_when_a_name_is_signed_again(sandbox):
     check("limits" not in certificate_of(new + "/app.cred"), "the defaults are stored")
 
 
+def test_the_advice_at_a_limit_fits_into_the_error_of_the_c_library(sandbox):
+    node, name = Node(sandbox), "edge-proxies-of-the-northern-region"
+    client = tenant(node, name, "control_entries_s=1", write=False)
+    pipeline, place = Pipeline(node, client), {"name": name, "position": 0, "history": client.ask("hello")["history"]}
+    replies = pipeline.exchange([pipeline.put(place, consumer=True) for _ in range(100)])
+    limited = next(reply for reply in replies if "error" in reply)
+    check_limited(dict(limited, detail=limited["detail"][:255]), "E_QUOTA", "control_entries_s")
+
+
 def test_positions_and_aborts_in_a_loop_do_not_trim_other_tenants(sandbox):
     node, begun = Node(sandbox), time.monotonic()
     south, reader, writer = tenant(node, "south"), tenant(node, "reader", write=False), tenant(node, "writer")
