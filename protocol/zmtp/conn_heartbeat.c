@@ -50,8 +50,10 @@ void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
     if (conn_silence_needs_sample(conn))
         sample(conn, now_ms);
     uint64_t ping_ms = conn_silence_ping_due_ms(conn);
-    if (conn->pinged_ms <= conn->heard_ms && now_ms > ping_ms) /* we are late, not the peer */
-        conn->heard_ms = min_u64(conn->heard_ms + (now_ms - ping_ms), now_ms - 1);
+    /* A PING that is due for other reasons than the silence takes no time from the peer. */
+    uint64_t ask_ms = max_u64(ping_ms, conn->heard_ms + conn->socket->handlers->heartbeat_ms);
+    if (conn->pinged_ms <= conn->heard_ms && now_ms > ask_ms) /* we are late, not the peer */
+        conn->heard_ms = min_u64(conn->heard_ms + (now_ms - ask_ms), now_ms - 1);
     if (now_ms >= conn_silence_end_due_ms(conn) && !conn->is_paused) {
         if (stays_while_silent(conn, now_ms))
             conn_timers_set(conn, now_ms + conn->socket->handlers->heartbeat_ms);
