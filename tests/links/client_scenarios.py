@@ -244,7 +244,7 @@ def frozen_node(kind: str, sandbox: Sandbox) -> None:
         program.wait_state(directory)
         seconds = meter.read().seconds
         sandbox.say("%s has left a frozen node, %s link: after %.1f s" % (copy, kind, seconds))
-        fast_s = 20 if copy == "sync" else 10  # sync takes the node for busy, and gives it 10 s more
+        fast_s = 12 if copy == "sync" else 10  # sync takes the node for busy, and gives it 10 s
         check(seconds < (fast_s if kind == "fast" else 40), "%s took %.1f s" % (copy, seconds))
 
 

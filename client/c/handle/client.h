@@ -90,7 +90,7 @@ struct node {
     uint64_t used_ms, asked_ms;       /* see standby.h */
     bool is_standby;
     /* These five are for home.h. */
-    uint64_t waiting_ms; /* when it was opened, or last ready */
+    uint64_t waiting_ms; /* when it was opened, or last heard while it was ready */
     uint64_t avoided_until_ms, needed_until_ms;
     uint32_t distance_ms;          /* the shortest round trip of this connection */
     bool has_watched;              /* on this connection */

@@ -119,6 +119,8 @@ void requests_start(struct ca *ca, struct client_request *request, client_reques
                     void *owner)
 {
     bool is_write = request->message.type == MESSAGE_PUT;
+    if (is_write && !request->is_background)
+        home_end(ca); /* a lock or a deadline cannot wait for a search */
     request->done = done;
     request->owner = owner;
     if (request->patience_ms == 0)

@@ -5,6 +5,10 @@
 
 enum {
     BUSY_MS = 10000, /* for a node that has greeted; more handshakes would only add to its work */
+    NEXT_MS = 100,   /* between attempts that get no reply, not even from the kernel */
+    STALE_FIRST_MS = 1000,  /* between stale nodes; 16 must take less than the silence of a trial */
+    STALE_AGAIN_MS = 10000, /* once all have been tried */
+    STALE_UNUSED_MS = 2000,
     UNUSED_MS = 10000,
     AVOID_MS = 10000,
     PROBES = 5,
@@ -79,16 +83,27 @@ static uint64_t busy_ms(const struct ca *ca)
     return max_u64(min_u64(BUSY_MS, ca->options.timeout_ms / 3), ca->options.patience_ms);
 }
 
+/* An attempt that has not reached a node costs it nothing, and a firewall may hide most of them. So
+ * only the first attempt of a handle, which knows no round trip yet, gets the full time. */
+static uint64_t patience_ms(const struct ca *ca, const struct conn *conn)
+{
+    if (conn->state == CONN_OPEN && conn->zmtp.step != ZMTP_GREETING)
+        return busy_ms(ca);
+    bool is_first = ca->cluster[0] == 0 && __builtin_popcountll(ca->home.tried) <= 1;
+    if (conn->state != CONN_OPEN && ca->home.is_searching && !is_first)
+        return NEXT_MS;
+    return min_u64(ca->options.patience_ms, ca->options.timeout_ms / 3);
+}
+
 /* Returns until when a node that is not ready is waited for. */
 static uint64_t patience_end_ms(const struct ca *ca, uint32_t slot)
 {
     const struct node *node = &ca->nodes[slot];
     if (node->denials > 0 || ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
         return 0;
-    bool has_greeted = node->conn.state == CONN_OPEN && node->conn.zmtp.step != ZMTP_GREETING;
     uint64_t allowance_ms =
         max_u64(client_allowance_ms(node), client_allowance_ms(&ca->nodes[ca->endpoints.current]));
-    return node->waiting_ms + (has_greeted ? busy_ms(ca) : ca->options.patience_ms) + allowance_ms;
+    return node->waiting_ms + patience_ms(ca, &node->conn) + allowance_ms;
 }
 
 /* ---- the search ------------------------------------------------------------------------------ */
@@ -96,25 +111,44 @@ static uint64_t patience_end_ms(const struct ca *ca, uint32_t slot)
 static void begin_search(struct ca *ca)
 {
     ca->home.is_searching = true;
-    ca->home.tried = ca->home.unvisited = 0;
+    if (ca->home.moves == 0) /* otherwise those that were tried have been stale */
+        ca->home.tried = 0;
+    ca->home.unvisited = 0;
     ca->home.visited = CLIENT_ANY;
+}
+
+static void close_stale(struct ca *ca, uint64_t now_ms)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count && ca->home.moves > 1; slot++) {
+        const struct node *node = &ca->nodes[slot];
+        if (ca->endpoints.at[slot].state == ENDPOINT_READY && slot != ca->endpoints.current &&
+            now_ms >= max_u64(node->used_ms + STALE_UNUSED_MS, node->needed_until_ms))
+            home_close(ca, slot);
+    }
 }
 
 static void search(struct ca *ca, uint64_t now_ms)
 {
     uint64_t closed = 0, due = 0;
+    uint32_t ready;
+    bool has_ready = endpoints_next(&ca->endpoints, 0, &ready); /* but it is avoided */
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         const struct endpoint *endpoint = &ca->endpoints.at[slot];
         const struct node *node = &ca->nodes[slot];
         if (endpoint->is_closed && endpoint->sources != 0) {
             closed |= bit_of(slot);
-            due |= now_ms >= node->conn.due_ms ? bit_of(slot) : 0;
-            wake_at(ca, node->conn.due_ms > now_ms ? node->conn.due_ms : UINT64_MAX);
+            uint64_t due_ms = max_u64(node->conn.due_ms, has_ready ? node->avoided_until_ms : 0);
+            due |= now_ms >= due_ms ? bit_of(slot) : 0;
+            wake_at(ca, due_ms > now_ms ? due_ms : UINT64_MAX);
         } else if (!endpoint->is_closed && endpoint->state != ENDPOINT_READY && !has_ended(node) &&
                    now_ms >= node->avoided_until_ms && now_ms < patience_end_ms(ca, slot)) {
             wake_at(ca, patience_end_ms(ca, slot));
             return;
         }
+    }
+    if (has_ready && now_ms < ca->home.pause_ms) {
+        wake_at(ca, ca->home.pause_ms);
+        return;
     }
     if ((closed & ~ca->home.tried) == 0)
         ca->home.tried = 0;
@@ -122,6 +156,7 @@ static void search(struct ca *ca, uint64_t now_ms)
     if (!endpoints_first(&ca->endpoints, due & ~ca->home.tried, &slot))
         return;
     ca->home.tried |= bit_of(slot);
+    close_stale(ca, now_ms);
     open_node(ca, slot, now_ms);
 }
 
@@ -227,7 +262,7 @@ static uint64_t inspect_nodes(struct ca *ca, uint64_t now_ms)
             home_close(ca, slot);
         if (endpoint->state != ENDPOINT_READY || !node->conn.up)
             continue;
-        node->waiting_ms = now_ms;
+        node->waiting_ms = node->conn.received_ms;
         node->distance_ms =
             (uint32_t)min_u64(node->distance_ms, client_allowance_ms(node) / MOTION_ROUND_TRIPS);
         usable |= now_ms >= node->avoided_until_ms ? bit_of(slot) : 0;
@@ -303,6 +338,24 @@ void home_avoid(struct ca *ca, uint32_t slot, uint64_t now_ms)
     ca->home.due_ms = 0;
 }
 
+void home_on_fresh_page(struct ca *ca)
+{
+    ca->home.was_served = true;
+    ca->home.moves = 0;
+    ca->home.pause_ms = 0;
+}
+
+/* Without a leader all nodes are stale, and a fleet that connected to each of them would hinder the
+ * recovery. Only a handle that has no current data yet tries them all without a pause. */
+static void note_move(struct ca *ca)
+{
+    struct home *home = &ca->home;
+    if (++home->moves >= ca->endpoints.count)
+        home->pause_ms = clock_now_ms() + STALE_AGAIN_MS;
+    else if (home->was_served)
+        home->pause_ms = clock_now_ms() + STALE_FIRST_MS;
+}
+
 /* A report that meets an election, or a request that a busy node is late with, must not make a
  * whole fleet move. */
 void home_on_retry(struct ca *ca, struct client_request *request, uint64_t now_ms)
@@ -342,5 +395,7 @@ void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
         request->patience_ms -= request->message.watch_keys.block_ms;
         request->message.watch_keys.block_ms = 0;
     }
+    if (!node->has_watched)
+        note_move(ca);
     node->has_watched = true;
 }

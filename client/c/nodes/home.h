@@ -1,4 +1,5 @@
-/* home.h - a handle whose first use is a watch connects to one node at a time.
+/* home.h - a handle whose first use is a watch connects to one node at a time, until the
+ * program writes or follows with it.
  *
  * It tries the endpoints in an order of its own (endpoints.h), so that a fleet spreads over the
  * members. While no node serves it, it searches: it opens one connection after the other, and
@@ -21,6 +22,9 @@ struct home {
     uint64_t unvisited; /* nodes that may be better than the current one */
     uint32_t visited;   /* the slot that is being visited, or CLIENT_ANY */
     uint32_t probes;    /* sent during that visit */
+    bool was_served;    /* it has had a page that was not stale */
+    uint32_t moves;     /* connections that it has begun to use since the last such page */
+    uint64_t pause_ms;  /* until then, a stale node is no reason to open another one */
     uint64_t return_ms;
     uint64_t due_ms; /* of the next call of home_tick */
 };
@@ -43,6 +47,9 @@ void home_need(struct ca *ca, uint32_t slot, uint64_t now_ms);
 
 /* Looks for another node, because this one cannot serve the handle at present. */
 void home_avoid(struct ca *ca, uint32_t slot, uint64_t now_ms);
+
+/* Call this for each page of a watch that is not stale. */
+void home_on_fresh_page(struct ca *ca);
 
 /* Call this when a request must be sent again. Decides whether that is a reason to move. */
 void home_on_retry(struct ca *ca, struct client_request *request, uint64_t now_ms);

@@ -68,6 +68,8 @@ enum err watch_step_accept(struct ca *ca, const struct client_request *request,
     if (reply->stale) {
         home_avoid(ca, request->slot, clock_now_ms());
         endpoints_choose(&ca->endpoints, false, request->slot, &other);
+    } else {
+        home_on_fresh_page(ca);
     }
     return ERR_NONE;
 }

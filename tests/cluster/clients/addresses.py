@@ -9,6 +9,7 @@ import sys
 import threading
 import time
 import urllib.request
+from socket import create_connection, create_server
 
 import msgpack
 import zmq
@@ -273,6 +274,16 @@ def test_a_watch_connects_only_to_the_best_srv_record_that_is_reachable(sandbox)
     for _ in range(4):
         execute(CHANGEAGENT, "watch", "app/", "--once", "-e", "srv://log.test", code=0)
     check(proxies[1].connections == 4, [proxy.connections for proxy in proxies])
+
+
+def test_a_watch_starts_although_a_firewall_hides_the_first_13_nodes(sandbox):
+    use_own_network(sandbox)
+    node = wait_level(one_node(sandbox))
+    hidden = [create_server(("127.0.0.1", 0), backlog=0) for _ in range(13)]
+    queued = [create_connection(each.getsockname()) for each in hidden]  # a full queue drops each SYN
+    start_dns(sandbox, *[("log", each.getpeername()[1], 1) for each in queued],
+              ("log", port_of(node.places()["api"]), 2))
+    execute(CHANGEAGENT, "watch", "app/", "--once", "--timeout", "12s", "-e", "srv://log.test", code=0)
 
 
 def test_a_name_without_srv_records_is_used_as_a_host(sandbox):
