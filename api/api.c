@@ -310,6 +310,12 @@ static enum err api_open(void *owner)
     return ERR_NONE;
 }
 
+static void api_stop(void *owner)
+{
+    hello_say_goodbye(owner);
+    admin_stop(owner);
+}
+
 static void api_close(void *owner)
 {
     struct api *api = owner;
@@ -347,5 +353,5 @@ const struct service api_service = {
     .check = api_check,
     .open = api_open,
     .close = api_close,
-    .stop = admin_stop,
+    .stop = api_stop,
 };

@@ -58,3 +58,12 @@ void hello_reply_to_early(struct api *api)
         reply(api, &hellos->at[i].route, hellos->at[i].request);
     hellos->count = 0;
 }
+
+void hello_say_goodbye(struct api *api)
+{
+    for (uint32_t i = 0; i < api->pending_reads.high; i++) {
+        const struct pending_read *pending = api->pending_reads.slots[i];
+        if (pending != NULL && frontend_is_background(&api->frontend, &pending->route))
+            reply(api, &pending->route, 0);
+    }
+}

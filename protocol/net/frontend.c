@@ -565,6 +565,12 @@ bool frontend_takes_notices(const struct frontend *frontend, const struct fronte
     return conn != NULL && (conn->flags & TAKES_NOTICES) != 0 && is_direct(route);
 }
 
+bool frontend_is_background(const struct frontend *frontend, const struct frontend_route *route)
+{
+    const struct conn *conn = conn_of(frontend, route);
+    return conn != NULL && conn->is_background && is_direct(route);
+}
+
 size_t frontend_unsent_to(const struct frontend *frontend, const struct frontend_route *route)
 {
     const struct conn *conn = conn_of(frontend, route);

@@ -139,6 +139,9 @@ bool frontend_sample(const struct frontend *frontend, const struct frontend_rout
 /* Returns true if the hello of this connection has allowed `working`. */
 bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route);
 
+/* Returns true if the greeting of this connection had the mark of a client that can wait. */
+bool frontend_is_background(const struct frontend *frontend, const struct frontend_route *route);
+
 /* Returns the bytes of replies that wait in this process for this connection. */
 size_t frontend_unsent_to(const struct frontend *frontend, const struct frontend_route *route);
 

@@ -7,8 +7,10 @@ import time
 from collections.abc import Callable
 
 from kit.buffering_proxy import BufferingProxy
-from kit.commands import endpoints_of
+from kit.commands import cli, endpoints_of
 from kit.connections import LongPolls, connections_of, port_of
+from kit.credentials import Authority
+from kit.gate import Gate
 from kit.harness import ROOT, Sandbox, check, long_only, tool, wait_for
 from kit.nodes import Paused, cluster_and_leader, one_node, wait_level
 from kit.releases import LEVEL
@@ -54,6 +56,44 @@ def test_sync_leaves_a_node_that_has_no_long_poll_left(sandbox: Sandbox) -> None
     machine.fleet.publish(version("v2"), "--wait-for", "edge.*")
     machine.fleet.publish(version("v3"), "--wait-for", "edge.*")
     check(all(polls.is_rejected() for polls in full), "the nodes are not full")
+
+
+def test_sync_learns_the_new_addresses_from_a_node_that_stops(sandbox: Sandbox) -> None:
+    cluster = sandbox.cluster(1, start=False)
+    node, authority = cluster.nodes[0], Authority(sandbox, "unused")
+    api, stream = ("tcp://127.0.0.1:%d" % port for port in tool.free_ports(2))
+    cli("authority", "sign", authority.dir, "server", node.name, "--public-key", node.places()["key"])
+    cluster.write_config(node, cluster.members(), {"node": {"credentials": authority.file(node.name)},
+                                                   "api": {"keyed_listen": api, "keyed_stream": stream}})
+    old, new = Gate(api, lambda: False), Gate(api, lambda: False)
+    machine = start_machine(sandbox, cluster.up(), old.endpoint)
+    operator = ["--credentials", authority.file("operator")]
+    machine.start(*operator).check_reloads("v1")
+    cli("member", "set", node.places()["node"], "api=" + new.endpoint, "-e", node.places()["api"])
+    wait_for("the node to announce it", 30, lambda: cli("head", "-e", api, *operator) and new.pending, every=0.05)
+    node.stop()
+    old.close()
+    node.start()
+    machine.fleet.publish(version("v2"))
+    machine.check_reloads("v1", "v2")
+
+
+@long_only
+def test_sync_tries_stale_nodes_one_after_the_other(sandbox: Sandbox) -> None:
+    cluster, leader = cluster_and_leader(sandbox)
+    proxies = [BufferingProxy(leader.places()["api"], 10 ** 8) for _ in range(16)]
+    machine = start_machine(sandbox, leader, ",".join(proxy.endpoint for proxy in proxies)).start()
+    machine.check_reloads("v1")
+    for node in cluster.nodes:
+        if node is not leader:
+            node.kill()
+    assert machine.process
+    counts, pids = [], [machine.process.pid]
+    wait_for("it to try every node", 60, every=0.2,
+             ask=lambda: counts.append(len(connections_of(pids))) or all(proxy.connections for proxy in proxies))
+    time.sleep(5)
+    machine.end(signal.SIGKILL)
+    check(max(counts) <= 8 and sum(proxy.connections for proxy in proxies) <= 18, counts)
 
 
 @long_only

@@ -50,7 +50,7 @@ class LongPolls:
             check(self.socket.poll(60000), "the node does not reply")
             reply = msgpack.unpackb(self.socket.recv_multipart()[-1])
             if reply["verb"] == "hello_is":
-                check(errors <= {None, "E_BUSY"}, errors)
+                check(errors <= {None, "E_BUSY", "E_TIMEOUT"}, errors)
                 return "E_BUSY" in errors
             errors.add(reply.get("error"))
 
