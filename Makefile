@@ -92,6 +92,7 @@ $(OUT)/bin/$(1): $(OUT)/cmd/$(1).o $(foreach f,$(FOLDERS_$(1)),$(call objects,$(
 	$(LINK) $$^ $(LIBS) -o $$@
 endef
 $(foreach p,$(PROGRAMS),$(eval $(call PROGRAM,$(p))))
+$(addprefix $(OUT)/bin/changeagent-,api consensus storage): $(OUT)/cmd/cached_pid.o
 
 # The client library and the static program need only some of the libraries.
 NEEDED_pic    := libczmq libzmq msgpack-c libsodium libxxhash libzstd sqlite3 libcurl
