@@ -2,10 +2,11 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 enum {
     TEXT_SIZE = 512,
-    PREFIXES_MAX = 10, /* for each state; the others share one finding */
+    PREFIXES_MAX = 10, /* for each state, if not all fit; the others share one finding */
 };
 
 static const char *const remedies[] = {
@@ -106,14 +107,26 @@ static uint32_t choose_prefixes(const struct machine_list *list, enum machine_st
     return rest_count;
 }
 
+/* Returns true if there is room for a finding for each prefix and state. */
+static bool fits_all(const struct machine_list *list, const struct doctor_findings *findings)
+{
+    uint64_t count = findings->count;
+    for (uint32_t i = 0; i < list->group_count; i++)
+        for (uint32_t state = 0; state < MACHINE_OK; state++)
+            count += list->groups[i].counts[state] > 0;
+    return count <= DOCTOR_FINDINGS_MAX;
+}
+
 /* `begin` is the first machine in its state. Returns the first one in a later state. */
 static const struct machine *judge_state(const struct machine_list *list,
-                                         const struct machine *begin,
+                                         const struct machine *begin, bool fits,
                                          struct doctor_findings *findings)
 {
     uint8_t *due = bytes_zeroed(list->group_count + 1, 1);
     struct machine_group rest = {0};
-    uint32_t rest_count = choose_prefixes(list, begin->state, due, &rest);
+    uint32_t rest_count = fits ? 0 : choose_prefixes(list, begin->state, due, &rest);
+    if (fits)
+        memset(due, DUE_OWN, list->group_count);
     const struct machine *machine = begin, *first_of_rest = NULL;
     for (; machine < list->at + list->count && machine->state == begin->state; machine++) {
         const struct machine_group *group = &list->groups[machine->group];
@@ -137,6 +150,7 @@ void doctor_judge_machines(const struct machine_list *list, struct doctor_findin
     if (list == NULL || list->count == 0)
         return;
     const struct machine *machine = list->at;
+    bool fits = fits_all(list, findings);
     while (machine < list->at + list->count && machine->state != MACHINE_OK)
-        machine = judge_state(list, machine, findings);
+        machine = judge_state(list, machine, fits, findings);
 }

@@ -345,6 +345,10 @@ TEST(many_prefixes_share_a_warning_and_do_not_hide_another_state)
     CHECK(strcmp(findings.at[10].subject, "246 more prefixes") == 0);
     CHECK(strcmp(findings.at[10].text, "246 of 246 machines are silent: edge.a and 245 more") == 0);
     CHECK(findings.at[11].kind == FINDING_MACHINES_EDITED);
+    const struct machine_list few = {.at = at, .count = 50, .groups = groups, .group_count = 50};
+    memset(&findings, 0, sizeof findings);
+    doctor_judge_machines(&few, &findings);
+    CHECK(findings.count == 50 && strcmp(findings.at[49].subject, "certs/a.") == 0);
 }
 
 static bool warns_of_reports(uint32_t count, const char *setting, const char *text)
