@@ -153,7 +153,7 @@ static struct span keep_rows(struct blob **blob, uint64_t count, struct span row
     return SPAN((*blob)->data + head.size, rows.size);
 }
 
-static bool blob_contains(const struct blob *blob, struct span bytes)
+static bool ends_with(const struct blob *blob, struct span bytes)
 {
     return blob != NULL && bytes.size > 0 && bytes.data + bytes.size == blob->data + blob->size;
 }
@@ -260,9 +260,9 @@ struct blob *shared_pages_lender(const struct shared_pages *pages, struct span b
     const struct shared_page *page = pages->served;
     if (page == NULL)
         return NULL;
-    if (blob_contains(page->changes, bytes))
+    if (ends_with(page->changes, bytes))
         return page->changes;
-    return blob_contains(page->hidden, bytes) ? page->hidden : NULL;
+    return ends_with(page->hidden, bytes) ? page->hidden : NULL;
 }
 
 void shared_pages_shorten(struct shared_pages *pages, uint64_t bytes)
