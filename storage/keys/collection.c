@@ -169,12 +169,16 @@ static void sort_pending_keys(struct merge *merge, const struct collection_page 
         qsort(merge->pending, merge->count, sizeof *merge->pending, compare_keys);
 }
 
+/* The page needs no deletion up to this id. */
+static uint64_t skipped_deletions_to(const struct collection_page *page)
+{
+    return page->select != NULL || page->shows_deletions ? page->deletions_above : UINT64_MAX;
+}
+
 static enum err merge_begin(struct merge *merge, const struct collection_page *page)
 {
     bool skips = span_compare(page->after, page->prefix) >= 0;
-    bool needs_deletions = page->select != NULL || page->shows_deletions;
-    const struct state_keys_skip skip = {.deletions_to =
-                                             needs_deletions ? page->deletions_above : UINT64_MAX};
+    const struct state_keys_skip skip = {.deletions_to = skipped_deletions_to(page)};
     sort_pending_keys(merge, page);
     TRY(state_keys_scan_begin(merge->keys, skips ? page->after : page->prefix, skip));
     TRY(state_keys_scan_next(merge->keys, &merge->stored_key, &merge->stored_row));
@@ -224,6 +228,8 @@ static bool add_row(struct collection_page *page, const struct state_key *row)
     return true;
 }
 
+/* Whether a deletion that is not needed is read at all depends on the deletions of other tenants,
+ * so `next` names one only if the page must stop there. */
 static enum err fill_page(struct merge *merge, struct collection_page *page, struct bytes *key,
                           struct bytes *bytes)
 {
@@ -238,6 +244,8 @@ static enum err fill_page(struct merge *merge, struct collection_page *page, str
         if (page->at_end)
             return ERR_NONE;
         size_t stored_size = row.row.size;
+        uint64_t count = page->count;
+        bool is_needed = !row.removed || row.id > skipped_deletions_to(page);
         if (page->select != NULL)
             TRY(page->select(page->owner, text, &row));
         if (page->count < page->limit && row.id != 0)
@@ -245,10 +253,12 @@ static enum err fill_page(struct merge *merge, struct collection_page *page, str
         read += max_u64(row.row.size, stored_size);
         if (!add_row(page, &row))
             return ERR_NONE;
-        bytes_assign(page->next, text);
+        if (is_needed || page->count > count)
+            bytes_assign(page->next, text);
         if (query_timer_is_late(page->timer))
             break;
     }
+    bytes_assign(page->next, bytes_span(key));
     return ERR_NONE;
 }
 

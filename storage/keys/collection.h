@@ -77,8 +77,8 @@ struct collection_page {
     void *owner;
     uint64_t deletions_above; /* `select` needs no deletion up to this id */
     bool shows_deletions;
-    /* The result, with the rows in *rows. *next is the last key with the prefix that was read, or
-     * else `after`; a client must not learn any other key from it. */
+    /* The result, with the rows in *rows. *next is a key with the prefix after which to continue,
+     * or else `after`; a client must not learn any other key from it. */
     uint64_t count;
     bool at_end;
 };

@@ -214,3 +214,22 @@ TEST(a_page_of_deleted_keys_reads_little)
 }
 
 TEST_MAIN()
+
+/* Whether an old deletion is read depends on flushes, and on the deletions of other tenants. */
+TEST(the_last_page_does_not_name_a_deletion_that_could_have_been_skipped)
+{
+    struct node node;
+    struct bytes rows = {0}, next = {0};
+    struct collection_page page;
+    uint8_t hash[HASH_SIZE] = {0};
+    const struct change kept = {.has_key = true, .key = SPAN_TEXT("a")};
+    const struct change deleted = {.has_key = true, .removes = true, .key = SPAN_TEXT("b")};
+    node_open(&node, 0);
+    collection_add(&node.flush.collection, &kept, 1, 1, hash, (struct value_ref){0});
+    collection_add(&node.flush.collection, &deleted, 2, 1, hash, (struct value_ref){0});
+    CHECK(scan(&node, SPAN_TEXT(""), "", 10, &rows, &next, &page) == ERR_NONE);
+    CHECK(page.at_end && page.count == 1 && span_is(bytes_span(&next), "a"));
+    bytes_close(&rows);
+    bytes_close(&next);
+    node_close(&node);
+}
