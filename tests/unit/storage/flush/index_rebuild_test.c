@@ -135,7 +135,7 @@ TEST(an_index_counts_as_replaced_only_when_its_job_has_ended)
                                       .low_disk.due_ms = UINT64_MAX,
                                       .indexes.not_before_ms = UINT64_MAX};
     struct state_writer writer = {0};
-    struct queue queue;
+    struct queue queue = {0};
     bool worked;
     open_old_node(1);
     CHECK(queue_open(&queue, SIZE_MAX) == ERR_NONE);
