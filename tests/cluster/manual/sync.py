@@ -1,4 +1,4 @@
-"""The recipes of docs/sync.md, as printed, on a machine with its own /etc and its own network."""
+"""The examples of docs/sync.md and the nginx recipe of docs/recipes.md, on a machine with its own /etc and network."""
 import os
 import re
 import urllib.request
@@ -55,7 +55,9 @@ def test_the_recipe_for_debians_nginx_directory(sandbox):
     node = enter_machine(sandbox, "nginx")
     for path in "/run", "/var/log/nginx", "/var/lib/nginx":
         output_of("mount", "-t", "tmpfs", "tmpfs", path)
-    publish, sync = recipe("nginx")
+    publish, move = (block for block in blocks("docs/recipes.md", "sh") if " /etc/nginx " in block)
+    sync = move + ("changeagent sync nginx/ /etc/nginx --consumer edge.a --check 'nginx -t' --check-at-dir "
+                   "--reload 'systemctl reload-or-restart nginx'")
     publish_again = publish.splitlines()[-1] + " --wait-for 'edge.*'"
     write_file("systemctl", "#!/bin/sh\nexec nginx -s reload\n")
     os.chmod("systemctl", 0o755)
