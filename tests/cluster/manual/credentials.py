@@ -72,8 +72,8 @@ def test_the_commands_on_the_page_of_credentials(sandbox):
     billing = "changeagent --credentials %s/billing.cred "
     sign = site.take("sign ca client billing")
     site.run(sign)
-    site.run(billing % "ca" + "put x --tag coke/billing/a")
-    check("E_DENIED" in site.run(billing % "ca" + "put x --tag coke/other", code=1), "it may only read there")
+    site.run(billing % "ca" + "put x --tag acme/billing/a")
+    check("E_DENIED" in site.run(billing % "ca" + "put x --tag acme/other", code=1), "it may only read there")
     site.run(site.take("revoke ca billing"))
     check("revoked" in site.run(billing % "ca" + "list", code=1), "a revoked client reads")
     check(re.search(r"^billing +client +revoked ", site.run(site.take("authority list")), re.M), "not listed")
@@ -87,14 +87,14 @@ def test_the_commands_on_the_page_of_credentials(sandbox):
     wait_level(site)
     site.run(web + "put up --key services/web/3")
     check("synced" in site.run(web + "watch flags/ --once -o ndjson"), "it cannot watch its prefix")
-    check("--read-keys" in site.run(web + "watch coke/ --once", code=1), "the error does not name the flag")
+    check("--read-keys" in site.run(web + "watch acme/ --once", code=1), "the error does not name the flag")
 
-    trim_with_noise(site, write(site, {"key": "coke/a", "tags": ["coke/a"], "data": "kept"}))
+    trim_with_noise(site, write(site, {"key": "acme/a", "tags": ["acme/a"], "data": "kept"}))
     site.run(site.take("authority new ca2"))
     for folder in "ca", "ca2", "ca2":
         site.run(site.take("--all"))
         site.start(folder)
-        check("kept" in site.run(billing % folder + "get --key coke/a"), "billing cannot read")
+        check("kept" in site.run(billing % folder + "get --key acme/a"), "billing cannot read")
     check(not site.printed, "not run: %s" % site.printed)
 
 

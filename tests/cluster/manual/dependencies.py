@@ -1,4 +1,4 @@
-"""docs/dependencies.md against the lists of packages in the source."""
+"""docs/dependencies.md and CONTRIBUTING.md against the lists of packages in the source."""
 import glob
 import json
 import os
@@ -6,7 +6,6 @@ import re
 
 from kit.files import read_text
 from kit.harness import ROOT, Sandbox, check
-
 
 def test_the_manual_names_every_dependency(sandbox: Sandbox) -> None:
     debian = " ".join(re.findall(r"packages\+=\((.*?)\)", read_text(ROOT, "scripts/install-deps"), re.S)).split()
@@ -17,6 +16,6 @@ def test_the_manual_names_every_dependency(sandbox: Sandbox) -> None:
                   for name in re.findall(r'need_program\("(.+?)"\)', read_text(path))]
     check(debian and npm and benchmarks, "one of the lists of packages was not found")
 
-    page = read_text(ROOT, "docs/dependencies.md")
+    page = read_text(ROOT, "docs/dependencies.md") + read_text(ROOT, "CONTRIBUTING.md")
     missing = sorted({name for name in debian + npm + benchmarks if "`%s`" % name not in page})
-    check(not missing, "docs/dependencies.md does not name %s" % ", ".join(missing))
+    check(not missing, "neither docs/dependencies.md nor CONTRIBUTING.md names %s" % ", ".join(missing))
