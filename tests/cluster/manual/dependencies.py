@@ -7,6 +7,7 @@ import re
 from kit.files import read_text
 from kit.harness import ROOT, Sandbox, check
 
+
 def test_the_manual_names_every_dependency(sandbox: Sandbox) -> None:
     debian = " ".join(re.findall(r"packages\+=\((.*?)\)", read_text(ROOT, "scripts/install-deps"), re.S)).split()
     manifests = [json.loads(read_text(ROOT, path)) for path in ("package.json", "tests/package.json")]
