@@ -120,12 +120,12 @@ def make_checkpoints(site, text, store, url):
     write_file("checkpointer.zpl",
                config.replace("/srv/checkpoints", store).replace("https://files.example.com/cp", url))
     service, once, check_config = (line.split("#")[0] for line in block(text, "changeagent-").splitlines())
-    states = {"*": {}, "coke/*": {}}
+    states = {"*": {}, "acme/*": {}}
 
     def change(keys, **fields):
         last = write(site, *[dict(fields, key=key, tags=[key.split("/")[0] + "/all"]) for key in keys])
         for id, key in enumerate(keys, last - len(keys) + 1):
-            for state in [states["*"]] + [states["coke/*"]] * key.startswith("coke/"):
+            for state in [states["*"]] + [states["acme/*"]] * key.startswith("acme/"):
                 state.pop(key) if fields.get("delete") else state.update({key: id})
         return last
 
@@ -136,14 +136,14 @@ def make_checkpoints(site, text, store, url):
                 if row["scope"] == scope and row["id"] >= last), None), every=0.05)
             check(state_in(read_bytes(row["url"].replace(url, here + "/cp")), site.sandbox) == state,
                   "the checkpoint of %s differs" % scope)
-    change(["coke/1", "coke/2", "coke/3", "pepsi/1", "pepsi/2"], data="x")
-    trim_with_noise(site, change(["coke/1", "pepsi/1"], delete=True))
+    change(["acme/1", "acme/2", "acme/3", "globex/1", "globex/2"], data="x")
+    trim_with_noise(site, change(["acme/1", "globex/1"], delete=True))
     site.run(check_config)
     site.run(once)
     expect(1)
     for burst in range(3):
-        change(["coke/%d/%d" % (burst, number) for number in range(1000)], data="y")
-    last = change(["coke/2", "coke/0/5", "pepsi/2"], delete=True)
+        change(["acme/%d/%d" % (burst, number) for number in range(1000)], data="y")
+    last = change(["acme/2", "acme/0/5", "globex/2"], delete=True)
     running = site.spawn(service + "--every-s 1", "checkpointer.log")
     expect(last)
     running.terminate()
