@@ -72,8 +72,8 @@ def test_the_commands_on_the_page_of_credentials(sandbox):
     billing = "changeagent --credentials %s/billing.cred "
     sign = site.take("sign ca client billing")
     site.run(sign)
-    site.run(billing % "ca" + "put x --tag coke/billing/a")
-    check("E_DENIED" in site.run(billing % "ca" + "put x --tag coke/other", code=1), "it may only read there")
+    site.run(billing % "ca" + "put x --tag acme/billing/a")
+    check("E_DENIED" in site.run(billing % "ca" + "put x --tag acme/other", code=1), "it may only read there")
     site.run(site.take("revoke ca billing"))
     check("revoked" in site.run(billing % "ca" + "list", code=1), "a revoked client reads")
     check(re.search(r"^billing +client +revoked ", site.run(site.take("authority list")), re.M), "not listed")
@@ -87,14 +87,14 @@ def test_the_commands_on_the_page_of_credentials(sandbox):
     wait_level(site)
     site.run(web + "put up --key services/web/3")
     check("synced" in site.run(web + "watch flags/ --once -o ndjson"), "it cannot watch its prefix")
-    check("--read-keys" in site.run(web + "watch coke/ --once", code=1), "the error does not name the flag")
+    check("--read-keys" in site.run(web + "watch acme/ --once", code=1), "the error does not name the flag")
 
-    trim_with_noise(site, write(site, {"key": "coke/a", "tags": ["coke/a"], "data": "kept"}))
+    trim_with_noise(site, write(site, {"key": "acme/a", "tags": ["acme/a"], "data": "kept"}))
     site.run(site.take("authority new ca2"))
     for folder in "ca", "ca2", "ca2":
         site.run(site.take("--all"))
         site.start(folder)
-        check("kept" in site.run(billing % folder + "get --key coke/a"), "billing cannot read")
+        check("kept" in site.run(billing % folder + "get --key acme/a"), "billing cannot read")
     check(not site.printed, "not run: %s" % site.printed)
 
 
@@ -120,12 +120,12 @@ def make_checkpoints(site, text, store, url):
     write_file("checkpointer.zpl",
                config.replace("/srv/checkpoints", store).replace("https://files.example.com/cp", url))
     service, once, check_config = (line.split("#")[0] for line in block(text, "changeagent-").splitlines())
-    states = {"*": {}, "coke/*": {}}
+    states = {"*": {}, "acme/*": {}}
 
     def change(keys, **fields):
         last = write(site, *[dict(fields, key=key, tags=[key.split("/")[0] + "/all"]) for key in keys])
         for id, key in enumerate(keys, last - len(keys) + 1):
-            for state in [states["*"]] + [states["coke/*"]] * key.startswith("coke/"):
+            for state in [states["*"]] + [states["acme/*"]] * key.startswith("acme/"):
                 state.pop(key) if fields.get("delete") else state.update({key: id})
         return last
 
@@ -136,14 +136,14 @@ def make_checkpoints(site, text, store, url):
                 if row["scope"] == scope and row["id"] >= last), None), every=0.05)
             check(state_in(read_bytes(row["url"].replace(url, here + "/cp")), site.sandbox) == state,
                   "the checkpoint of %s differs" % scope)
-    change(["coke/1", "coke/2", "coke/3", "pepsi/1", "pepsi/2"], data="x")
-    trim_with_noise(site, change(["coke/1", "pepsi/1"], delete=True))
+    change(["acme/1", "acme/2", "acme/3", "globex/1", "globex/2"], data="x")
+    trim_with_noise(site, change(["acme/1", "globex/1"], delete=True))
     site.run(check_config)
     site.run(once)
     expect(1)
     for burst in range(3):
-        change(["coke/%d/%d" % (burst, number) for number in range(1000)], data="y")
-    last = change(["coke/2", "coke/0/5", "pepsi/2"], delete=True)
+        change(["acme/%d/%d" % (burst, number) for number in range(1000)], data="y")
+    last = change(["acme/2", "acme/0/5", "globex/2"], delete=True)
     running = site.spawn(service + "--every-s 1", "checkpointer.log")
     expect(last)
     running.terminate()
