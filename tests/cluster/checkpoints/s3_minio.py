@@ -106,15 +106,15 @@ def test_the_bucket_policy_of_the_manual_separates_tenants_in_minio(sandbox):
     status, body = request("PUT", BUCKET + "?policy=", "--data-binary", policy)
     check(status == 204, "MinIO rejects the policy: " + body)
     keys = {statement["Sid"]: credentials_for(statement) for statement in json.loads(policy)["Statement"]}
-    write(node, *({"key": name, "tags": [name + "/a"]} for name in ("coke", "coke2", "pepsi")))
-    maker = Maker(sandbox, [node], "m", BUCKET + "/cp", s3_region=REGION, scope=["*", "coke/*", "coke2/*", "pepsi/*"])
+    write(node, *({"key": name, "tags": [name + "/a"]} for name in ("acme", "acme2", "globex")))
+    maker = Maker(sandbox, [node], "m", BUCKET + "/cp", s3_region=REGION, scope=["*", "acme/*", "acme2/*", "globex/*"])
     maker.start(keys["Checkpointer"])
     for scope in maker.settings["scope"]:
         wait_listed(node, scope=scope, seconds=60)
-    expect_outputs(consume(sandbox, node, keys["TenantCoke"], "coke", ["coke/*"]), '{"reset":3}', '"coke"')
-    for environment, tags in ((keys["TenantCoke"], ["pepsi/*"]), (keys["TenantCoke"], ["coke2/*"]),
-                              (keys["TenantCoke"], []), ({}, ["coke/*"])):
-        expect_outputs(consume(sandbox, node, environment, "coke", tags), "403 (AccessDenied")
+    expect_outputs(consume(sandbox, node, keys["TenantAcme"], "acme", ["acme/*"]), '{"reset":3}', '"acme"')
+    for environment, tags in ((keys["TenantAcme"], ["globex/*"]), (keys["TenantAcme"], ["acme2/*"]),
+                              (keys["TenantAcme"], []), ({}, ["acme/*"])):
+        expect_outputs(consume(sandbox, node, environment, "acme", tags), "403 (AccessDenied")
 
     # The checkpointer's own permissions are enough to delete old files and to repair a missing one.
     first = listed(node)[0]["url"][len(BUCKET) + 1:]

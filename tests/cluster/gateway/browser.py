@@ -11,7 +11,7 @@ import sys
 from kit.changes import write
 from kit.files import read_text, write_file
 from kit.gateway import EVENTS, Gateway, new_token, token_flags
-from kit.harness import Sandbox, check, wait_for
+from kit.harness import ROOT, Sandbox, check, wait_for
 from kit.manual import blocks
 from kit.nodes import level_2
 from kit.retention import trim_with_noise
@@ -43,6 +43,7 @@ SCRIPT = """<script type="module">
 const token = "%s", show = change => console.log(`example %d: ${change._id}${change.delete ? " deleted" : ""};`);
 %s</script>
 """
+WITH_TOKEN = "follow(token, show);\n"
 WATCH = """<script type="module">
 const show = flags => console.log(`flags: ${[...flags].join(" ")};`);
 %s</script>
@@ -55,7 +56,8 @@ def start_nginx(sandbox, nginx, header):
                NGINX % {"authorization": header["Authorization"], "printed": printed})
     with open(os.path.join(sandbox.dir, "page.html"), "w") as file:
         token = header["Authorization"].split()[1]
-        *streams, watch = blocks("docs/gateway.md", "js")
+        event_source, watch = blocks("docs/gateway.md", "js")
+        streams = [event_source, read_text(ROOT, "docs/examples/events.js") + WITH_TOKEN]
         file.write(PAGE + "".join(SCRIPT % (token, *example) for example in enumerate(streams)) + WATCH % watch)
     sandbox.run([nginx, "-p", sandbox.dir, "-c", "nginx.conf", "-e", "nginx.txt"], cwd=sandbox.dir)
     wait_for("nginx", 10, lambda: os.path.exists(os.path.join(sandbox.dir, "nginx.pid")))

@@ -1,4 +1,4 @@
-"""Compiles and runs the programs of docs/c.md. Only their endpoint is replaced."""
+"""Compiles and runs the programs of docs/c.md. Each example replaces the function `run` of the first one."""
 import os
 import re
 
@@ -15,7 +15,9 @@ NAMES = ["hello", "counter", "watch", "follow", "order", "pipeline"]
 def build(sandbox, node, name):
     sources = {re.match(r"/\* (\w+)\.c \*/", text).group(1): text for text in blocks("docs/c.md", "c")}
     check(list(sources) == NAMES, "the page has other programs than the tests run: %r" % list(sources))
-    return compile_example(sources[name].replace("tcp://127.0.0.1:7600", node.places()["api"]),
+    includes, _, rest = sources["hello"].partition("static enum ca_code run(")
+    source = sources[name] if name == "hello" else includes + sources[name] + rest[rest.index("int main("):]
+    return compile_example(source.replace("tcp://127.0.0.1:7600", node.places()["api"]),
                            os.path.join(sandbox.dir, name), "-Wall", "-Wextra", "-Werror", "-I", ROOT + "/client")
 
 

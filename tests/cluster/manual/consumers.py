@@ -87,13 +87,14 @@ def test_the_commands_of_the_readme_work_after_deletions_and_a_trim(sandbox):
             check(json.loads(done.stdout.splitlines()[0])["id"] == first, "%s: %r" % (line, done))
 
 
+# The example of client/checkpoint.h, for the tag of the page.
 C_PROGRAM = r"""
+#include <client/checkpoint.h>
 #include <stdio.h>
-%s
 static void clear(void *db, const char *cursor) { puts("clear"); }
 static void store(void *db, const struct ca_row *row, const char *cursor)
 {
-    printf("%%s\t%%.*s\t%%.*s\n", row->removes ? "delete" : "put", (int)row->key.size, (const char *)row->key.data,
+    printf("%s\t%.*s\t%.*s\n", row->removes ? "delete" : "put", (int)row->key.size, (const char *)row->key.data,
            (int)row->data.size, (const char *)row->data.data);
     fflush(stdout);
 }
@@ -106,15 +107,22 @@ int main(int argc, const char **argv)
     void *db = NULL;
     if (ca_open(argv + 1, 1, NULL, &ca) != CA_OK)
         return 1;
-    %s
+    struct ca_follow_options options = {.cursor = saved, .tags = (const char *[]){"acme/*"}, .tag_count = 1};
+    enum ca_code code = ca_follow_state(ca, &options, &follow);
+    while (code == CA_OK || code == CA_AGAIN || code == CA_RESET) {
+        code = ca_follow_next(follow, 1000, &row);
+        if (code == CA_RESET)
+            clear(db, ca_follow_cursor(follow));
+        if (code == CA_OK)
+            store(db, row, ca_follow_cursor(follow));
+    }
     return code;
 }
 """
 
 
 def build_c_example(sandbox):
-    include, body = blocks("docs/checkpoints.md", "c")[0].split("\n", 1)
-    return compile_example(C_PROGRAM % (include, body), os.path.join(sandbox.dir, "example"))
+    return compile_example(C_PROGRAM, os.path.join(sandbox.dir, "example"))
 
 
 def state_of_c_example(path):
@@ -130,8 +138,8 @@ def state_of_c_example(path):
 
 def test_the_examples_on_the_checkpoints_page_outlive_a_trim(sandbox):
     node = one_node(sandbox)
-    lamps = Lamps(node, "coke/lamps")
-    maker = Maker(sandbox, [node], "m1", directory_in(sandbox, "store"), scope=["*", "coke/*"])
+    lamps = Lamps(node, "acme/lamps")
+    maker = Maker(sandbox, [node], "m1", directory_in(sandbox, "store"), scope=["*", "acme/*"])
     lamps.burst(50)
     maker.must()
     printed = [os.path.join(sandbox.dir, name) for name in ("python.out", "c.out")]
@@ -149,7 +157,7 @@ def test_the_examples_on_the_checkpoints_page_outlive_a_trim(sandbox):
 
     def has_made_checkpoints():
         maker.must()  # makes none within every_s of the last
-        return all(listed(node, scope)[0]["id"] == lamps.last for scope in ("*", "coke/*"))
+        return all(listed(node, scope)[0]["id"] == lamps.last for scope in ("*", "acme/*"))
     lamps.burst(300)
     wait_for("the state after a burst", 20, have_state, every=0.05)
 

@@ -8,11 +8,29 @@ import urllib.request
 
 from kit.changes import must_put
 from kit.checkpoints import Maker
-from kit.files import directory_in, write_file
+from kit.files import directory_in, read_text, write_file
 from kit.harness import ROOT, check, put_map, read_json, status, tool, wait_for
 from kit.manual import blocks
 from kit.node_library import need_sqlite, plain_node
 from kit.nodes import wait_level
+
+# The steps that the page describes under "Errors".
+OUTCOME = """\
+import { writeFileSync } from "node:fs";
+import { Client, OutcomeOpen } from "changeagent";
+
+const client = new Client("tcp://10.0.0.1:7600");
+const write = await client.newWrite();
+writeFileSync("write.json", JSON.stringify(write));   // put() and outcome() accept what JSON.parse() returns
+try {
+  await client.put("paid", { key: "order/1", write, deadline: 5000 });
+} catch (error) {
+  if (!(error instanceof OutcomeOpen)) throw error;
+  console.log((await client.outcome(write, { abort: true })).id);     // throws TimedOut if it was not done
+} finally {
+  await client.close();
+}
+"""
 
 
 class Examples:
@@ -24,8 +42,8 @@ class Examples:
         self.port = tool.free_ports(1)[0]
         os.mkdir(os.path.join(sandbox.dir, "node_modules"))
         os.symlink(ROOT, os.path.join(sandbox.dir, "node_modules", "changeagent"))
-        texts = blocks("docs/node.md", "js")
-        for name, text in zip(("read", "flags", "watch", "follow", "checkpoint", "outcome"), texts, strict=True):
+        texts = [*blocks("docs/node.md", "js"), read_text(ROOT, "docs/examples/lamps.mjs"), OUTCOME]
+        for name, text in zip(("read", "flags", "watch", "checkpoint", "follow", "outcome"), texts, strict=True):
             write_file(os.path.join(sandbox.dir, name + ".mjs"),
                        re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text).replace("8080", str(self.port)))
 

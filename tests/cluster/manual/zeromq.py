@@ -1,4 +1,4 @@
-"""The programs of docs/zeromq.md, as printed: plain and with CURVE, and through the faults that lose messages."""
+"""The programs that docs/zeromq.md explains: plain and with CURVE, and through the faults that lose messages."""
 import os
 import re
 import signal
@@ -22,10 +22,11 @@ PAGE = "docs/zeromq.md"
 FILES = ("writer.py", "subscriber.py", "writer.c", "subscriber.c")
 
 
-def printed() -> dict[str, str]:
-    writer, subscriber, poll = blocks(PAGE, "python")
-    programs = dict(zip(FILES, [writer, subscriber, *blocks(PAGE, "c")], strict=True))
-    return programs | {"poll.py": "".join(writer.splitlines(keepends=True)[:-3]) + poll}
+def sources() -> dict[str, str]:
+    """The shipped programs, and the writer with the long poll of the page in place of its last three lines."""
+    programs = {name: read_text(ROOT, "client/zeromq", name) for name in FILES}
+    poll, = blocks(PAGE, "python")
+    return programs | {"poll.py": "".join(programs["writer.py"].splitlines(keepends=True)[:-3]) + poll}
 
 
 class Running:
@@ -63,7 +64,7 @@ class Site:
             "node": {"credentials": self.authority.file("n1")},
             "api": {"keyed_listen": self.keyed, "keyed_stream": "tcp://127.0.0.1:%d" % ports[1]}})
         self.cluster.up()
-        for name, code in printed().items():
+        for name, code in sources().items():
             write_file(os.path.join(sandbox.dir, name), code)
         for command in blocks(PAGE, "sh")[0].splitlines()[:2]:
             if execute("pkg-config", "--exists", "msgpack").returncode != 0:
@@ -112,11 +113,6 @@ def overflow(site: Site) -> list[int]:
 def expect_all(programs: list[Running], ids: list[int]) -> None:
     for program in programs:
         program.expect(ids)
-
-
-def test_the_zeromq_page_prints_the_shipped_programs(sandbox: Sandbox) -> None:
-    for name in FILES:
-        check(printed()[name] == read_text(ROOT, "client/zeromq", name), "%s and %s differ" % (PAGE, name))
 
 
 def test_the_zeromq_subscribers_miss_nothing_through_an_overflow_and_a_restart(sandbox: Sandbox) -> None:
@@ -187,14 +183,14 @@ def test_the_zeromq_subscribers_catch_up_over_a_slow_link(sandbox: Sandbox) -> N
 
 def test_a_zeromq_tenant_is_told_to_use_the_long_poll_which_works(sandbox: Sandbox) -> None:
     site = Site(sandbox)
-    tenant = site.authority.client("coke", read=["coke/*"])
-    for argv in site.both("subscriber", site.keyed, "coke/a", "0", tenant):
+    tenant = site.authority.client("acme", read=["acme/*"])
+    for argv in site.both("subscriber", site.keyed, "acme/a", "0", tenant):
         Running(sandbox, argv).expect_failure("`list` and `block_ms`")
-    for argv in site.both("writer", site.keyed, "coke/a", "x", tenant):
+    for argv in site.both("writer", site.keyed, "acme/a", "x", tenant):
         Running(sandbox, argv).expect_failure("E_DENIED")
-    poll, ids = Running(sandbox, site.both("poll", site.keyed, "coke/*", "0", tenant)[0]), []
+    poll, ids = Running(sandbox, site.both("poll", site.keyed, "acme/*", "0", tenant)[0]), []
     for _ in range(2):
-        site.greet(1, "pepsi/a")
-        ids += site.greet(150, "coke/a")
+        site.greet(1, "globex/a")
+        ids += site.greet(150, "acme/a")
         poll.expect(ids)
     check(not re.search(" (warn|error) ", log_of(site.node)), "the node has logged a warning")

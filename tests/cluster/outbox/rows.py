@@ -84,7 +84,7 @@ def prices_in_log(node):
     """What a follower of the example's tag ends up with."""
     prices = {}
     for change in changes_of(node):
-        check(change["tags"] == ["coke/prices"], "%r" % change)
+        check(change["tags"] == ["acme/prices"], "%r" % change)
         if change.get("delete"):
             del prices[change["key"]]
         else:
