@@ -35,7 +35,7 @@ outbox-long: all
 .PHONY: s3-test
 s3-test: all node-sqlite
 	@for program in minio curl openssl ip; do command -v $$program >/dev/null || \
-		{ echo "make s3-test: $$program is not in PATH; see docs/dependencies.md"; exit 2; }; done
+		{ echo "make s3-test: $$program is not in PATH; see CONTRIBUTING.md"; exit 2; }; done
 	@unshare --net true || { echo "make s3-test: cannot create a network namespace; run it as root"; exit 2; }
 	@$(RUN_CLUSTER) --long s3_minio.py
 

@@ -2,7 +2,7 @@
 .PHONY: consul-test
 consul-test: all node-library node-tools
 	@for program in consul tofu vault ansible ip; do command -v $$program >/dev/null || \
-		{ echo "make consul-test: $$program is not in PATH; see docs/dependencies.md"; exit 2; }; done
+		{ echo "make consul-test: $$program is not in PATH; see CONTRIBUTING.md"; exit 2; }; done
 	@unshare --net true || { echo "make consul-test: cannot create a network namespace; run it as root"; exit 2; }
 	tests/consul/compare $(if $(REQUESTS),--requests $(REQUESTS)) $(if $(SEED),--seed $(SEED))
 	tests/consul/expiry
