@@ -6,6 +6,7 @@
 #include "common/config_text.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/options_help.h"
 #include "common/quantity.h"
 #include "common/text.h"
 #include "common/utf8.h"
@@ -324,7 +325,7 @@ static enum err clean_text(const struct reader *reader, struct span text, struct
         return refuse(reader, fault.name[0] != '\0' ? fault.name : "--config", fault.line,
                       fault.advice);
     if (sections_found == 0 && !reader->has_flags)
-        return refuse(reader, "--config", 0, "sets nothing; is it the right file?");
+        return refuse(reader, "--config", 0, "contains no options; is it the right file?");
     return ERR_NONE;
 }
 
@@ -392,61 +393,6 @@ static enum err read_flag(const struct reader *reader, const char *flag, const c
     return ERR_NONE;
 }
 
-/* Prints the sentence of an option, and the range of a number. */
-static void print_meaning(const struct option *option)
-{
-    unsigned long long min = option->min, max = option->max;
-    fputs(option->sentence, stdout);
-    if (option->kind != OPTION_U64 && option->kind != OPTION_MB)
-        return;
-    if (max > UINT32_MAX)
-        printf(" (at least %llu)", min);
-    else
-        printf(" (%llu to %llu)", min, max);
-}
-
-static void print_section_help(const struct reader *reader)
-{
-    for (const struct option *const *table = reader->tables; *table != NULL; table++) {
-        if ((*table)->name == NULL || strcmp((*table)->section, "node") == 0)
-            continue;
-        printf("  %s\n", (*table)->section);
-        for (const struct option *option = *table; option->name != NULL; option++) {
-            if (option->sentence == NULL || strstr(option->sentence, "set by ") != NULL)
-                continue;
-            printf("      %-17s ", option->name);
-            print_meaning(option);
-            if (option->preset != NULL)
-                printf(" [default %s]", option->preset);
-            putchar('\n');
-        }
-    }
-}
-
-static void print_help(const struct reader *reader, const char *about)
-{
-    printf("%s - %s\n\n", reader->program, about);
-    printf("  --config FILE         configuration file (ZPL); flags override it\n");
-    printf("  --version             show the version, then exit\n");
-    printf("  --check-config        check file and flags, then exit; exit code 100 means that they "
-           "have an error\n");
-    for (const struct option *const *table = reader->tables; *table != NULL; table++) {
-        for (const struct option *option = *table; option->name != NULL; option++) {
-            char flag[64];
-            size_t i = 0;
-            if (option->sentence == NULL)
-                continue;
-            for (; option->name[i] != '\0' && i + 1 < sizeof flag; i++)
-                flag[i] = option->name[i] == '_' ? '-' : option->name[i];
-            flag[i] = '\0';
-            printf("  --%-19s ", flag);
-            print_meaning(option);
-            printf(" [%s/%s%s%s]\n", option->section, option->name,
-                   option->preset ? ", default " : "", option->preset ? option->preset : "");
-        }
-    }
-}
-
 struct flag {
     char name[64];
     const char *value; /* NULL: none */
@@ -494,12 +440,12 @@ enum err options_read(const struct option *const *tables, const char *program, c
     for (int at = 1; at < argc;) {
         struct flag flag = next_flag(argc, argv, &at);
         if (strcmp(flag.name, "--help") == 0) {
-            print_help(&reader, about);
+            options_help_print(tables, program, about);
             *done = true;
             return ERR_NONE;
         }
         if (strcmp(flag.name, "--help-section") == 0) { /* for changeagentd --help */
-            print_section_help(&reader);
+            options_help_print_sections(tables);
             *done = true;
             return ERR_NONE;
         }
