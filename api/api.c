@@ -24,16 +24,18 @@ static const struct option options[] = {
     OPTION(listen, OPTION_ENDPOINT, "tcp://127.0.0.1:7600", 0, 0, "endpoint for client requests"),
     OPTION(stream, OPTION_ENDPOINT, "tcp://127.0.0.1:7601", 0, 0, "endpoint of the live stream"),
     OPTION(plain, OPTION_FLAG, "no", 0, 0,
-           "yes: allow other machines to reach listen and stream, which have no encryption or "
+           "allow other machines to reach listen and stream, which have no encryption or "
            "authentication"),
     OPTION(keyed_listen, OPTION_ENDPOINT, NULL, 0, 0,
            "endpoint for encrypted requests from clients that have a key"),
     OPTION(keyed_stream, OPTION_ENDPOINT, NULL, 0, 0,
            "endpoint of the live stream for clients with a key"),
     OPTION(key_file, OPTION_PATH, NULL, 0, 0,
-           "secret key of the cluster for those clients, the same file on all nodes"),
+           "file with the cluster's secret key for the keyed endpoints; it must be the same on all "
+           "nodes"),
     {"api", "limit", OPTION_LIST, offsetof(struct api, limits.options), NULL, 0, 0,
-     "NAME=N: a limit for each client key whose certificate does not set it; can be repeated"},
+     "default for a limit of each client, as NAME=N; a certificate can override it; can be "
+     "repeated"},
     OPTION_END,
 };
 

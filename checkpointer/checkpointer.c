@@ -339,7 +339,7 @@ int checkpointer_main(int argc, char **argv)
     enum err err = options_read(
         tables, "changeagent-checkpointer",
         "creates checkpoints of the log, from which new consumers start\n\n"
-        "  --once                create the checkpoints that are due, then exit (for cron)",
+        "  --once                      create the checkpoints that are due, then exit (for cron)",
         argc, argv, &self.options, &done);
     if (err == ERR_NONE && !(done && self.options.every_s == 0)) /* --help reads nothing */
         err = checkpointer_options_check(&self.options);

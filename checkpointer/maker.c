@@ -143,7 +143,7 @@ static enum err end(struct maker *maker, struct checkpointer_context *context)
         forget_others(context, made);
     } else if (err == ERR_PRECONDITION) {
         log_info("checkpoint_refused", kv_text("scope", maker->scope), kv_u64("id", made->id),
-                 kv_text("reason", "another checkpointer was faster"));
+                 kv_text("reason", "another checkpointer finished this checkpoint first"));
     } else if (err_retryable(err)) {
         return err;
     }

@@ -325,7 +325,7 @@ struct ca_query {
     uint32_t bytes;     /* at most 4 MiB; 0: 1 MiB */
     uint32_t block_ms;  /* if nothing matches, wait so long for a change; at most 60000 */
     const char *const *tags;
-    uint32_t tag_count; /* changes with any of these tags; "coke/" and a star: all tags below */
+    uint32_t tag_count; /* changes with any of these tags; "acme/" and a star: all tags below */
     const char *const *all_tags;
     uint32_t all_count; /* and with all of these */
     const char *const *no_tags;
@@ -496,7 +496,7 @@ struct ca_follow_options {
     const char *cursor; /* instead of since: changes after this cursor */
     bool now;           /* instead of since: only changes that are still to come */
     const char *const *tags;
-    uint32_t tag_count; /* changes with any of these tags, at most 64; "coke/" and a star: all tags
+    uint32_t tag_count; /* changes with any of these tags, at most 64; "acme/" and a star: all tags
                          * below; 0: all changes */
     const char
         *consumer;   /* instead of a cursor of your own: the cluster keeps the place under this

@@ -15,38 +15,41 @@
  * the write is refused for ever. */
 #define ERR_TABLE(X)                                                                               \
     X(ERR_BAD_MESSAGE, "E_BAD_MESSAGE", false, NONE,                                               \
-      "the bytes are not a message of this protocol; see docs/internals/protocol.md")              \
+      "the bytes received are not a message of this protocol; see docs/internals/protocol.md")     \
     X(ERR_BAD_REQUEST, "E_BAD_REQUEST", false, NONE,                                               \
       "a field is missing or has a wrong value; the detail names it")                              \
     X(ERR_UNKNOWN_VERB, "E_UNKNOWN_VERB", false, NONE,                                             \
       "this server does not know this request type; hello lists the ones it knows")                \
     X(ERR_LIMIT, "E_LIMIT", false, NONE, "a limit was exceeded; the detail names the limit")       \
     X(ERR_RESERVED_TYPE, "E_RESERVED_TYPE", false, NONE,                                           \
-      "types below zero belong to the system; use zero or more")                                   \
+      "negative types are reserved; use a type of 0 or more")                                      \
     X(ERR_NOT_FOUND, "E_NOT_FOUND", false, NONE, "there is no such change")                        \
-    X(ERR_BUSY, "E_BUSY", true, NONE, "a queue is full; send again after retry_after_ms")          \
+    X(ERR_BUSY, "E_BUSY", true, NONE, "a queue is full; retry after retry_after_ms")               \
     X(ERR_QUOTA, "E_QUOTA", true, NONE,                                                            \
-      "the quota of a tag or of this client was exceeded; send again after retry_after_ms")        \
-    X(ERR_NO_LEADER, "E_NO_LEADER", true, NONE, "no leader is known; send again")                  \
-    X(ERR_NOT_LEADER, "E_NOT_LEADER", true, NONE, "this node is not the leader; ask the leader")   \
+      "the quota of a tag or of this client was exceeded; retry after retry_after_ms")             \
+    X(ERR_NO_LEADER, "E_NO_LEADER", true, NONE, "no leader is known; retry later")                 \
+    X(ERR_NOT_LEADER, "E_NOT_LEADER", true, NONE,                                                  \
+      "this node is not the leader; send the request to the leader")                               \
     X(ERR_NOT_READY, "E_NOT_READY", true, NONE,                                                    \
-      "the node is starting or stopping; send again or ask another node")                          \
+      "the node is starting or stopping; retry, or use another node")                              \
     X(ERR_NO_QUORUM, "E_NO_QUORUM", true, NONE,                                                    \
-      "no majority confirmed the newest state in time; send again or ask another node")            \
-    X(ERR_BEHIND, "E_BEHIND", true, NONE, "this node lags behind; send again or ask another node") \
+      "a majority of the voters did not respond in time; retry, or use another node")              \
+    X(ERR_BEHIND, "E_BEHIND", true, NONE,                                                          \
+      "this node lags behind the leader; retry, or use another node")                              \
     X(ERR_DRAINED, "E_DRAINED", false, NONE,                                                       \
       "the node is drained; undrain it first, or choose another node")                             \
-    X(ERR_TIMEOUT, "E_TIMEOUT", true, NONE, "no reply in time; send again")                        \
+    X(ERR_TIMEOUT, "E_TIMEOUT", true, NONE, "no reply in time; try again")                         \
     X(ERR_OPEN, "E_OPEN", true, OPEN,                                                              \
       "the outcome is not known yet; retry with the same txid and born")                           \
     X(ERR_TXID_REUSED, "E_TXID_REUSED", false, FINAL,                                              \
       "this txid was used with another body; use a new txid for each new write")                   \
     X(ERR_OUTCOME_EXPIRED, "E_OUTCOME_EXPIRED", false, OPEN,                                       \
-      "the outcome of such an old txid is no longer stored; look for the change itself")           \
+      "the write is so old that its outcome is no longer stored; look for the change in the log")  \
     X(ERR_UNSUPPORTED, "E_UNSUPPORTED", false, NONE, "this version does not support the request")  \
     X(ERR_IMPORT, "E_IMPORT", false, FINAL,                                                        \
-      "the changes do not continue this log by id, time and hash")                                 \
-    X(ERR_AHEAD, "E_AHEAD", false, NONE, "the position is above the head of this log")             \
+      "the ids, times or hashes of the imported changes do not continue this log")                 \
+    X(ERR_AHEAD, "E_AHEAD", false, NONE,                                                           \
+      "the id or cursor is beyond the end of this log; check that it comes from this cluster")     \
     X(ERR_HISTORY, "E_HISTORY", false, NONE,                                                       \
       "the cursor or data belongs to another history of the log")                                  \
     X(ERR_TRUNCATED, "E_TRUNCATED", false, NONE,                                                   \
@@ -54,13 +57,14 @@
     X(ERR_NOSPACE, "E_NOSPACE", true, NONE, "the disk is nearly full; free space on the node")     \
     X(ERR_IO, "E_IO", false, OPEN, "a disk operation failed; the log of the node has the details") \
     X(ERR_CORRUPT, "E_CORRUPT", false, NONE, "stored data is corrupt; repair the node")            \
-    X(ERR_GAP, "E_GAP", false, NONE, "the entries do not follow the last one")                     \
+    X(ERR_GAP, "E_GAP", false, NONE, "the log entries do not follow the last stored entry")        \
     X(ERR_LOCKED, "E_LOCKED", false, NONE, "the file or directory is in use by another process")   \
-    X(ERR_VERSION, "E_VERSION", false, NONE, "written by a newer version; upgrade this one")       \
+    X(ERR_VERSION, "E_VERSION", false, NONE,                                                       \
+      "the file was written by a newer version; upgrade this program")                             \
     X(ERR_CLUSTER, "E_CLUSTER", false, NONE, "the other server belongs to another cluster")        \
-    X(ERR_DENIED, "E_DENIED", false, NONE, "the key is not allowed here")                          \
+    X(ERR_DENIED, "E_DENIED", false, NONE, "the client's key is not authorized for this request")  \
     X(ERR_CONFIG, "E_CONFIG", false, NONE,                                                         \
-      "the configuration is wrong; the line above says where")                                     \
+      "the configuration is invalid; the line above says where")                                   \
     X(ERR_SYSTEM, "E_SYSTEM", true, NONE, "a system call failed; the log has the details")         \
     X(ERR_CLOSED, "E_CLOSED", true, NONE, "the connection was closed")                             \
     X(ERR_NOMEM, "E_NOMEM", true, NONE, "out of memory")                                           \
@@ -71,11 +75,11 @@
     X(ERR_UNREACHABLE, "E_UNREACHABLE", true, NONE,                                                \
       "the server cannot be reached at its address; check address and key")                        \
     X(ERR_PRECONDITION, "E_PRECONDITION", false, FINAL,                                            \
-      "a condition of the write does not hold; read the current state and decide again")           \
+      "a condition of the write does not hold; read the current state, and send a new write")      \
     X(ERR_REJECTED, "E_REJECTED", false, NONE,                                                     \
       "a validator rejected the write; the detail says why")                                       \
     X(ERR_VALIDATOR, "E_VALIDATOR", true, NONE,                                                    \
-      "a validator does not reply; send again, or see `changeagent validator list`")
+      "a validator does not reply; retry later, or see `changeagent validator list`")
 
 enum err {
     ERR_NONE = 0,

@@ -181,14 +181,12 @@ static void log_foreign_history(struct clone_check *check, uint32_t slot,
     check->foreign_reported |= 1u << slot;
     snprintf(ours, sizeof ours, "%016llx", (unsigned long long)status->history);
     snprintf(theirs, sizeof theirs, "%016llx", (unsigned long long)message->claim.history);
-    log_error(
-        "foreign_history", kv_err(ERR_HISTORY), kv_text("here", check->endpoint),
-        kv_text("history", ours), kv_span("other", message->claim.endpoint),
-        kv_text("others_history", theirs),
-        kv_text("advice",
-                "one of the two was restored, or made a new cluster by force. Decide which one to "
-                "keep. Stop the other one, move its data aside, and start it without --restore; "
-                "without credentials, add --join"));
+    log_error("foreign_history", kv_err(ERR_HISTORY), kv_text("here", check->endpoint),
+              kv_text("history", ours), kv_span("other", message->claim.endpoint),
+              kv_text("others_history", theirs),
+              kv_text("advice", "one of the two was restored, or ran force-new-cluster. Decide "
+                                "which one to keep. Stop the other one, move its data aside, and "
+                                "start it without --restore; without credentials, add --join"));
 }
 
 /* One of the two is getting the log from its start, and may not know its history yet. */

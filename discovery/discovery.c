@@ -380,21 +380,21 @@ static void discovery_close(void *self)
 
 static const struct option options[] = {
     {"discovery", "member", OPTION_LIST, offsetof(struct discovery, member), NULL, 0, 0,
-     "another server: tcp://HOST:PORT, a space, its public key; can be repeated"},
+     "another server, as 'ENDPOINT PUBLICKEY'; can be repeated"},
     {"discovery", "file", OPTION_PATH, offsetof(struct discovery, file), NULL, 0, 0,
-     "a file with one such server per line, which is watched for changes; it does not have to "
-     "exist at startup"},
+     "file that lists one server per line, in the format of member; it is watched for changes, and "
+     "need not exist at startup"},
     {"discovery", "look_ms", OPTION_U64, offsetof(struct discovery, poll_ms), "500", 10, 3600000,
-     "time between two checks of the file"},
+     "interval at which that file is checked for changes"},
     {"discovery", "srv_poll_s", OPTION_U64, offsetof(struct discovery, source_dns.poll_s), "60", 5,
-     3600, "longest time between two lookups of node/srv"},
+     3600, "maximum interval between DNS lookups of node/srv"},
     {"discovery", "dns", OPTION_TEXT, offsetof(struct discovery, source_dns.server), NULL, 0, 0,
      "DNS server to ask for node/srv and its targets, IPV4:PORT; default: the system's name "
      "servers"},
     {"discovery", "kubernetes_account", OPTION_PATH,
      offsetof(struct discovery, source_kubernetes.account),
      "/var/run/secrets/kubernetes.io/serviceaccount", 0, 0,
-     "directory with the files token, ca.crt and namespace of the service account"},
+     "directory of the Kubernetes service account, with the files token, ca.crt and namespace"},
     {"discovery", "probe", OPTION_FLAG, offsetof(struct discovery, probe), "no", 0, 0,
      "set by the supervisor: only check whether one of the servers exists, then exit"},
     {"discovery", "asks_leader", OPTION_FLAG, offsetof(struct discovery, asks_leader), "no", 0, 0,

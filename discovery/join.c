@@ -17,7 +17,7 @@ static const char replaced_reason[] =
     "replaced it; stop this server, or remove that member and restart this server";
 
 static const char namesake_reason[] =
-    "the member with the same name and another key, which it replaces after 5 s of silence";
+    "the member with the same name and another key to be silent for 5 s, so that it can replace it";
 
 void join_begin(struct join *join, const char *bootstrap, const char *name)
 {

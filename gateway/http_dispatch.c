@@ -162,7 +162,7 @@ static enum MHD_Result add_header(void *owner, enum MHD_ValueKind kind, const ch
 {
     struct http_request *request = owner;
     bool is_folded = MHD_get_version()[0] == '0' && (uintptr_t)value < (uintptr_t)name;
-    const char *wrong = is_folded ? "is folded; send each header on one line"
+    const char *wrong = is_folded ? "continues on the next line; send each header on one line"
                                   : http_headers_add(&request->headers, name, value);
     if (wrong == NULL)
         return MHD_YES;

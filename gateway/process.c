@@ -57,14 +57,15 @@ static const struct option options[] = {
            "path prefix of all routes; for example, /ca serves everything under /ca/"),
     {"gateway", "cors_origins", OPTION_LIST, offsetof(struct process, gateway.cors_origins), NULL,
      0, 0,
-     "origins whose pages may use the gateway, as in https://app.example.com; * needs tokens"},
+     "origins of web pages that may call the gateway, as in https://app.example.com; * needs "
+     "tokens"},
     {"gateway", "connections", OPTION_U64, offsetof(struct process, gateway.connections), "1024", 1,
      20000,
      "maximum number of requests in progress per client, including streams; the limit for all "
      "clients together is twice this number"},
-    OPTION(
-        read_threads, OPTION_U64, "24", 1, 256,
-        "threads that read from the cluster; linearizable reads have twice as many of their own"),
+    OPTION(read_threads, OPTION_U64, "24", 1, 256,
+           "number of threads that read from the cluster; linearizable reads use a separate pool "
+           "of twice this size"),
 #define HTTP_LIMIT(NAME, name, preset, what)                                         \
     {"gateway",      "client_" #name,                                                \
      OPTION_U64,     offsetof(struct process, gateway.limits.at[HTTP_LIMIT_##NAME]), \
@@ -77,7 +78,7 @@ static const struct option options[] = {
     {"gateway", "consul_node", OPTION_TEXT, offsetof(struct process, gateway.consul_node), NULL, 0,
      0, "name of this machine for clients of Consul's API; by default, the host name"},
     OPTION(plain, OPTION_FLAG, "no", 0, 0,
-           "yes: a reverse proxy handles TLS, access control and host names"),
+           "leave TLS, access control and host name checks to a reverse proxy"),
     OPTION_END,
 };
 
@@ -104,8 +105,9 @@ static enum err check_access(const struct process *process)
     bool is_guarded = process->tls_cert != NULL &&
                       (process->tokens.path != NULL || process->tls_client_ca != NULL);
     if (!is_loopback && !is_guarded && !process->plain)
-        return refuse("listen", "others could reach this address: set tls_cert and tls_key, and "
-                                "tokens or tls_client_ca; or plain = yes behind a proxy");
+        return refuse("listen",
+                      "other machines can reach this address; set tls_cert and tls_key together "
+                      "with tokens or tls_client_ca, or set plain = yes behind a proxy");
     return ERR_NONE;
 }
 
@@ -323,7 +325,9 @@ static void close_gateway(void *self)
 
 const struct service gateway_service = {
     .name = "gateway",
-    .about = "serves a cluster over HTTP: JSON, events, metrics, a web console",
+    .about =
+        "serves a cluster over HTTP: JSON, events, metrics, a web console\n  changeagent-gateway "
+        "--new-token NAME [--read TERM]… [--write TERM]…  creates a token, then exits",
     .size = sizeof(struct process),
     .options = options,
     .is_client = true,

@@ -200,8 +200,8 @@ int relay_main(int argc, char **argv)
     if (argc == 2 && strcmp(argv[1], "--schema") == 0)
         return fputs(outbox_schema(), stdout) < 0 || fflush(stdout) != 0 ? EXIT_STORAGE : EXIT_DONE;
     if (options_read(tables, "changeagent-outbox",
-                     "relays committed rows from a PostgreSQL outbox table to the log; --schema "
-                     "prints its tables",
+                     "relays committed rows from a PostgreSQL outbox table to the log\n\n  "
+                     "--schema                    print the SQL that creates the tables, then exit",
                      argc, argv, &relay.options, &done) != ERR_NONE)
         return EXIT_CONFIG;
     if (done && argc == 2)

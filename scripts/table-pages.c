@@ -13,7 +13,7 @@
 
 static void print_metric(const char *name, const char *end, const char *type, const char *sentence)
 {
-    printf("| `changeagent_%s%s` | %s%s |\n", name, end, type, sentence);
+    printf("| `%s%s` | %s%s |\n", name, end, type, sentence);
 }
 
 static void print_section(const char *title, const char *text)
@@ -35,7 +35,7 @@ static void print_node_metrics(void)
         "Nodes", "Each configured endpoint has these, and so does each other member that the "
                  "gateway has reached at its `api` address.\nLabels: `node` and `endpoint`. A node "
                  "that does not reply has only the first metric. Counters other than\n"
-                 "`changeagent_changes_total` start at 0 when the node starts. The "
+                 "`changes_total` start at 0 when the node starts. The "
                  "histograms have 15 buckets, from 0.1 ms to 5 s.");
 #define NODE_METRIC    PRINT
 #define LATENCY_METRIC PRINT
@@ -54,10 +54,9 @@ static void print_metrics(void)
 {
     puts("# Metrics\n\n"
          "The [gateway](gateway.md) serves these at `GET /metrics`, as OpenMetrics or as "
-         "Prometheus text 0.0.4.\n[monitoring.md](monitoring.md) explains how to collect them. A "
-         "name "
-         "that ends in `_total` is a counter, and the others are\ngauges unless the table says "
-         "otherwise.");
+         "Prometheus text 0.0.4.\n[monitoring.md](monitoring.md) explains how to collect them. "
+         "Every name begins with `changeagent_`, which the tables\nleave out. A name that ends in "
+         "`_total` is a counter, and the others are gauges unless the table says otherwise.");
     print_node_metrics();
     print_section("Cluster", "These have no labels.");
 #define CLUSTER_METRIC PRINT
@@ -137,6 +136,8 @@ static void print_routes(void)
 static void print_setting(const char *name, uint64_t preset, uint64_t min, uint64_t max,
                           bool allows_zero, const char *sentence)
 {
+    if (strcmp(name, "cluster.feature_level") == 0)
+        preset = max; /* a new cluster starts at the highest level that its members support */
     printf("| `%s` | %" PRIu64 " | %s (%s", name, preset, sentence, allows_zero ? "0, or " : "");
     if (max == SETTINGS_VALUE_MAX)
         printf("%" PRIu64 " to 2^60) |\n", min);

@@ -18,10 +18,10 @@ static const char about[] =
     "  changeagentd … --init                creates a cluster with one node, then exits\n"
     "  changeagentd … --show-key            prints node id and public key; creates them if "
     "missing\n"
-    "  changeagentd … --new-key             gives a stopped node the key in its credentials\n"
+    "  changeagentd … --new-key             switches a stopped node to the key in its credentials\n"
     "  changeagentd … --restore-only BACKUP restores an empty node, then exits\n"
-    "      --unless-restored                succeeds without a change if that was already done\n"
-    "  changeagentd … --restore BACKUP      deprecated: like both flags, but then runs the node\n"
+    "      --unless-restored                does nothing if the backup has already been restored\n"
+    "  changeagentd … --restore BACKUP      deprecated: does both of these, then runs the node\n"
     "  … stands for the flags with which the node usually runs.";
 
 #define NODE(name, kind, preset, sentence) \
@@ -32,26 +32,28 @@ static const char about[] =
 
 static const struct option node_options[] = {
     NODE(data, OPTION_PATH, "changeagent-data", "data directory"),
-    NODE(run_dir, OPTION_PATH, NULL, "directory of the ipc sockets; default DATA/run"),
+    NODE(run_dir, OPTION_PATH, NULL,
+         "directory for the Unix sockets of the node; default DATA/run"),
     NODE(name, OPTION_TEXT, "node", "display name of this node"),
-    NODE(join, OPTION_ENDPOINT, NULL, "client endpoint of a node of the cluster to join"),
+    NODE(join, OPTION_ENDPOINT, NULL, "join the cluster of the node that has this client endpoint"),
     NODE(role, OPTION_TEXT, NULL,
-         "voter or replica (never votes); default: its present role, or voter if it is new"),
+         "voter or replica (never votes); by default a node keeps its role, and a new node is a "
+         "voter"),
     NODE(credentials, OPTION_PATH, NULL,
          "credentials file of this server, or a directory that contains HOSTNAME.cred"),
     NODE(address, OPTION_TEXT, NULL,
          "host name or address that other servers use to reach this server"),
     {"node", "server", OPTION_LIST, offsetof(struct config, servers), NULL, 0, 0,
-     "with credentials: HOST or HOST:PORT of a server, this one included; can be repeated"},
+     "HOST or HOST:PORT of a server; repeat it for each server, including this one; needs "
+     "credentials"},
     NODE(srv, OPTION_TEXT, NULL,
-         "with credentials: DNS name whose SRV records _changeagent._tcp list the servers"),
+         "DNS name whose SRV records _changeagent._tcp list the servers; needs credentials"),
     NODE(kubernetes, OPTION_TEXT, NULL,
-         "with credentials: label of the pods that run servers, as in app=changeagent"),
+         "label of the pods that run servers, as in app=changeagent; needs credentials"),
     NODE(expect, OPTION_TEXT, NULL,
-         "names of the initial members, which bootstrap the cluster, as in their certificates: "
-         "n1,n2,n3"),
+         "certificate names of the initial members, which bootstrap the cluster, as in n1,n2,n3"),
     NODE(rejoin, OPTION_FLAG, "no",
-         "with credentials: a removed server joins again when it is restarted"),
+         "let a removed server join again when it is restarted; needs credentials"),
     NODE(log_level, OPTION_TEXT, "info", "error, warn, info or debug"),
     OPTION_END,
 };
@@ -71,7 +73,7 @@ static const struct option supervisor_options[] = {
     {"supervisor", "lock_wait_ms", OPTION_U64, offsetof(struct config, lock_wait_ms), "10000", 0,
      600000, "how long to wait for the lock of the data directory"},
     {"supervisor", "place", OPTION_FLAG, offsetof(struct config, check_copy), "yes", 0, 0,
-     "no: do not use inode numbers to detect a copied data directory"},
+     "use inode numbers to detect a copied data directory"},
     OPTION_END,
 };
 

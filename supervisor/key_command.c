@@ -21,7 +21,8 @@ static enum err replace_key(const struct config *config, struct identity *identi
 {
     SCOPED(credentials) found = {0};
     if (config->credentials == NULL) {
-        fprintf(stderr, "changeagentd: --new-key takes the key in --credentials FILE\n");
+        fprintf(stderr,
+                "changeagentd: --new-key needs --credentials FILE, which contains the new key\n");
         return ERR_CONFIG;
     }
     TRY(identity_find_new_key(identity, config->credentials, &found));

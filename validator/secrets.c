@@ -37,7 +37,7 @@ static enum err read_file(const char *path, char value[SECRET_BYTES_MAX + 1], co
     if (err != ERR_NONE && err != ERR_LIMIT)
         return err == ERR_DENIED ? err : ERR_CONFIG;
     *reason = size == 0 ? "the file has no secret, or more than 1000 bytes"
-                        : "the secret is not plain ASCII in one line";
+                        : "the secret must be a single line of ASCII characters";
     return cut_line(value) ? ERR_NONE : ERR_CONFIG;
 }
 

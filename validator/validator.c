@@ -27,7 +27,9 @@ struct validator_process {
 
 static const struct option options[] = {
     {"validator", "secret", OPTION_LIST, offsetof(struct validator_process, secret_list), NULL, 0,
-     0, "NAME /path/to/file: bearer token for validators that name it; can be repeated"},
+     0,
+     "a bearer token, as 'NAME /path/to/file', for the validators that refer to NAME; can be "
+     "repeated"},
     {"validator", "ca_file", OPTION_PATH, offsetof(struct validator_process, ca_file), NULL, 0, 0,
      "CA certificates (PEM) for verifying https validators; default: the system's certificates"},
     OPTION_END,
@@ -41,8 +43,9 @@ static const char *find_secret(struct validator_process *self, uint32_t slot)
     const struct validator *validator = &self->judge.table.at[slot];
     const char *secret = secrets_find(&self->secrets, validator->secret);
     if (secret == NULL && (self->missing >> slot & 1) == 0) {
-        log_warn("validator_secret_missing", kv_span("validator", validator_name(validator)),
-                 kv_text("advice", "add it to section validator of this node's file"));
+        log_warn(
+            "validator_secret_missing", kv_span("validator", validator_name(validator)),
+            kv_text("advice", "add it to the section validator of this node's configuration file"));
         self->missing |= UINT64_C(1) << slot;
     }
     return secret;

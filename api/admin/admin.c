@@ -48,8 +48,11 @@ enum err admin_on_transferred(void *owner, uint32_t neighbour, const struct mess
         return ERR_NONE;
     }
     admin->pending = false;
-    reply_error(api, &admin->route, admin->request, err,
-                err == ERR_NOT_FOUND ? "no voter has this id, or there is no other voter" : NULL);
+    reply_error(
+        api, &admin->route, admin->request, err,
+        err == ERR_NOT_FOUND
+            ? "leadership cannot be transferred: no voter has this id, or there is no other voter"
+            : NULL);
     return ERR_NONE;
 }
 
@@ -68,7 +71,8 @@ static struct refusal parse_request(const struct message_node *node,
     else if (span_is(node->action, "reinstate"))
         *transfer = (struct message_transfer){.reinstate = true};
     else if (!moves)
-        return (struct refusal){ERR_BAD_REQUEST, "action: transfer, drain, undrain or reinstate"};
+        return (struct refusal){ERR_BAD_REQUEST,
+                                "action: must be transfer, drain, undrain or reinstate"};
     return (struct refusal){ERR_NONE, NULL};
 }
 
@@ -144,7 +148,7 @@ static void end_pending_reads(struct api *api)
 
 void admin_refuse_stopping(struct api *api, const struct frontend_route *route, uint64_t request)
 {
-    reply_error(api, route, request, ERR_NOT_READY, "the node is stopping; ask another one");
+    reply_error(api, route, request, ERR_NOT_READY, "the node is stopping; use another node");
 }
 
 void admin_stop(void *owner)

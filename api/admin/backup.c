@@ -12,7 +12,7 @@ static void refuse(struct api *api, enum err err)
     struct backup *backup = &api->backup;
     backup->pending = false;
     reply_error(api, &backup->route, backup->request, err,
-                err == ERR_NOT_READY ? "the snapshot is being created; send again"
+                err == ERR_NOT_READY ? "the snapshot is being created; retry later"
                 : err == ERR_NOT_FOUND
                     ? "this snapshot is no longer kept; start again with an empty id"
                     : NULL);
@@ -40,7 +40,7 @@ void backup_request(struct api *api, const struct frontend_route *route,
     struct message read = {.type = MESSAGE_SNAPSHOT_READ};
     if (backup->pending) {
         reply_error(api, route, message->request, ERR_BUSY,
-                    "another backup is in progress; send again");
+                    "another backup is in progress; retry later");
         return;
     }
     read.snapshot_read.ticket = ++backup->ticket;

@@ -74,8 +74,8 @@ static void reply_only_reserve_left(struct api *api, const struct frontend_route
     char detail[DETAIL_MAX];
     api->limits.reached[limit]++;
     snprintf(detail, sizeof detail,
-             "this node has little room left for %s, and reserves it for clients that use less; "
-             "retry later, or use another node",
+             "this node has little capacity left for %s, and reserves it for clients that use "
+             "less; retry later, or use another node",
              client_limit_info(limit)->unit);
     send_error(api, route, request, ERR_BUSY, detail, 0);
 }
@@ -269,8 +269,8 @@ bool limits_check_put(struct api *api, const struct frontend_route *route,
     if (usage != NULL && !awaited_puts_allow(&usage->awaited, route->conn, entry->txid, now_ms) &&
         pending_writes_find(writes, entry->txid, entry->scope) == NULL) {
         send_error(api, route, message->request, ERR_BUSY,
-                   "an earlier write of this connection was rejected at a limit of the client; "
-                   "retry that one first, and then this one",
+                   "an earlier write on this connection exceeded a limit of the client; retry that "
+                   "write first, and then this one",
                    0);
         return false;
     }

@@ -11,8 +11,8 @@ static bool offer(struct api *api, const struct frontend_route *route,
         return err == ERR_NONE;
     struct message busy;
     answer_failed(&api->state, ERR_BUSY,
-                  "replies that slow clients have not read fill the memory of this node; retry "
-                  "later, or use another node",
+                  "this node is short of memory because slow clients have not read their replies; "
+                  "retry later, or use another node",
                   &busy);
     busy.request = message->request;
     busy.failed.retry_after_ms = MEMORY_FULL_PAUSE_MS;

@@ -14,15 +14,15 @@ static const uint8_t no_hash[HASH_SIZE];
 
 /* What a program can show to its user. */
 #define TRUNCATED_REMEDY                                                                           \
-    "take the changes before first_id from a dump or backup, then continue with since = first_id " \
+    "read the changes before first_id from a dump or backup, then continue with since = first_id " \
     "- 1"
 
 #define FOREIGN_REMEDY                                                                       \
-    "the cursor belongs to another log: ask the servers that it came from, or start at the " \
+    "the cursor belongs to another log; use the servers that it came from, or start at the " \
     "beginning"
-#define HISTORY_REMEDY                                                                          \
-    "up to change fork_id this log is the same as in the history parent: if your cursor is of " \
-    "that history and not after fork_id, continue with since = its id; otherwise start at the " \
+#define HISTORY_REMEDY                                                                         \
+    "this log matches the history `parent` up to change fork_id; if your cursor is from that " \
+    "history and not after fork_id, continue with since = its id; otherwise start at the "     \
     "beginning"
 
 void reply_texts_close(struct reply_texts *texts)
@@ -80,7 +80,7 @@ void answer_refused(const struct node_state *state, const struct effect *effect,
 {
     bool is_aborted = effect->err == ERR_ABORTED;
     answer_failed(state, effect->err,
-                  is_aborted ? "the write was not done, and never will be" : detail, out);
+                  is_aborted ? "the write did not take effect, and never will" : detail, out);
     if (effect->err != ERR_OUTCOME_EXPIRED)
         out->failed.outcome = SPAN("final", 5);
     if (effect->err == ERR_LIMIT && effect->change_count > 0)
@@ -285,7 +285,7 @@ void answer_keys(const struct node_state *state, enum message_type verb,
         out->scan_is.last_id = keys->last_id;
         out->scan_is.born = state->ts;
     } else if (keys->count == 0) {
-        answer_failed(state, ERR_NOT_FOUND, "the key has no change, or was deleted", out);
+        answer_failed(state, ERR_NOT_FOUND, "the key does not exist, or was deleted", out);
     } else {
         *out = (struct message){.type = MESSAGE_GET_IS};
         out->get_is.change = keys->rows;

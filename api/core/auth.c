@@ -59,7 +59,7 @@ static struct refusal check_end(const struct certificate *certificate, uint64_t 
     time_text(certificate->until * UINT64_C(1000000000), end);
     time_text(now_ns, now);
     return deny(detail,
-                "the certificate of '%.*s' ended at %.19sZ, and now it is %.19sZ; sign a new one",
+                "the certificate of '%.*s' expired at %.19sZ, and now it is %.19sZ; sign a new one",
                 (int)certificate->name.size, (const char *)certificate->name.data, end, now);
 }
 
@@ -352,10 +352,11 @@ struct refusal auth_check(const struct node_state *state, const struct requester
         return check_certificate(requester, message, detail);
     if (!state->synced)
         return REFUSED(ERR_NOT_READY, "this node is catching up and may not know all clients yet");
-    return REFUSED(ERR_DENIED, requester->needs_certificate
-                                   ? "this key is not listed and showed no certificate: send it "
-                                     "with hello, and repeat hello after the node has restarted"
-                                   : "this key is no longer in the list of clients");
+    return REFUSED(ERR_DENIED,
+                   requester->needs_certificate
+                       ? "this key is not listed and presented no certificate; send the "
+                         "certificate with hello, and repeat hello after the node has restarted"
+                       : "this key is no longer in the list of clients");
 }
 
 void auth_set_writer(const struct node_state *state, const uint8_t *key, struct entry *entry)
@@ -400,7 +401,8 @@ const char *auth_explain_no_stream(const struct node_state *state,
     if (requester->key == NULL || clients_of_key(&state->clients, requester->key) != NULL)
         return NULL;
     if (certificate == NULL)
-        return "this key is not listed and showed no certificate; send it with hello";
+        return "this key is not listed and presented no certificate; send the certificate with "
+               "hello";
     if (is_name_too_new(state, certificate))
         return name_too_new;
     if (certificate->until <= requester->now_ns / 1000000000)

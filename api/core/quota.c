@@ -124,7 +124,7 @@ static void explain(struct quota *quota, uint64_t slot, uint64_t rate, const cha
                                      : client_name(&quota->clients.at[slot - RULES_MAX]);
     const char *rule = selector_is_prefix(name, &name) ? "the rule of prefix" : "the rule of tag";
     snprintf(quota->detail, sizeof quota->detail,
-             "%s %.*s: this node accepts %llu %s a second; send again after retry_after_ms",
+             "%s %.*s: this node accepts %llu %s a second; retry after retry_after_ms",
              is_rule ? rule : "client", (int)name.size, (const char *)name.data,
              (unsigned long long)rate, what);
 }

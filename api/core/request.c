@@ -122,7 +122,7 @@ struct refusal request_put(const struct node_state *state, const struct message_
     if (put->body.size == 0)
         return REFUSED(ERR_BAD_REQUEST, "body: must be a msgpack map with changes");
     if (!is_ack_level(put->ack))
-        return REFUSED(ERR_BAD_REQUEST, "ack: sent, leader, quorum or all");
+        return REFUSED(ERR_BAD_REQUEST, "ack: must be sent, leader, quorum or all");
     struct refusal refusal = check_node(state);
     if (refusal.err != ERR_NONE)
         return refusal;
@@ -161,8 +161,9 @@ struct refusal request_readable_stale(const struct node_state *state, bool allow
     if (!state->synced && !(allow_stale && state->serves_stale))
         return REFUSED(ERR_NOT_READY, "this node has not yet caught up with a leader");
     if (!node_state_knows_history(state))
-        return REFUSED(ERR_NOT_READY,
-                       "this node has not applied the start of the present history yet");
+        return REFUSED(
+            ERR_NOT_READY,
+            "this node has not yet applied the restore or recovery of the cluster; retry later");
     return ALLOWED;
 }
 
@@ -177,7 +178,7 @@ struct refusal request_consistency(struct span text, uint64_t max_lag_ms, struct
     out->linearizable = bounded || span_is(text, "linearizable");
     out->max_lag_ms = max_lag_ms;
     if (text.size > 0 && !out->linearizable && !span_is(text, "local"))
-        return REFUSED(ERR_BAD_REQUEST, "consistency: local, bounded or linearizable");
+        return REFUSED(ERR_BAD_REQUEST, "consistency: must be local, bounded or linearizable");
     if (bounded != (max_lag_ms > 0) || max_lag_ms > REQUEST_LAG_MS_MAX)
         return REFUSED(
             ERR_BAD_REQUEST,
@@ -275,9 +276,8 @@ static struct refusal check_list_limits(const struct message_list *list)
     if (list->block_ms > REQUEST_BLOCK_MAX_MS)
         return REFUSED(ERR_LIMIT, "block_ms: at most 60000");
     if (list->block_ms > 0 && has_end(list))
-        return REFUSED(
-            ERR_BAD_REQUEST,
-            "block_ms: cannot be combined with an end, because no new change can come before it");
+        return REFUSED(ERR_BAD_REQUEST, "block_ms: cannot be combined with an upper bound, because "
+                                        "no new change can come before that bound");
     return ALLOWED;
 }
 

@@ -22,12 +22,12 @@ enum {
     REQUEST_BEHIND_MS = 2000, /* a node that is further behind takes no writes */
 };
 
-#define REQUEST_REMOVED "this node was removed from the cluster; ask another one"
+#define REQUEST_REMOVED "this node was removed from the cluster; use another node"
 #define REQUEST_RETIRED                                                                     \
     "this node is retired, because force-new-cluster has continued the cluster elsewhere; " \
     "use the endpoints of that site"
 #define REQUEST_CUT_OFF \
-    "this replica has no contact with a leader; try again later, or at another node"
+    "this replica has no contact with a leader; try again later, or use another node"
 
 /* Why a request is refused. */
 struct refusal {

@@ -7,6 +7,8 @@
 #include "api/clients/clients.h"
 #include "api/core/key_requests.h"
 
+#include <stdio.h>
+
 enum { STORAGE_REPLY_MS = 10000, SLICES_MS = 1000 };
 
 static void fill_estimate(const struct pending_read *pending, uint64_t applied_index,
@@ -436,6 +438,15 @@ static bool is_ahead(const struct api *api, const struct pending_read *pending)
     return read_barrier_is_done(api, pending) && pending->query.read.since > api->state.last_id;
 }
 
+static void fail_as_ahead(struct api *api, struct pending_read *pending)
+{
+    char detail[128];
+    snprintf(detail, sizeof detail, "change %llu does not exist yet; the newest change is %llu",
+             (unsigned long long)pending->query.wait_for_id,
+             (unsigned long long)api->state.last_id);
+    reply_fail_read(api, pending, ERR_AHEAD, detail);
+}
+
 /* A restored node has the history of its backup until it has a leader. A watch that it has accepted
  * in that time waits for a position that may never come, and must be sent again. */
 static bool has_lost_history(const struct api *api, const struct pending_read *pending)
@@ -452,11 +463,12 @@ void reads_wake(struct api *api)
         if (pending->is_held && api->state.holds_back)
             continue;
         if (pending->state == PENDING_READ_BARRIER && has_lost_history(api, pending))
-            reply_fail_read(api, pending, ERR_NOT_READY, "a new history has begun");
+            reply_fail_read(api, pending, ERR_NOT_READY,
+                            "the cluster was restored while this request was waiting; retry it");
         else if (pending->state == PENDING_READ_BARRIER && is_applied(api, pending))
             continue_read(api, pending);
         else if (pending->state == PENDING_READ_BARRIER && is_ahead(api, pending))
-            reply_fail_read(api, pending, ERR_AHEAD, NULL);
+            fail_as_ahead(api, pending);
         else if (pending->state == PENDING_READ_MATCH && pending->deadline_ms == 0)
             reads_query_storage(api, pending);
     }
@@ -479,7 +491,7 @@ void reads_check_keys(struct api *api)
 static void give_up_barrier(struct api *api, struct pending_read *pending)
 {
     if (read_barrier_is_done(api, pending))
-        reply_fail_read(api, pending, ERR_AHEAD, NULL);
+        fail_as_ahead(api, pending);
     else
         reply_fail_read(api, pending, pending->has_index ? ERR_BEHIND : ERR_NO_QUORUM, NULL);
 }

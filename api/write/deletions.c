@@ -256,7 +256,7 @@ static void refuse_later_writes(struct api *api, struct write_queue *queue)
         next = at->next;
         if (at->ticket > queue->refused && at->write->waiter_count > 0)
             writes_give_up(api, at->write, ERR_BUSY,
-                           "an earlier write of this connection has to be sent again first");
+                           "an earlier write on this connection must be retried first");
     }
     queue->refused = 0;
 }

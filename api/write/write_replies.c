@@ -203,8 +203,8 @@ static void answer_ended(struct api *api, const struct effect *effect)
     limits_count_failure(api, write);
     const char *detail = write->reason.size > 0
                              ? (const char *)write->reason.data
-                             : "a validator rejected another attempt of this write, which ended "
-                               "this attempt too; send the write again";
+                             : "a validator rejected another attempt of this write, which "
+                               "cancelled this attempt too; send the write again";
     for (uint32_t i = 0; i < write->waiter_count; i++) {
         answer_failed(&api->state, ERR_REJECTED, detail, &reply);
         reply.failed.rejected_at = effect->ts;

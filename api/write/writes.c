@@ -28,7 +28,7 @@ void writes_refuse_all(struct api *api, struct pending_write *write, enum err er
                        const char *detail)
 {
     if (err == ERR_ABORTED)
-        detail = "the write was not done by its deadline";
+        detail = "the write did not take effect by its deadline";
     for (uint32_t i = 0; i < write->waiter_count; i++)
         reply_error(api, &write->waiters[i].route, write->waiters[i].request, err, detail);
     write_queues_finish(&api->write_queues, write, err);

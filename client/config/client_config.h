@@ -36,16 +36,17 @@ struct client_config {
      NULL,    0,     0,    sentence}
 
 /* The four rows of an option table that fill `member`, a struct client_config in `type`. */
-#define CLIENT_OPTIONS(section, type, member)                                              \
-    CLIENT_OPTION(section, type, member, endpoints, OPTION_LIST,                           \
-                  "nodes of the cluster, as HOST, HOST:PORT or srv://NAME, separated by "  \
-                  "commas or repeated; default: CHANGEAGENT_ENDPOINTS, or 127.0.0.1"),     \
-        CLIENT_OPTION(section, type, member, credentials, OPTION_PATH,                     \
-                      "credentials file, from changeagent authority sign"),                \
-        CLIENT_OPTION(section, type, member, server_key, OPTION_TEXT,                      \
-                      "public key of the cluster; with key_file, instead of credentials"), \
-        CLIENT_OPTION(section, type, member, key_file, OPTION_PATH,                        \
-                      "own key pair, for server_key or for credentials without a secret")
+#define CLIENT_OPTIONS(section, type, member)                                                    \
+    CLIENT_OPTION(section, type, member, endpoints, OPTION_LIST,                                 \
+                  "nodes of the cluster, as HOST, HOST:PORT or srv://NAME, separated by "        \
+                  "commas or repeated; default: CHANGEAGENT_ENDPOINTS, or 127.0.0.1"),           \
+        CLIENT_OPTION(section, type, member, credentials, OPTION_PATH,                           \
+                      "credentials file, as written by changeagent authority sign"),             \
+        CLIENT_OPTION(section, type, member, server_key, OPTION_TEXT,                            \
+                      "public key of the cluster; use it with key_file instead of credentials"), \
+        CLIENT_OPTION(section, type, member, key_file, OPTION_PATH,                              \
+                      "file with this program's key pair; needed with server_key, or if the "    \
+                      "credentials have no secret key")
 
 /* Completes and checks the endpoints, and reads the key file or the credentials. Makes no
  * connection and looks up no name. Returns ERR_CONFIG with "OPTION: reason" in `errmsg`. */

@@ -186,7 +186,7 @@ void bootstrap_on_note(struct raft *raft, const struct raft_input *in)
     if (!acceptable) {
         if (!peer->warned)
             core_warn(raft,
-                      "the bootstrap by the peer at %s was refused: it lists other voters, or "
+                      "the bootstrap by the peer at %s was rejected: it lists other voters, or "
                       "another data directory of this node",
                       peer->endpoint);
         peer->warned = true;
@@ -271,14 +271,15 @@ static const char *name_of(const struct peer *peer, char text[2 * RAFT_KEY_SIZE]
 static const char *reason_of(const struct raft *raft, const struct peer *peer)
 {
     if (raft->has_note)
-        return is_initiator(raft) && peer->member >= 0 && !peer->noted ? "must note the founding"
-                                                                       : NULL;
+        return is_initiator(raft) && peer->member >= 0 && !peer->noted
+                   ? "has not stored the initial configuration yet"
+                   : NULL;
     if (!peer->listed)
         return NULL;
     if (!peer->met)
-        return "did not answer yet";
+        return "has not replied yet";
     if (peer->met_noted)
-        return "has already noted a founding without this directory; it must be reset";
+        return "has stored an initial configuration without this directory; it must be reset";
     return NULL;
 }
 
@@ -305,9 +306,10 @@ void bootstrap_waits_for(const struct raft *raft, char *text, size_t size)
     if (used > 0)
         return;
     if (raft->has_note && !is_initiator(raft))
-        snprintf(text, size, "the founder at %s to write record 1", raft->note.at[0].endpoint);
+        snprintf(text, size, "the initial member at %s to write the first log entry",
+                 raft->note.at[0].endpoint);
     else if (raft->has_note)
         snprintf(text, size, "a quorum to vote for the first leader");
     else
-        snprintf(text, size, "the founding note of the voter with the lowest key");
+        snprintf(text, size, "the initial configuration from the voter with the lowest key");
 }

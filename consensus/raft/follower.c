@@ -192,7 +192,7 @@ void follower_on_append(struct raft *raft, const struct raft_input *in)
         return;
     if (!is_valid(message, &last)) {
         if (!raft->peers.at[in->slot].warned)
-            core_warn(raft, "an append of the peer at %s is corrupt and was ignored",
+            core_warn(raft, "entries from the peer at %s are corrupt and were ignored",
                       raft->peers.at[in->slot].endpoint);
         raft->peers.at[in->slot].warned = true;
         return;

@@ -52,7 +52,7 @@ static const char awaits_join[] =
     "this node does not bootstrap a cluster: start it with --join tcp://HOST:PORT, or clear its "
     "directory and create a cluster with `changeagent node init`";
 
-const char load_joins_by_itself[] = "a cluster to add it, which it requests by itself";
+const char load_joins_by_itself[] = "a cluster to accept its request to join";
 
 static void await_join(struct raft *raft)
 {

@@ -125,5 +125,5 @@ enum err member_op_parse(struct span text, struct member_op *op, char why[MEMBER
     while ((word = next_word(&rest)).size > 0)
         TRY(parse_pair(word, op, why));
     return rest.size == 0 ? check(op, text, why)
-                          : refuse(why, rest, "this contains an invalid byte");
+                          : refuse(why, rest, "the value contains an invalid byte");
 }

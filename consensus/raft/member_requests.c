@@ -92,8 +92,8 @@ static bool call_back(struct raft *raft, struct member_op *op, struct result *re
         core_reply(raft, (uint32_t)slot, 0, 0, MESSAGE_MEET);
         result->err = ERR_UNREACHABLE;
         result->detail = core_print(raft,
-                                    "the server at %s has not answered a call-back; check its "
-                                    "address and key, and that it knows those of the leader",
+                                    "the server at %s cannot be reached by the leader yet; check "
+                                    "its address and key, and that it knows those of the leader",
                                     op->endpoint);
         return false;
     }

@@ -17,9 +17,11 @@ void persist_on_disk(struct raft *raft, const struct raft_input *in)
     uint64_t state = in->message->disk_is.state;
     enum raft_disk disk = state < DISK_FULL ? (enum raft_disk)state : DISK_FULL;
     if (disk > raft->disk)
-        core_warn(raft, "the disk of this node is %s: %llu bytes are free, including its ballast",
-                  disk == DISK_FULL ? "full" : "low",
-                  (unsigned long long)in->message->disk_is.free_bytes);
+        core_warn(
+            raft,
+            "the disk of this node is %s: %llu bytes are free, including its reserve (ballast_mib)",
+            disk == DISK_FULL ? "full" : "low",
+            (unsigned long long)in->message->disk_is.free_bytes);
     raft->disk = disk;
     raft->disk_free_bytes = in->message->disk_is.free_bytes;
 }

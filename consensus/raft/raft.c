@@ -297,8 +297,8 @@ const char *raft_wrong_option(const struct raft *raft, const struct raft_options
     if (named_twice(options))
         return "member: two of them have the same key";
     if (raft->expect < listed || raft->expect > RAFT_VOTERS_MAX)
-        return "expect: must not be more than 9, or fewer than the listed members including this "
-               "node, whose own key must be in the list";
+        return "expect: must be at most 9, and at least the number of listed members; the list "
+               "must include this node's key";
     if (raft->heartbeat_ms == 0 || raft->heartbeat_ms * 2 > raft->election_min_ms)
         return "heartbeat_ms: must be at most half of election_min_ms";
     if (raft->election_min_ms > raft->election_max_ms)

@@ -16,8 +16,8 @@ enum { GUESSES_MAX = 32 };
 static const struct ca_error contended = {
     .code = CA_AGAIN,
     .name = "E_BUSY",
-    .detail = "the write was not done within 9 seconds, because other writes came first or the "
-              "nodes did not reply; try again"};
+    .detail = "the write did not take effect within 9 seconds, because other writes came first or "
+              "the nodes did not reply; try again"};
 
 /* ---- one attempt ----------------------------------------------------------------------------- */
 

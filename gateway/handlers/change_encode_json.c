@@ -73,9 +73,8 @@ enum err change_encode_allow(const struct change *change, const struct rights *r
         key_prefixes_let_write(&rights->write_keys, &rights->write, change))
         return ERR_NONE;
     snprintf(wrong, ENCODE_WRONG_MAX,
-             "the token %s may not write this: each tag, and the key, must lie within its "
-             "terms, and there must be a tag, except in a deletion without data; a key within its "
-             "--write-keys needs no tag",
+             "the token %s may not write this: its --write must cover each tag and the key; a tag "
+             "is required, except for a deletion without data or a key within its --write-keys",
              rights->name);
     return ERR_DENIED;
 }

@@ -27,11 +27,11 @@ bool change_query_allow(struct http_request *request)
     if (tags->count == 0)
         *tags = terms->list;
     if (tags->count == 0)
-        http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
-                         request->rights->read_keys.list.count > 0
-                             ? "the token may read only by key; add a key or prefix that lies "
-                               "within its --read-keys"
-                             : "the token may not read anything");
+        http_reply_error(
+            &request->reply, HTTP_FORBIDDEN, ERR_DENIED,
+            request->rights->read_keys.list.count > 0
+                ? "the token may read only by key; add a key or prefix that its --read-keys cover"
+                : "the token may not read anything");
     return tags->count > 0;
 }
 

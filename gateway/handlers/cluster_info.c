@@ -29,7 +29,7 @@ static enum http_next ready_step(struct http_request *request)
     node_watch_unlock(watch);
     if (replied == 0)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY,
-                         "no node replies; check the nodes, and `endpoints` of the gateway");
+                         "no node replies; check the nodes, and the gateway's option `endpoints`");
     else if (request->params.number[PARAM_WRITE] != 0 && leaders == 0)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NO_LEADER,
                          "no node knows a leader, so nothing can be written");
@@ -218,7 +218,7 @@ static enum http_next diagnostics_step(struct http_request *request)
     else
         http_reply_error(&request->reply, named ? HTTP_NOT_FOUND : HTTP_UNAVAILABLE,
                          named ? ERR_NOT_FOUND : ERR_NOT_READY,
-                         named ? "node: none with this name or id replies" : "no node replies");
+                         named ? "node: no node with this name or id replies" : "no node replies");
     node_watch_unlock(watch);
     if (state != NULL && request->route->name == ROUTE_raft)
         return read_job_submit(request, add_node_config);

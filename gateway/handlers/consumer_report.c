@@ -213,7 +213,7 @@ static bool allow_report(struct http_request *request)
     if (request->body.size > 0 && request->params.number[PARAM_FAILED] == 0)
         return key_params_reject(
             request, PARAM_FAILED,
-            "must be true if there is a body, which is the reason of a failure");
+            "must be true if there is a body, because the body describes a failure");
     if (request->params.number[PARAM_FAILED] != 0 && !params_has(&request->params, PARAM_CURSOR))
         return key_params_reject(request, PARAM_CURSOR,
                                  "is missing; it names the state that failed");

@@ -81,5 +81,5 @@ bool key_params_read_before(struct http_request *request)
     return !params_has(params, PARAM_BEFORE) ||
            (parse_u64(params->text[PARAM_BEFORE], before) && *before <= INT64_MAX) ||
            key_params_reject(request, PARAM_BEFORE,
-                             "must be the id of a change, such as `next` of the page before");
+                             "must be the id of a change, such as `next` of the previous page");
 }

@@ -111,10 +111,10 @@ static void write_machine(struct json_out *json, const struct release *release,
     if (plan->state == RELEASE_ABORTED)
         write_return(json, plan, report);
     else if (release_is_open(release) && standing == RELEASE_MACHINE_DROPPED)
-        json_out_string(json, "reason", "it went away before it switched");
+        json_out_string(json, "reason", "it disappeared before it switched to the release");
     else if (release_is_open(release) && standing == RELEASE_MACHINE_LEFT_OUT &&
              report->failure == NULL)
-        json_out_string(json, "reason", "it was not ready at the call");
+        json_out_string(json, "reason", "it was not ready when the release started");
     json_out_end(json, '}');
 }
 

@@ -139,7 +139,7 @@ static bool take_option(struct rights *rights, struct span word, const char **re
     if (span_starts_with(word, SPAN_TEXT(REPORT_AS)))
         return take_consumer(rights, word, reason);
     *reason = "only key prefixes, report_as and limits can follow NAME READ WRITE HASH; a limit is "
-              "NAME=N with N above 0 and a NAME of:"
+              "NAME=N, where N is above 0 and NAME is one of:"
 #define HTTP_LIMIT(NAME, name, preset, what) " " #name
 #include "gateway/http/http_limits.def"
         ;

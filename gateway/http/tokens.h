@@ -2,7 +2,7 @@
  *
  * A line of the file is NAME READ WRITE HASH, as in
  *
- *   billing coke/star,common coke/billing/star 5f0c…
+ *   billing acme/star,common acme/billing/star 5f0c…
  *
  * where the two lists are terms (protocol/log/terms.h) with commas between them, or - for none, and
  * HASH is the BLAKE2b-256 of the token. Limits such as streams=100 may follow (http_limits.def).

@@ -466,7 +466,7 @@ static enum err collect_values(struct reader *reader, struct span object)
                       "it has the size of its data instead of the data; list the changes without "
                       "--headers-only");
     return refuse(reader, ERR_BAD_REQUEST,
-                  "a change has no '%.64s'; put your own members into \"data\", or use "
+                  "a change has no '%.64s'; put your own fields into \"data\", or use "
                   "changeagent-convert for the export of another system",
                   unknown.data);
 }

@@ -72,7 +72,7 @@ enum err dump_binary_head(const uint8_t head[DUMP_BINARY_HEAD], struct dump_bloc
     if (memcmp(head, dump_binary_mark, DUMP_BINARY_MARK) != 0)
         return refuse(ERR_CORRUPT, "no block begins here", reason);
     if (load_u32(head + HEAD_CRC_AT) != hash_crc32c(0, SPAN(head, HEAD_CRC_AT)))
-        return refuse(ERR_CORRUPT, "the checksum of its head is wrong", reason);
+        return refuse(ERR_CORRUPT, "the checksum of its header is wrong", reason);
     if (kind != DUMP_BINARY_BEGIN && kind != DUMP_BINARY_CHANGE && kind != DUMP_BINARY_END)
         return refuse(ERR_VERSION, "this version does not know this kind of block", reason);
     if (kind == DUMP_BINARY_BEGIN ? size < 4 || size > 64 : kind == DUMP_BINARY_END && size != 8)

@@ -76,13 +76,13 @@ static enum err change_parts_find(struct span body, const struct change_limits *
         bool is_deadline = span_is(key.bytes, "deadline"), is_expect = span_is(key.bytes, "expect");
         if ((is_deadline || is_expect) && !conditional)
             return fail(ERR_UNSUPPORTED, detail,
-                        "deadline, expect: not before cluster.feature_level is 2 on all servers");
+                        "deadline, expect: need cluster.feature_level 2; upgrade all servers");
         bool is_inherit = conditional && span_is(key.bytes, "inherit");
         bool is_level = span_is(key.bytes, "feature_level");
         if (!is_deadline && !is_expect && !is_inherit && !is_level &&
             !span_is(key.bytes, "changes"))
             return fail(ERR_UNSUPPORTED, detail,
-                        "body: a field that this version does not know; the fields of a change "
+                        "body: has a field that this version does not know; the fields of a change "
                         "belong in a map in the array `changes`");
         if (is_deadline)
             TRY(read_deadline(&body, i == 0, &parts->terms.deadline, detail));
@@ -304,7 +304,8 @@ static struct result read_field(struct span key, struct span *rest,
     }
     if (span_is(key, "delete")) {
         change->removes = value.flag;
-        return value.kind == WIRE_BOOL ? VALID : INVALID(ERR_BAD_REQUEST, "delete: true or false");
+        return value.kind == WIRE_BOOL ? VALID
+                                       : INVALID(ERR_BAD_REQUEST, "delete: must be true or false");
     }
     if (span_is(key, "headers")) {
         *rest = whole;
@@ -384,7 +385,7 @@ static struct result check_form(enum change_form form, const struct change *chan
         return INVALID(ERR_BAD_REQUEST, "an imported change needs id, ts and hash");
     if (form == CHANGE_PUT && named)
         return INVALID(ERR_UNSUPPORTED,
-                       "id, ts, hash: the log assigns them; only an import has its own");
+                       "id, ts, hash: are assigned by the log, and can be given only in an import");
     return VALID;
 }
 
@@ -404,8 +405,8 @@ static struct result check_body(struct span body, enum change_form form,
     if (body.size > (is_whole ? CHANGE_IMPORT_BYTES_MAX : limits->body_bytes_max))
         return INVALID(ERR_LIMIT, "body: exceeds the setting limits.put_bytes");
     if ((limits->strict ? wire_check_body(body) : wire_check(body)) != ERR_NONE)
-        return INVALID(ERR_BAD_REQUEST,
-                       "body: not well-formed msgpack (UTF-8, no key twice, at most 64 in a map)");
+        return INVALID(ERR_BAD_REQUEST, "body: not well-formed msgpack; strings must be UTF-8, and "
+                                        "a map can have at most 64 keys, all different");
     struct result result = {.detail = NULL};
     result.err = change_parts_find(body, limits, &parts, &result.detail);
     if (result.err == ERR_NONE)
@@ -414,7 +415,7 @@ static struct result check_body(struct span body, enum change_form form,
     if (result.err != ERR_NONE)
         return result;
     if (parts.terms.inherit.size > 0 && !limits->inherited)
-        return INVALID(ERR_UNSUPPORTED, "body: a field that this version does not know");
+        return INVALID(ERR_UNSUPPORTED, "body: has a field that this version does not know");
     if (parts.count == 0)
         return INVALID(ERR_BAD_REQUEST, "body: changes must be an array of at least one change");
     if (parts.count > (is_whole ? CHANGES_MAX : limits->changes_max))

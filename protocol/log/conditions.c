@@ -45,7 +45,8 @@ static enum err read_field(struct span key, const struct wire_value *value, uint
                     "expect: a condition on a prefix needs cluster.feature_level 4; upgrade all "
                     "servers");
     if (!span_is(key, "key") && !span_is(key, "tag") && !is_prefix)
-        return fail(ERR_UNSUPPORTED, detail, "expect: a condition has key, tag or prefix, and id");
+        return fail(ERR_UNSUPPORTED, detail,
+                    "expect: a condition must have an id and one of key, tag or prefix");
     if (value->kind != WIRE_TEXT || value->bytes.size == 0 || condition->name.size > 0)
         return fail(ERR_BAD_REQUEST, detail,
                     "expect: a condition must name one key, tag or prefix");

@@ -25,7 +25,7 @@ bool tag_check(struct span tag, const char **reason)
     if (tag.size > TAG_BYTES_MAX)
         return fail(reason, "a tag must have at most 256 bytes");
     if (!utf8_is_valid(tag))
-        return fail(reason, "a tag is UTF-8");
+        return fail(reason, "a tag must be valid UTF-8");
     if (has_control_character(tag))
         return fail(reason,
                     "a tag must not contain control characters, such as the CR of a Windows file");

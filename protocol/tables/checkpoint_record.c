@@ -102,7 +102,8 @@ static const struct field fields[] = {
      "query and fragment"},
     {AT(bytes), OF_END, 1, NUMBER_MAX, NULL, "bytes: must be the size of the file"},
     {AT(rows), OF_END, 0, NUMBER_MAX, NULL, "rows: must be the number of keys in the file"},
-    {AT(sha256), OF_END, HASH_SIZE, HASH_SIZE, is_hash, "sha256: of the file, 32 bytes"},
+    {AT(sha256), OF_END, HASH_SIZE, HASH_SIZE, is_hash,
+     "sha256: must be the SHA-256 of the file, 32 bytes"},
     {AT(hash), OF_END, HASH_SIZE, HASH_SIZE, is_hash,
      "hash: must be the change hash at `end`, 32 bytes"},
 };

@@ -106,7 +106,8 @@ static enum err check(const struct table_request *request, const char **detail)
     struct checkpoint_record record;
     TRY(checkpoint_record_decode(request->body, &record, detail));
     if (record.url.size > checkpoint_url_room(record.scope))
-        return table_reject(ERR_LIMIT, "url: with the path of a file, at most 383 bytes", detail);
+        return table_reject(
+            ERR_LIMIT, "url: must have at most 383 bytes, including the path of a file", detail);
     return ERR_NONE;
 }
 

@@ -141,7 +141,7 @@ static const struct table_error errors[] = {
      "a client may use only the consumer named like its certificate and those that begin "
      "with that name and a dot (NAME.more); only an operator may set a hold (hold_s, --for)"},
     {ERR_AHEAD, "position: no change has this id yet"},
-    {ERR_TRUNCATED, "position: the changes after it were removed; start from a checkpoint, or move "
+    {ERR_TRUNCATED, "position: the changes after it were trimmed; start from a checkpoint, or move "
                     "the position to first_id - 1"},
     {ERR_HISTORY, "history: the position is from before the cluster was restored; read `consumers` "
                   "again for the position to continue from"},

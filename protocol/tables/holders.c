@@ -93,7 +93,7 @@ static const struct column columns[] = {
 static const struct table_error errors[] = {
     {ERR_LIMIT, "there are 32 holders already, the maximum; remove one of those that `holder list` "
                 "shows"},
-    {ERR_TRUNCATED, "from: changes before first_id were removed already; hold from first_id on, "
+    {ERR_TRUNCATED, "from: changes before first_id were already trimmed; hold from first_id on, "
                     "and get the older ones from a dump or checkpoint"},
     {ERR_AHEAD, "from: no change has this id yet; the highest allowed value is the id of the next "
                 "one"},

@@ -61,10 +61,10 @@ enum {
       "retention.min_age_s: must be at most 3153600000 seconds (a hundred years)",               \
       "minimum number of seconds that a change is kept; 0 turns this rule off")                  \
     X(max_bytes, "retention.max_bytes", 0, SETTINGS_MAX_BYTES_MIN, SETTINGS_VALUE_MAX, 1,        \
-      "retention.max_bytes: 0, or at least 67108864 bytes (one segment), at most 2^60",          \
-      "size of the log above which the oldest changes are removed in any case; 0: no limit")     \
+      "retention.max_bytes: must be 0, or from 67108864 bytes (one segment) to 2^60",            \
+      "size of the log above which it is trimmed regardless of other rules; 0: no limit")        \
     X(peer_records, "retention.peer_records", 1000000, 1000, SETTINGS_VALUE_MAX, 0,              \
-      "retention.peer_records: log entries, 1000 to 2^60",                                       \
+      "retention.peer_records: must be 1000 to 2^60 log entries",                                \
       "log entries kept for a server that is down; if it misses more, it gets a snapshot")       \
     X(change_bytes, "limits.change_bytes", 1 << 20, 1 << 10, 1 << 20, 0,                         \
       "limits.change_bytes: 1024 to 1048576 bytes", "maximum size of the data of a change")      \
@@ -75,8 +75,9 @@ enum {
     X(tags, "limits.tags", 64, 0, 64, 0, "limits.tags: must be at most 64",                      \
       "maximum number of tags of a change")                                                      \
     X(feature_level, "cluster.feature_level", 1, 1, SETTINGS_FEATURE_LEVEL, 0,                   \
-      "cluster.feature_level: cannot be lowered, and at most what this version supports",        \
-      "feature level that every server must support; it can only be raised")                     \
+      "cluster.feature_level: cannot be lowered, or exceed what this version supports",          \
+      "feature level that every server must support; it rises automatically and cannot be "      \
+      "lowered")                                                                                 \
     X(deleted_s, "retention.deleted_s", 2592000, 1, 3153600000, 0,                               \
       "retention.deleted_s: must be 1 to 3153600000 seconds, and needs cluster.feature_level 4", \
       "seconds that a trimmed deletion is remembered, so that a watch can resume")               \

@@ -108,7 +108,7 @@ static const struct column columns[] = {
 };
 
 static const struct table_error errors[] = {
-    {ERR_BAD_REQUEST, "url: a new validator needs one"},
+    {ERR_BAD_REQUEST, "url: is required for a new validator"},
     {ERR_LIMIT, "there are 64 validators already, the maximum; remove one of those that `validator "
                 "list` shows"},
     {ERR_NOT_FOUND, "no validator has this name; `validator list` shows them"},

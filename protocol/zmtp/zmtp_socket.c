@@ -169,8 +169,8 @@ static void report_unfinished(struct zmtp_socket *socket, uint64_t now_ms)
     socket->unfinished_reported = socket->unfinished;
     log_warn("strangers_refused", kv_text("port", socket->handlers->name),
              kv_u64("count", socket->unfinished),
-             kv_text("advice", "this port takes REQ and DEALER sockets; check the client's socket "
-                               "type, whether it uses CURVE, and its server key"));
+             kv_text("advice", "this port accepts REQ and DEALER sockets; check the client's "
+                               "socket type, whether it uses CURVE, and its server key"));
 }
 
 /* This process was paused or busy: time in which it received nothing is no silence of the peers. */

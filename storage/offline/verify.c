@@ -41,7 +41,8 @@ verify_report_damage(struct verify *verify, const char *file, enum err err, cons
 static void verify_report_older(struct verify *verify, const char *file)
 {
     progress_wipe(&verify->progress);
-    printf("old  %s: an earlier version wrote it; it is rebuilt at the next start\n", file);
+    printf("old  %s: it was written by an earlier version, and is rebuilt at the next start\n",
+           file);
 }
 
 /* Checks the -wal of the database at `path`. */
@@ -110,8 +111,9 @@ static void take_record(struct verify *verify, const char *file, struct span rec
 {
     uint64_t index = entry_index_of(record), term = entry_term_of(record);
     if (verify->has_hash && !entry_follows(record, verify->log_hash))
-        verify_report_damage(verify, file, ERR_CORRUPT,
-                             "log entry %" PRIu64 " does not follow by its hash", index);
+        verify_report_damage(
+            verify, file, ERR_CORRUPT,
+            "log entry %" PRIu64 " does not follow the previous entry: the hashes differ", index);
     if (term < verify->last_term)
         verify_report_damage(verify, file, ERR_CORRUPT,
                              "the term of log entry %" PRIu64 " is lower than the one before",
@@ -416,7 +418,8 @@ static void verify_state_mark(struct verify *verify)
     verify->mark_checked = true;
     if (!is_same_mark(&verify->apply.at, &verify->mark) || !has_same_tables(verify))
         verify_report_damage(verify, "state.db", ERR_CORRUPT,
-                             "at log entry %" PRIu64 " it differs from what the log gives",
+                             "at log entry %" PRIu64
+                             " it differs from the result of applying the log",
                              verify->mark.index);
 }
 

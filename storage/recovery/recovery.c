@@ -141,8 +141,10 @@ static void set_state_lost(struct recovery *recovery)
     uint64_t sealed = recovery->writer_count ? recovery->base_index : recovery->found.last_index;
     recovery->found.state_lost = true;
     recovery->found.applied_index = sealed > cut ? sealed - 1 : cut;
-    log_error("state_lost", kv_u64("first_index", first_index(&recovery->found)),
-              kv_text("advice", "the leader sends a snapshot; if no node has its state, restore"));
+    log_error(
+        "state_lost", kv_u64("first_index", first_index(&recovery->found)),
+        kv_text("advice",
+                "the leader will send a snapshot; if no node has its state, restore a backup"));
 }
 
 static enum err check_state(struct recovery_report *report)

@@ -57,7 +57,8 @@ enum ca_code ca_writer_full_name(struct ca *ca, struct ca_bytes writer,
     if (writer.size == 0)
         return CA_OK;
     if (writer.size != CLIENT_WRITER_SIZE)
-        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "writer: must be that of a row");
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
+                           "writer: must be the writer field of a change");
     struct client_request *request = requests_open(ca, MESSAGE_WRITER_NAME);
     if (request == NULL)
         return client_no_memory(ca);
@@ -156,7 +157,7 @@ enum ca_code ca_scan_at(struct ca *ca, const struct ca_scan *scan, struct ca_poi
     };
     *page = NULL;
     if (keys.after.size > CHANGE_KEY_MAX)
-        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "after: at most 1024 bytes");
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "after: must have at most 1024 bytes");
     enum ca_code code = client_check_prefix(ca, scan->prefix);
     return code == CA_OK ? read_at(ca, &keys, at, page) : code;
 }

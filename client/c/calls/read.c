@@ -80,7 +80,8 @@ enum ca_code ca_scan(struct ca *ca, const struct ca_scan *scan, struct ca_page *
 {
     *page = NULL;
     if (!is_key(scan->after) || !is_key(scan->prefix) || scan->after_size > CHANGE_KEY_MAX)
-        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "after, prefix: at most 1024 bytes");
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
+                           "after, prefix: must have at most 1024 bytes");
     struct client_request *request = requests_open(ca, MESSAGE_SCAN);
     if (request == NULL)
         return client_no_memory(ca);

@@ -192,7 +192,7 @@ enum ca_code ca_rule_set(struct ca *ca, const struct ca_rule *rule, struct ca_re
     if (rule->keep_s == CA_UNCHANGED && rule->changes_s == CA_UNCHANGED &&
         rule->bytes_s == CA_UNCHANGED)
         return refuse(ca, ERR_BAD_REQUEST,
-                      "the rule sets nothing: give keep_s, changes_s or bytes_s", result);
+                      "the rule has no values; give keep_s, changes_s or bytes_s", result);
     return put_rule(ca, rule, result);
 }
 
@@ -231,7 +231,7 @@ enum ca_code ca_prefix_rule_set(struct ca *ca, const struct ca_prefix_rule *rule
                                 struct ca_result *result)
 {
     if (rule->changes_s == CA_UNCHANGED && rule->bytes_s == CA_UNCHANGED)
-        return refuse(ca, ERR_BAD_REQUEST, "the rule sets nothing: give changes_s or bytes_s",
+        return refuse(ca, ERR_BAD_REQUEST, "the rule has no values; give changes_s or bytes_s",
                       result);
     return put_prefix_rule(ca, rule->prefix, rule->changes_s, rule->bytes_s, result);
 }
@@ -367,7 +367,8 @@ enum ca_code ca_validator_set_prefix(struct ca *ca, const struct ca_validator_ch
     };
     if (change->url == NULL && change->tag == NULL && prefix == NULL && change->secret == NULL &&
         change->timeout_ms == 0 && change->accepts_on_failure == CA_UNCHANGED)
-        return refuse(ca, ERR_BAD_REQUEST, "the validator sets nothing: give at least a url",
+        return refuse(ca, ERR_BAD_REQUEST,
+                      "no field of the validator is given; a new validator needs at least a url",
                       result);
     return put_validator(ca, &fields, result);
 }

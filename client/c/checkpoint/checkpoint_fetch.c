@@ -106,7 +106,7 @@ static enum err on_end(struct checkpoint_fetch *fetch, enum err err)
 {
     bool may_help = err == ERR_NONE || err == ERR_UNREACHABLE;
     if (err == ERR_NONE)
-        (void)fail(fetch, err, "the server sent less than the file has");
+        (void)fail(fetch, err, "the server sent only a part of the file");
     else if (err != ERR_NOSPACE && err != ERR_IO)
         (void)fail(fetch, err, checkpoint_http_reason(fetch->http));
     checkpoint_http_close(fetch->http);
@@ -174,7 +174,9 @@ static enum err hash_slice(struct checkpoint_fetch *fetch)
         uint64_t left = fetch->size - fetch->hashed;
         ssize_t got = pread(fetch->fd, buffer, left < BUFFER ? left : BUFFER, (off_t)fetch->hashed);
         if (got <= 0)
-            return fail(fetch, ERR_IO, got < 0 ? strerror(errno) : "the copy became shorter");
+            return fail(fetch, ERR_IO,
+                        got < 0 ? strerror(errno)
+                                : "the local copy was truncated during the download");
         sha256_add(&fetch->hash, SPAN(buffer, (size_t)got));
         fetch->hashed += (uint64_t)got;
     }

@@ -24,8 +24,8 @@ enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *opti
     *follow = NULL;
     if (options->since != 0 || options->now || options->all_count > 0 || options->no_count > 0)
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
-                           "a follower of the state accepts a cursor and tags, but not since, now, "
-                           "all_tags or no_tags");
+                           "a follower that starts from a checkpoint accepts a cursor and tags, "
+                           "but not since, now, all_tags or no_tags");
     if (own.cursor != NULL && own.cursor[0] == '\0')
         own.cursor = NULL; /* saved before the state was complete */
     enum ca_code code = ca_follow_open(ca, &own, follow);
@@ -143,6 +143,15 @@ static enum err load_newest(struct checkpoint_loader *loader, const char *path)
     }
 }
 
+static enum ca_code give_up_on_scope(struct target *target, struct ca *ca, const char *scope)
+{
+    char detail[160];
+    snprintf(detail, sizeof detail,
+             "there is no usable checkpoint for the scope %.64s; run changeagent-checkpointer",
+             scope);
+    return give_up(target, ca, ERR_NOT_FOUND, detail);
+}
+
 enum ca_code ca_checkpoint_get(struct ca *ca, const char *scope, const char *path,
                                struct ca_checkpoint *checkpoint)
 {
@@ -150,20 +159,16 @@ enum ca_code ca_checkpoint_get(struct ca *ca, const char *scope, const char *pat
     struct target target;
     *checkpoint = (struct ca_checkpoint){0};
     if (scope == NULL || path == NULL)
-        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "a scope and a path are needed");
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "both a scope and a path are required");
     enum ca_code code = target_open(&target, ca, path);
     if (code == CA_OK) {
         checkpoint_loader_open(&loader, ca, scope, false, target.fd, CLIENT_ANY);
         enum err err = load_newest(&loader, target.part);
         if (err == ERR_NONE)
             *checkpoint = *loader.checkpoint;
-        code =
-            err == ERR_NONE ? target_finish(&target, ca)
-            : err == ERR_NOT_FOUND
-                ? give_up(
-                      &target, ca, err,
-                      "no checkpoint of this scope is listed from which the log can be continued")
-                : give_up(&target, ca, err, loader.reason);
+        code = err == ERR_NONE        ? target_finish(&target, ca)
+               : err == ERR_NOT_FOUND ? give_up_on_scope(&target, ca, scope)
+                                      : give_up(&target, ca, err, loader.reason);
         checkpoint_loader_close(&loader);
     }
     target_close(&target);

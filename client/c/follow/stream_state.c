@@ -130,7 +130,7 @@ static enum ca_code start_without(struct ca_follow *follow)
     bool is_cut = state->loader.list.first_id > 1 && state->tags.count == 0;
     if (is_cut || state->cause.code == CA_TRUNCATED)
         return end_with(follow, CA_TRUNCATED, ERR_TRUNCATED,
-                        "the log was trimmed, and no checkpoint is listed to start from: run "
+                        "the log was trimmed, and there is no checkpoint to start from: run "
                         "changeagent-checkpointer, or follow the log from its oldest change");
     close_copy(state);
     follow->position = (struct position){0};

@@ -189,7 +189,7 @@ static void explain(const struct ca *ca, struct client_request *request)
     client_describe_error(error, request->attempt.error, NULL);
     if (request->attempt.is_write && request->attempt.error == ERR_ABORTED)
         span_to_string(error->detail, sizeof error->detail,
-                       SPAN_TEXT("the write was not done by its deadline, and will not be"));
+                       SPAN_TEXT("the write did not take effect by its deadline, and never will"));
     if (request->attempt.error == ERR_TIMEOUT || request->attempt.error == ERR_ABORTED)
         node_list_explain(ca, request->pinned ? request->preferred : CLIENT_ANY, error->detail,
                           sizeof error->detail);
@@ -275,8 +275,9 @@ static bool has_deadline(struct ca *ca, struct client_request *request)
     if (age_ms > TOO_OLD_MS)
         return false;
     if (ca->log_now == 0) {
-        client_describe_error(&request->result.error, ERR_UNSUPPORTED,
-                              "deadline: this server is too old; upgrade all of them");
+        client_describe_error(
+            &request->result.error, ERR_UNSUPPORTED,
+            "deadline: this server is too old for deadlines; upgrade all servers");
         attempt_fail(&request->attempt, ERR_UNSUPPORTED);
         return false;
     }

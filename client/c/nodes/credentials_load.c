@@ -27,7 +27,7 @@ static const char *find_fault(const struct credentials *credentials, const uint8
     const char *reason;
     memcpy(authorities.at, credentials->authorities, sizeof authorities.at);
     if (authorities.count == 0)
-        return "it names no authority; sign the name again";
+        return "it names no authority; create it again with `changeagent authority sign`";
     if (certificate_verify(SPAN_TEXT(credentials->certificate), &authorities, &body, &reason) !=
             ERR_NONE ||
         certificate_read(bytes_span(&body), &certificate, &reason) != ERR_NONE)

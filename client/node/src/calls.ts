@@ -33,7 +33,7 @@ export interface WriteOptions extends CallOptions {
   write?: Write | StoredWrite;
 }
 
-/** Which changes: those with any of `tags`, all of `allTags` and none of `noTags`. "coke/*" means all tags below coke. */
+/** Which changes: those with any of `tags`, all of `allTags` and none of `noTags`. "acme/*" means all tags below acme. */
 export interface Filter {
   tags?: readonly string[];
   allTags?: readonly string[];
@@ -218,7 +218,7 @@ export function checkPoint(at: unknown): Fields {
 export function checkFollow(given: FollowOptions | StateOptions): Start {
   const fields = checkQuery("follow", given, FOLLOW_NAMES);
   if (fields.checkpoint) checkNames("follow with a checkpoint", fields, STATE_NAMES);
-  if (fields.hold && !fields.consumer) throw new UsageError("hold: it requires a consumer");
+  if (fields.hold && !fields.consumer) throw new UsageError("hold: can be used only with a consumer");
   return { tags: fields.tags ?? [], allTags: fields.all_tags ?? [], noTags: fields.no_tags ?? [], since: fields.since ?? 0,
     cursor: fields.cursor ?? "", now: fields.now ?? false, oldest: fields.oldest ?? false, consumer: fields.consumer ?? "",
     key: fields.key ?? "", prefix: fields.prefix ?? "", holdS: Math.ceil((fields.hold ?? 0) / 1000) };
@@ -226,7 +226,7 @@ export function checkFollow(given: FollowOptions | StateOptions): Start {
 
 export function checkMirror(prefix: string, given: MirrorOptions): MirrorStart {
   const { file = "", consumer = "", hold = 0 } = checkQuery("mirror", given, ["file", "consumer", "hold", "signal"]);
-  if (hold && !consumer) throw new UsageError("hold: it requires a consumer");
+  if (hold && !consumer) throw new UsageError("hold: can be used only with a consumer");
   return { prefix: checkText("prefix", prefix, KEY_BYTES_MAX), file, consumer, holdS: Math.ceil(hold / 1000) };
 }
 
@@ -271,7 +271,7 @@ export function checkWrite(write: unknown): Write {
   const txid = Array.isArray(given.txid?.data) ? Buffer.from(given.txid.data) : given.txid;
   const born = typeof given.born === "string" && /^[0-9]{1,19}$/.test(given.born) ? BigInt(given.born) : given.born;
   if (txid instanceof Uint8Array && txid.length === 16 && typeof born === "bigint" && born > 0n) return new WriteId(txid, born);
-  throw new UsageError("write: not the identity of a write; pass one from newWrite(), a result or an error");
+  throw new UsageError("write: is not a write id; pass one from newWrite(), a result or an error");
 }
 
 /** `limit` is that of all pages together; 0: there is none. */

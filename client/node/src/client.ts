@@ -57,7 +57,7 @@ function findEndpoints(given: readonly string[]): readonly string[] {
     .map((part) => (part.includes("://") ? part : `tcp://${part}`));
   const found = given.length > 0 ? given : named;
   if (found.length > NODES_MAX)
-    throw new UsageError(`${source}: ${found.length} of them; the limit is ${NODES_MAX}`, "E_LIMIT");
+    throw new UsageError(`${source}: ${found.length} were given; the limit is ${NODES_MAX}`, "E_LIMIT");
   const wrong = found.filter((endpoint) => !isEndpoint(endpoint));
   if (wrong.length > 0) throw new UsageError(`${source}: ${JSON.stringify(wrong[0])} is not an endpoint; write tcp://HOST:PORT`);
   return found.length > 0 ? found : ["tcp://127.0.0.1:7600"];
@@ -101,9 +101,9 @@ export class Client {
     this.#reads = maxLag !== undefined ? { consistency: "bounded", max_lag_ms: checkMs("maxLag", maxLag, 3600000) }
       : linearizable ? { consistency: "linearizable" } : {};
     const found = findEndpoints(typeof endpoints === "string" ? [endpoints] : endpoints), own = findKeys(options);
-    if (own && options.credentials !== undefined) throw new UsageError("credentials: the keys are in the file; leave them out");
+    if (own && options.credentials !== undefined) throw new UsageError("credentials: the file contains the keys, so do not pass keys as well");
     const path = own ? undefined : (options.credentials ?? (process.env.CHANGEAGENT_CREDENTIALS || undefined));
-    if (path === undefined && options.keyFile !== undefined) throw new UsageError("keyFile: it needs credentials");
+    if (path === undefined && options.keyFile !== undefined) throw new UsageError("keyFile: can be used only with credentials");
     const timeoutMs = timeout === undefined ? undefined : checkMs("timeout", timeout, 86400000);
     this.engine = new Engine(found, timeoutMs, PATIENCE_MS, logOnce(log, nowMs));
     this.engine.warn = logOnce(options.log ?? ((line) => process.emitWarning(line, "ChangeagentWarning")), nowMs);

@@ -61,7 +61,7 @@ export function checkText(name: string, text: unknown, most: number): string {
   if (typeof text !== "string") throw new UsageError(`${name}: a string is expected, not ${kindOf(text)}`);
   const size = Buffer.byteLength(text);
   if (size > most) throw new UsageError(`${name}: ${size} bytes; the limit is ${most}`, "E_LIMIT");
-  if (/[\ud800-\udfff]/u.test(text)) throw new UsageError(`${name}: half of a character; it is not valid Unicode`);
+  if (/[\ud800-\udfff]/u.test(text)) throw new UsageError(`${name}: the string has an unpaired surrogate, so it is not valid Unicode`);
   return text;
 }
 
@@ -137,7 +137,7 @@ function changeFields(change: NewChange): Fields {
   const fields: Fields = { type: checkType(change.type ?? 0), tags: checkTags("tags", withoutExcess(change.tags ?? []), false) };
   if (change.key !== undefined) fields.key = checkText("key", change.key, KEY_BYTES_MAX);
   if (change.delete) {
-    if (change.key === undefined) throw new UsageError("delete: it needs a key");
+    if (change.key === undefined) throw new UsageError("delete: requires a key");
     fields.delete = true;
   }
   const headers = headersOf(change);

@@ -66,7 +66,7 @@ export class Keepalive {
 
   /** A bundler may have left out the file of the worker, and a sandbox may forbid threads. */
   #start(): void {
-    const onError = (error: Error): void => this.warn("a mirror is silent while its listener blocks, because a thread failed:", error.message);
+    const onError = (error: Error): void => this.warn("a mirror cannot send heartbeats while its listener blocks, because a thread failed:", error.message);
     const workerData: KeepaliveData = { ...this.access, heartbeat: this.heartbeat, shared: this.#shared };
     this.#hasStarted = true;
     try {

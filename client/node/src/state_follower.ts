@@ -154,7 +154,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     const loader = new CheckpointLoader(engine, this.#ask, tags, signal), loaded = await loader.load();
     if (!loaded) {
       if (isTrimmed || (loader.firstId > 1 && tags.length === 0) || !(await this.#logIsComplete())) {
-        throw new Truncated("E_TRUNCATED", "the log was trimmed, and no checkpoint is listed to start from; run " +
+        throw new Truncated("E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run " +
           "changeagent-checkpointer, or follow the log from its oldest change", undefined, { first_id: loader.firstId });
       }
       yield this.#beginReset(0, "");

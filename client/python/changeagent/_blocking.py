@@ -153,8 +153,8 @@ class Client:
              until_time: Optional[Time] = None, at_time: Optional[Time] = None, now: bool = False, last: bool = False,
              reverse: bool = False, latest: bool = False, headers_only: bool = False, limit: int = 0,
              block: Optional[float] = None, key: Optional[str] = None, prefix: Optional[str] = None) -> "Changes":
-        """Changes in the order of the log: with any of `tags`, all of `all_tags` and none of `no_tags`. "coke/*" means
-        all tags below coke. `key` or `prefix` also selects by key. Iterate over them, or take one page()."""
+        """Changes in the order of the log: with any of `tags`, all of `all_tags` and none of `no_tags`. "acme/*" means
+        all tags below acme. `key` or `prefix` also selects by key. Iterate over them, or take one page()."""
         given = {name: value for name, value in locals().items() if name != "self"}
         return Changes(self, check_query(given))
 

@@ -48,7 +48,7 @@ def result_of(put: Request, done: Reply) -> Result:
 def check_seconds(name: str, value: Any, most: float) -> int:
     """In milliseconds."""
     if not isinstance(value, (int, float)) or isinstance(value, bool):
-        raise UsageError("%s: seconds are expected, not %s" % (name, type(value).__name__))
+        raise UsageError("%s: a number of seconds is expected, not %s" % (name, type(value).__name__))
     if not 0.001 <= value <= most:
         raise UsageError("%s: %g s is not from 0.001 to %g" % (name, value, most))
     return round(value * 1000)
@@ -65,7 +65,7 @@ def check_time(name: str, time: Any) -> int:
     if not isinstance(time, datetime.datetime):
         return check_number(name, time)
     if time.tzinfo is None:
-        raise UsageError("%s: a datetime without a time zone; use one with tzinfo" % name)
+        raise UsageError("%s: the datetime has no time zone; use one with tzinfo" % name)
     return check_number(name, (time - EPOCH) // datetime.timedelta(microseconds=1) * 1000)
 
 
@@ -167,7 +167,7 @@ class Calls:
         if at is None:
             return self._get(self._read("get", {"id": id, "key": key}))
         if key is None:
-            raise UsageError("at: it needs a key, because a change with an id is always the same")
+            raise UsageError("at: can be used only with a key, because a change never changes")
         return self._get_at({"key": key, **check_point(at)})
 
     def _get_at(self, fields: Mapping[str, Any]) -> Call[Optional[Change]]:
@@ -326,7 +326,7 @@ def check_consumer(consumer: Any, hold: Any) -> Tuple[str, int]:
         raise UsageError(
             "consumer: %.60r must have 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'" % consumer)
     if hold is not None and consumer is None:
-        raise UsageError("hold: it requires a consumer")
+        raise UsageError("hold: can be used only with a consumer")
     return consumer or "", 0 if hold is None else -(-check_seconds("hold", hold, 30 * 86400) // 1000)
 
 

@@ -217,7 +217,7 @@ class Copy:
         failures = restarts = 0
         has_new = False
         while self._size < checkpoint.size and not self._cancelled.wait(PAUSE_S if failures > 1 else 0):
-            before, reason, is_final = self._size, "the server sent less than the file has", False
+            before, reason, is_final = self._size, "the server sent only a part of the file", False
             try:
                 if not self._receive(checkpoint):
                     restarts, reason = restarts + 1, "the server cannot resume a download"

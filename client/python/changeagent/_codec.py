@@ -148,7 +148,7 @@ def encode_change(change: Change) -> bytes:
         fields["key"] = check_text("key", change.key, KEY_BYTES_MAX)
     if change.delete:
         if change.key is None:
-            raise UsageError("delete: it needs a key")
+            raise UsageError("delete: requires a key")
         fields["delete"] = True
     if change.headers:
         fields["headers"] = encode_headers(change.headers)
@@ -192,7 +192,7 @@ def encode_expect(expect: Sequence[Expect]) -> bytes:
 def encode_body(changes: Sequence[Change], expect: Sequence[Expect] = (), deadline: bool = False) -> bytes:
     """A deadline is filled in later, by set_deadline."""
     if not 1 <= len(changes) <= CHANGES_MAX:
-        raise UsageError("changes: %d of them; a put must have 1 to %d" % (len(changes), CHANGES_MAX), "E_LIMIT")
+        raise UsageError("changes: %d were given; a put must have 1 to %d" % (len(changes), CHANGES_MAX), "E_LIMIT")
     count = len(changes)
     if count == 1 and not expect and not deadline and isinstance(changes[0], Change) and not changes[0].headers:
         return ONE_CHANGE + encode_change(changes[0])

@@ -29,5 +29,5 @@ def decompress(encoding: str, encoded: bytes, size: int) -> bytes:
     decompressor = _DECOMPRESSORS[encoding]()
     decoded: bytes = decompressor.decompress(encoded, size + 1)
     if len(decoded) != size or not decompressor.eof:
-        raise ValueError("not the size that was announced")
+        raise ValueError("the data does not have the size that was announced")
     return decoded

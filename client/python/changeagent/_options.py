@@ -29,7 +29,7 @@ def find_endpoints(given: Sequence[Any]) -> List[str]:
         found = [part if "://" in part else "tcp://" + part
                  for part in os.environ.get(source, "").replace(",", " ").split()]
     if len(found) > NODES_MAX:
-        raise UsageError("%s: %d of them; the limit is %d" % (source, len(found), NODES_MAX), "E_LIMIT")
+        raise UsageError("%s: %d were given; the limit is %d" % (source, len(found), NODES_MAX), "E_LIMIT")
     for endpoint in found:
         if not is_endpoint(endpoint):
             raise UsageError("%s: %r is not an endpoint; write tcp://HOST:PORT" % (source, endpoint))
@@ -46,12 +46,12 @@ def find_access(server_key: Optional[str], public_key: Optional[str], secret_key
         credentials = os.environ.get("CHANGEAGENT_CREDENTIALS") or None
     if credentials is not None:
         if len(missing) < 3:
-            raise UsageError("credentials: the keys are in the file; leave them out")
+            raise UsageError("credentials: the file contains the keys, so do not pass keys as well")
         file = CredentialsFile(credentials, default_key_file(credentials, is_default) if key_file is None else key_file)
         found = file.read()
         return Access(found.keys, found.certificate, file)
     if key_file is not None:
-        raise UsageError("key_file: it needs credentials")
+        raise UsageError("key_file: can be used only with credentials")
     if len(missing) == 3:
         return Access()
     if missing:

@@ -45,10 +45,10 @@ SENTENCES = {
     "E_TIMEOUT": "no reply in time; try again",
     "E_OPEN": "the outcome is not known yet: ask outcome() with the `write` of this error",
     "E_CLOSED": "the call was cancelled, or the client closed",
-    "E_ABORTED": "the write was not done by its deadline, and will not be",
+    "E_ABORTED": "the write did not take effect by its deadline, and never will",
     "E_DENIED": "no node accepts this client: check the port (by default 7603 with credentials or keys, 7600 without) "
                 "and the credentials; with keys, check the list of clients and the server key",
-    "E_UNSUPPORTED": "the servers are too old for this; upgrade all of them",
+    "E_UNSUPPORTED": "the servers are too old for this request; upgrade all of them",
     "E_HISTORY": "the log was replaced by another one",
     "E_BAD_MESSAGE": "a node sent something that is not a reply",
 }

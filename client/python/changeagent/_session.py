@@ -48,7 +48,7 @@ class Session:
     def check_process(self) -> None:
         """Call this before taking the lock, which another thread may have held during fork()."""
         if self._pid != os.getpid():
-            raise UsageError("the client belongs to the process before fork(); create a new one", "E_CLOSED")
+            raise UsageError("the client was created before fork(); create a new one in this process", "E_CLOSED")
 
     def check_usable(self) -> None:
         if self._pid != _pid:

@@ -125,7 +125,7 @@ class StateFollower:
             self._loader.start(checkpoints)
             self._phase = LOAD
         elif self._was_trimmed or (first_id > 1 and not tags):
-            self._end(Truncated("E_TRUNCATED", "the log was trimmed, and no checkpoint is listed to start from; run "
+            self._end(Truncated("E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run "
                                 "changeagent-checkpointer, or follow the log with oldest=True", reply=reply))
         else:  # the application drops its rows at a reset, so a page must first show that no match was trimmed
             self._follow(Start(tags), self._engine.now_ms)

@@ -48,7 +48,7 @@ def test_a_connection_keeps_the_certificate_that_it_showed(sandbox):
         node.operator.put(tags=[tag])
     wait_for("the last change", 10, lambda: 4 in followed_ids(path), every=0.02)
     check(followed_ids(path) == [1, 2, 3, 4], "the follower skipped changes: %r" % followed_ids(path))
-    check("ended at" in Client(node, "expired").ask("head")["detail"], "an expired certificate is accepted")
+    check("expired at" in Client(node, "expired").ask("head")["detail"], "an expired certificate is accepted")
     check(new.put(tags=["a"])["verb"] == "put_done", "an expired certificate affects another connection")
     check(listed_tags(new) == listed_tags(connect_without_hello(node, "old")) == list("abbaa"), "not the newest")
     check(listed_tags(old) == list("aaa"), "the old certificate has the permissions of the new one")

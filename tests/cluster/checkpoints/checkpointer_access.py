@@ -59,7 +59,7 @@ def test_a_checkpointer_follows_its_credentials_file(sandbox):
     keyed.sign("operator", "maker", "--for", "1h", LD_PRELOAD=SHIM, CLOCK_FILE=clock)
     keyed.maker.start()
     keyed.maker.wait_event("access_denied")
-    check("ended" in keyed.maker.said(), keyed.maker.said())
+    check("expired at" in keyed.maker.said(), keyed.maker.said())
     keyed.sign("operator", "maker", "--for", "1d")
     keyed.expect_checkpoint("renewed")
     old = fields_of(keyed.path)["public-key"]

@@ -114,6 +114,8 @@ def test_every_form_of_read_is_linearizable_at_the_other_nodes(sandbox):
     begin = time.monotonic()
     ahead = ask(endpoint, "list", since=done["id"] + 1)
     check(ahead["error"] == "E_AHEAD", "%r" % ahead)
+    check("change %d does not exist yet; the newest change is %d" % (done["id"] + 1, done["id"]) == ahead["detail"],
+          "%r" % ahead)
     check(not sandbox.long or time.monotonic() - begin < 1, "a position that nobody can have seen was waited for")
 
 

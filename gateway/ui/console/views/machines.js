@@ -37,7 +37,7 @@ const COLUMNS = [
 ];
 
 function unansweredNotice({ unanswered, counts }) {
-  return unanswered.length > 0 && counts.unknown > 0 && notice("warn", "Some machines may be connected to a member that cannot be asked.",
+  return unanswered.length > 0 && counts.unknown > 0 && notice("warn", "Some machines may be connected to a member that does not reply.",
     h("ul", unanswered.map(({ member, reason }) => h("li", `${member} ${reason}`))));
 }
 

@@ -172,7 +172,7 @@ TEST(a_certificate_that_has_ended_counts_for_nothing)
     struct certificate ended = certificate_of(CERTIFICATE_OPERATOR, NULL, NULL);
     ended.until = NOW_S;
     CHECK(check(&ended, &rows[0].message) == ERR_DENIED &&
-          strstr(detail, "ended at 2027-") != NULL);
+          strstr(detail, "expired at 2027-") != NULL);
 }
 
 static enum err ask_members(const struct certificate *certificate, const char *operation)
@@ -228,7 +228,7 @@ TEST(a_member_whose_certificate_has_ended_meets_the_others_again)
     snprintf(text, sizeof text, "set peer=tcp://10.0.0.4:7602 key=%s", own);
     CHECK(ask_members(&server, text) == ERR_NONE);
     snprintf(text, sizeof text, "add peer=tcp://10.0.0.4:7602 key=%s", own);
-    CHECK(ask_members(&server, text) == ERR_DENIED && strstr(detail, "ended at") != NULL);
+    CHECK(ask_members(&server, text) == ERR_DENIED && strstr(detail, "expired at") != NULL);
 }
 
 /* ---- tags and keys --------------------------------------------------------------------------- */
@@ -352,7 +352,7 @@ TEST(a_change_of_others_looks_like_one_that_does_not_exist)
     reply_filter_apply(&filter, &reader, false, &hidden);
     absent.type = MESSAGE_FAILED;
     absent.failed.error = SPAN_TEXT("E_NOT_FOUND");
-    absent.failed.detail = SPAN_TEXT("the key has no change, or was deleted");
+    absent.failed.detail = SPAN_TEXT("the key does not exist, or was deleted");
     reply_filter_apply(&filter, &reader, false, &absent);
     CHECK(hidden.type == MESSAGE_FAILED && hidden.request == 9);
     CHECK(span_equal(hidden.failed.error, absent.failed.error));

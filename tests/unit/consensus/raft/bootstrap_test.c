@@ -54,7 +54,7 @@ TEST(a_blank_node_meets_everybody)
     open_blank(&kit);
     kit_tick(&kit, 1);
     CHECK(kit_out(&kit, MESSAGE_MEET, 1) != NULL && kit_out(&kit, MESSAGE_MEET, 2) == NULL);
-    CHECK(waits_for(&kit, "did not answer"));
+    CHECK(waits_for(&kit, "has not replied"));
     met(&kit, SLOT_2, false, false);
     kit_tick(&kit, 5000);
     CHECK(kit_out(&kit, MESSAGE_BALLOT, 0) == NULL); /* one is missing: nothing is founded */
@@ -75,7 +75,7 @@ TEST(the_note_is_durable_here_then_there_then_a_campaign)
     kit_balloted(&kit);
     CHECK(kit_out(&kit, MESSAGE_NOTE, 1) != NULL);
     noted(&kit, SLOT_2);
-    CHECK(kit.raft->role == ROLE_BOOTSTRAP && waits_for(&kit, "must note"));
+    CHECK(kit.raft->role == ROLE_BOOTSTRAP && waits_for(&kit, "has not stored"));
     noted(&kit, SLOT_3);
     CHECK(kit.raft->role == ROLE_PRECANDIDATE);
     kit_vote(&kit, SLOT_2, 1, true);
@@ -93,7 +93,7 @@ TEST(a_node_that_noted_elsewhere_stops_the_founding)
     met(&kit, SLOT_2, true, false);
     met(&kit, SLOT_3, false, false);
     CHECK(kit_out(&kit, MESSAGE_BALLOT, 0) == NULL);
-    CHECK(waits_for(&kit, "already noted"));
+    CHECK(waits_for(&kit, "has stored an initial"));
     kit_close(&kit);
 }
 
@@ -277,7 +277,7 @@ TEST(the_list_must_be_whole_before_anything_is_founded)
     CHECK(waits_for(&kit, "with 2 voters, but 3 are listed"));
     kit.raft->expect = 4;
     hint(&kit, 4, "");
-    CHECK(waits_for(&kit, "key 04040404") && waits_for(&kit, "did not answer"));
+    CHECK(waits_for(&kit, "key 04040404") && waits_for(&kit, "has not replied"));
     kit_close(&kit);
 }
 
@@ -297,7 +297,7 @@ TEST(who_is_not_listed_has_no_part_in_the_founding)
     CHECK(ballot && members_decode(ballot->ballot.note, &note) == ERR_NONE && note.count == 2);
     kit_balloted(&kit);
     CHECK(kit_out(&kit, MESSAGE_NOTE, 0) != NULL && kit_out(&kit, MESSAGE_NOTE, 1) == NULL);
-    CHECK(waits_for(&kit, "must note") && !waits_for(&kit, ";")); /* one is waited for */
+    CHECK(waits_for(&kit, "has not stored") && !waits_for(&kit, ";")); /* one is waited for */
     noted(&kit, SLOT_2);
     CHECK(kit.raft->role == ROLE_PRECANDIDATE);
     kit_close(&kit);
@@ -313,13 +313,13 @@ TEST(only_the_lowest_key_founds)
     met(&kit, SLOT_2, false, false);
     met(&kit, SLOT_3, false, false);
     CHECK(kit_out(&kit, MESSAGE_BALLOT, 0) == NULL);
-    CHECK(waits_for(&kit, "the founding note of the voter with the lowest key"));
+    CHECK(waits_for(&kit, "the initial configuration from the voter with the lowest key"));
     members_encode(&kit.members, &bytes);
     struct message note = kit_from(&kit, SLOT_2, 0, MESSAGE_NOTE);
     note.note.note = bytes_span(&bytes);
     kit_peer(&kit, SLOT_2, &note);
     kit_balloted(&kit);
-    CHECK(waits_for(&kit, "the founder at tcp://x to write record 1"));
+    CHECK(waits_for(&kit, "the initial member at tcp://x to write the first log entry"));
     kit_tick(&kit, 5000); /* it asks nobody to note anything */
     CHECK(kit.out.count == 0);
     noted(&kit, SLOT_3); /* and is not told by others that they have */

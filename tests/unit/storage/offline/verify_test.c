@@ -105,7 +105,8 @@ TEST(a_log_that_was_cut_goes_on_from_what_its_first_file_says)
     CHECK(segment_read_base(second, &base) == ERR_NONE);
     base.hash[0] ^= 1;
     CHECK(segment_write_base(second, &base) == ERR_NONE);
-    expect_fault(bench->kit.dir, "log entry 24 does not follow by its hash");
+    expect_fault(bench->kit.dir,
+                 "log entry 24 does not follow the previous entry: the hashes differ");
     bench_drop(bench);
 }
 
@@ -208,7 +209,7 @@ TEST(a_table_that_the_log_does_not_give_is_named)
     expect_none(bench->kit.dir);
     apply->tables.checkpoints.count = 1;
     CHECK(state_tables_write(&state.store, &apply->tables, APPLY_TABLE_CHECKPOINTS) == ERR_NONE);
-    expect_fault(bench->kit.dir, "it differs from what the log gives");
+    expect_fault(bench->kit.dir, "it differs from the result of applying the log");
     apply_close(apply);
     bytes_free(apply);
     kit_close(&log);
