@@ -80,9 +80,10 @@ static void judge_members(const struct doctor_facts *facts, struct doctor_findin
                             "%u of %u voters are up: if one more stops, nothing can be written",
                             voters - down, voters);
     if (members != NULL && !members->done && members->waits_for[0] != '\0')
-        doctor_findings_add(findings, FINDING_MEMBER_CHANGE_WAITING, DOCTOR_WARN, "cluster",
-                            "fix what it waits for, or cancel it with `changeagent member cancel`",
-                            "a change of the members waits for %.300s", members->waits_for);
+        doctor_findings_add(
+            findings, FINDING_MEMBER_CHANGE_WAITING, DOCTOR_WARN, "cluster",
+            "resolve what the change is waiting for, or cancel it with `changeagent member cancel`",
+            "a membership change is waiting %.300s", members->waits_for);
 }
 
 /* ---- validators ------------------------------------------------------------------------------ */
@@ -104,7 +105,7 @@ static void judge_validator(const struct ca_status *leader, const struct ca_vali
     else if (failure != VALIDATOR_FAILURE_NONE)
         doctor_findings_add(
             findings, FINDING_VALIDATOR_FAILING, DOCTOR_WARN, validator->name,
-            "check the validator; this warning ends with its next successful request",
+            "check the validator; this warning clears after its next successful request",
             "the last request to this validator failed: %s", reason);
 }
 
@@ -136,7 +137,7 @@ static void judge_holders(const struct doctor_facts *facts, struct doctor_findin
         if (holder->from < facts->holders->first_id)
             doctor_findings_add(
                 findings, FINDING_HOLDER_TRIMMED, DOCTOR_BAD, holder->name,
-                "take these changes from a backup or archive, then set the holder again",
+                "recover the missing changes from a backup or archive, then set the holder again",
                 "needs changes from id %llu on, and the log begins at %llu",
                 (unsigned long long)holder->from, (unsigned long long)facts->holders->first_id);
     }
@@ -150,8 +151,8 @@ static void judge_consumers(const struct doctor_facts *facts, struct doctor_find
         if (consumers->at[i].prefix == NULL && consumers->at[i].position + 1 < consumers->first_id)
             doctor_findings_add(
                 findings, FINDING_CONSUMER_TRIMMED, DOCTOR_BAD, consumers->at[i].name,
-                "take these changes from a backup or archive, then run `changeagent consumer set`; "
-                "add --for to retain the changes that the consumer has not read",
+                "recover the missing changes from a backup or archive, then run `changeagent "
+                "consumer set`; add --for to retain the changes that the consumer has not read",
                 "is at change %llu, and the log begins at %llu",
                 (unsigned long long)consumers->at[i].position,
                 (unsigned long long)consumers->first_id);
@@ -182,7 +183,7 @@ static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_fi
         if (!at[i].usable && (i == 0 || strcmp(at[i].scope, at[i - 1].scope) != 0))
             doctor_findings_add(
                 findings, FINDING_CHECKPOINT_UNUSABLE, DOCTOR_WARN, "checkpoints",
-                "check that the checkpointer runs, and see its log",
+                "check that the checkpointer is running, and see its log",
                 "the newest checkpoint of %s is not usable, because changes after it were trimmed",
                 at[i].scope);
     }
@@ -201,7 +202,7 @@ static void judge_retention(const struct doctor_facts *facts, struct doctor_find
                             "set retention.min_age_s or retention.max_bytes with `changeagent "
                             "cluster config set`",
                             "the reports of %u consumers add at least %llu MB a day to the log, "
-                            "and nothing limits them",
+                            "and no retention limit is set",
                             names, 24ULL * REPORT_BYTES * names / 1000000);
     else if (doctor_setting(facts->settings, "retention.min_records") == 0)
         doctor_findings_add(findings, FINDING_RETENTION_UNLIMITED, DOCTOR_OK, "cluster", "",
@@ -213,10 +214,11 @@ static void judge_feature_level(const struct doctor_facts *facts, struct doctor_
 {
     uint64_t level = doctor_setting(facts->settings, "cluster.feature_level");
     if (level > 0 && level < SETTINGS_FEATURE_LEVEL)
-        doctor_findings_add(findings, FINDING_FEATURE_LEVEL_LOW, DOCTOR_WARN, "cluster",
-                            "upgrade all members, or remove those that are gone",
-                            "a member is older or down, so cluster.feature_level stays at %llu",
-                            (unsigned long long)level);
+        doctor_findings_add(
+            findings, FINDING_FEATURE_LEVEL_LOW, DOCTOR_WARN, "cluster",
+            "upgrade all members, or remove those that are gone",
+            "a member runs an older version or is down, so cluster.feature_level stays at %llu",
+            (unsigned long long)level);
 }
 
 /* The part that does not look at single nodes: members, validators, holders, consumers, settings.
@@ -297,8 +299,8 @@ static void judge_silent_node(const struct doctor_node *node, struct doctor_find
     size_t i = 0;
     if (strcmp(node->error.name, "E_DENIED") == 0) {
         add(findings, FINDING_ENDPOINT_DENIED, DOCTOR_BAD, node,
-            "check the port and --credentials; or list the key with `changeagent client set`, and "
-            "check --server-key",
+            "check the port and --credentials; or add the client's key with `changeagent client "
+            "set`, and check --server-key",
             "%s", node->error.detail);
         return;
     }
@@ -330,14 +332,16 @@ static const char *disk_remedy(const struct doctor_facts *facts, const struct do
     bool can_trim = log_bytes > LOG_FILE_BYTES;
     if (can_trim && max_bytes == 0)
         return "free some disk space, or set retention.max_bytes with `changeagent cluster config "
-               "set`; a trim keeps current values, so also delete the keys that you do not need";
+               "set`; trimming the log keeps current values, so also delete the keys that you do "
+               "not need";
     if (log_bytes > max_bytes + LOG_FILE_BYTES)
-        return "the log is larger than its limit; if it stays so, lower retention.peer_records so "
-               "that it is not kept for a lagging member, or free some disk space for the trim";
+        return "the log is larger than its limit; if this persists, lower retention.peer_records "
+               "so that the log is not kept for a lagging member, or free some disk space so that "
+               "it can be trimmed";
     if (can_trim && max_bytes > LOG_FILE_BYTES && log_bytes > state_bytes)
         return "free some disk space, or lower retention.max_bytes with `changeagent cluster "
-               "config "
-               "set`; a trim keeps current values, so also delete the keys that you do not need";
+               "config set`; trimming the log keeps current values, so also delete the keys that "
+               "you do not need";
     if (state_bytes > SMALL_STATE_BYTES)
         return "free some disk space, or make state.db smaller: delete keys with `changeagent "
                "delete`, and lower retention.deleted_s if many keys were deleted";
@@ -416,8 +420,8 @@ static void judge_clock(const struct doctor_facts *facts, const struct doctor_no
             all = all && is_behind_log_time(&facts->nodes[i]);
     if (all)
         add(findings, FINDING_CLOCK_WRONG, DOCTOR_WARN, node,
-            "check the clocks; if they are correct, this warning ends when they reach the time of "
-            "the log",
+            "check the clocks; if they are correct, this warning clears when they reach the time "
+            "of the log",
             "the time of the log is more than 10 s ahead of its clock, which happens after clocks "
             "were set too far ahead");
     else
@@ -574,12 +578,13 @@ static void judge_pair(const struct doctor_node *other, const struct doctor_node
     const struct ca_status *a = &other->status, *b = &node->status;
     if (strcmp(a->node, b->node) == 0) {
         add(findings, FINDING_ENDPOINT_REPEATED, DOCTOR_WARN, node,
-            "name another node in --endpoints", "is the same node as %.120s", other->endpoint);
+            "replace one of the two in --endpoints with another node", "is the same node as %.120s",
+            other->endpoint);
     } else if (b->cluster[0] == '\0') { /* it waits for one, and says so */
         return;
     } else if (strcmp(a->cluster, b->cluster) != 0) {
         add(findings, FINDING_ENDPOINT_FOREIGN, DOCTOR_BAD, node, "correct --endpoints",
-            "belongs to another cluster than %.120s", other->endpoint);
+            "belongs to another cluster, not to that of %.120s", other->endpoint);
     } else if (strcmp(a->history, b->history) == 0 && /* otherwise see doctor_judge_histories */
                other->hash[0] != '\0' && node->hash[0] != '\0' &&
                strcmp(other->hash, node->hash) != 0) {

@@ -244,8 +244,8 @@ TEST(members_and_holders_in_trouble_are_found)
     strcpy(members.at[2].api, "tcp://10.0.0.4:7600");
     CHECK(finds(DOCTOR_WARN, "does not name tcp://10.0.0.4:7600"));
     members.done = false;
-    strcpy(members.waits_for, "n4 to answer");
-    CHECK(finds(DOCTOR_WARN, "n4 to answer"));
+    strcpy(members.waits_for, "for n4 to answer");
+    CHECK(finds(DOCTOR_WARN, "is waiting for n4 to answer"));
     consumer.position = 3;
     CHECK(finds(DOCTOR_BAD, "is at change 3"));
     consumer.prefix = "nginx/";
