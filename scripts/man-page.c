@@ -59,7 +59,9 @@ static void print_flag(const struct verb_row *flag)
 static void print_flags(const struct verb_row *section)
 {
     for (const struct verb_row *row = section + 1; verb_row_belongs(row); row++)
-        if (row->kind != ROW_EXAMPLE)
+        if (row->kind == ROW_HEADING)
+            printf(".PP\n%s:\n", row->sentence);
+        else if (row->kind >= ROW_SWITCH)
             print_flag(row);
 }
 

@@ -47,7 +47,7 @@ static const char daily[] =
     "  follow                    print all changes, then wait for more\n"
     "Files:\n"
     "  publish DIR PREFIX        write a directory to the keys under a prefix\n"
-    "  sync PREFIX DIR           keep a directory equal to the keys under a prefix\n"
+    "  sync PREFIX DIR           mirror the keys under a prefix into a directory\n"
     "  rollback PREFIX --to -1h  return the keys under a prefix to an earlier point\n"
     "The cluster:\n"
     "  status                    show the state of a node\n"
@@ -133,7 +133,9 @@ static void print_flag(const struct verb_row *flag)
 static void print_flags(const struct verb_row *row, const char *title)
 {
     for (row++; verb_row_belongs(row); row++)
-        if (row->kind != ROW_EXAMPLE) {
+        if (row->kind == ROW_HEADING) {
+            printf("\n%s:\n", row->sentence);
+        } else if (row->kind >= ROW_SWITCH) {
             printf("%s", title);
             print_flag(row);
             title = "";

@@ -8,6 +8,7 @@ const struct verb_row verb_table[] = {
 #define VERB(name, words, sentence)   {ROW_VERB, #name, "", 0, 0, words, sentence},
 #define ACTION(name, words, sentence) {ROW_ACTION, name, "", 0, 0, words, sentence},
 #define EXAMPLE(line)                 {ROW_EXAMPLE, "", "", 0, 0, "", line},
+#define HEADING(title)                {ROW_HEADING, "", "", 0, 0, "", title},
 #define FLAG(KIND, name, short, field, has, value, sentence)                               \
     {ROW_##KIND, name,    short, offsetof(struct args, field), offsetof(struct args, has), \
      value,      sentence},

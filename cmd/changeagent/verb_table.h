@@ -13,6 +13,7 @@ enum verb_row_kind {
     ROW_VERB,
     ROW_ACTION,
     ROW_EXAMPLE, /* its sentence is the example */
+    ROW_HEADING, /* its sentence is the title of the flags that follow */
     ROW_SWITCH,
     ROW_TEXT,
     ROW_NAME,

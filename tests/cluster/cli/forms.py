@@ -134,3 +134,18 @@ def test_forms_of_the_help(_sandbox) -> None:
         longest = max(cli("help", *words).splitlines(), key=len)
         check(len(longest) <= 100, longest)
     same(cli("help", "restore"), cli("node", "restore", "--help"))
+
+
+def flags_by_heading(command: str) -> dict[str, list[str]]:
+    sections = re.findall(r"^([A-Z].*):\n((?:  .*\n)+)", cli(command, "--help") + "\n", re.M)
+    return {title: re.findall(r"^  (?:-., )?(--[a-z-]+)", body, re.M) for title, body in sections}
+
+
+def test_help_of_publish_and_sync_has_every_flag_under_a_heading(_sandbox) -> None:
+    for command, samples in [("publish", {"Staged releases": "--bake", "Large changes": "--in-parts"}),
+                             ("sync", {"Reporting to the cluster": "--consumer", "Running once": "--wait"})]:
+        groups = flags_by_heading(command)
+        for title, flag in samples.items():
+            check(flag in groups.get(title, []), "%s is not under '%s': %r" % (flag, title, groups))
+        offered = [line.split("\t")[0] for line in cli("completion", "next", "--", command, "-").splitlines()]
+        same([flag for flags in groups.values() for flag in flags], offered)
