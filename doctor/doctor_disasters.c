@@ -217,10 +217,9 @@ void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_
     char remedy[DOCTOR_REMEDY_MAX], missing[80] = "";
     if (successor == NULL) {
         snprintf(remedy, sizeof remedy,
-                 "keep its data, because no node of the new site replies with a leader; run doctor "
-                 "with the endpoints of both sites. If the new site is lost or was forced by "
-                 "mistake, keep it stopped, and run `changeagent node reinstate --endpoints "
-                 "%.271s`",
+                 "keep its data, because no node of the new site reports a leader; run doctor with "
+                 "the endpoints of both sites. If the new site is lost or was forced by mistake, "
+                 "keep it stopped, and run `changeagent node reinstate --endpoints %.271s`",
                  node->endpoint);
         doctor_findings_add(
             findings, FINDING_NODE_RETIRED, DOCTOR_BAD, subject, remedy,
@@ -228,7 +227,8 @@ void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_
         return;
     }
     if (continues(successor, node))
-        snprintf(missing, sizeof missing, ", which lacks any changes that it has after %" PRIu64,
+        snprintf(missing, sizeof missing,
+                 ", which lacks any changes that this node has after change %" PRIu64,
                  status_counter(&successor->status, "api", "fork_id"));
     snprintf(remedy, sizeof remedy,
              "stop it, move its data directory aside, and start it with `--join %.271s`; "
@@ -324,8 +324,8 @@ void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_no
             "this is normal after an installation. If the cluster had data, do not write to it. If "
             "a replica is left, run doctor with its endpoint too. Otherwise, stop all nodes, move "
             "their data directories aside, run the usual command of one node with `--restore-only "
-            "BACKUP`, and start that node and then the others; see docs/backup.md, also for the "
-            "changes in an archive",
+            "BACKUP`, and start that node and then the others; see docs/backup.md, which also "
+            "explains how to load an archive",
             "is new and empty: no change has ever been written to cluster %s",
             reference->status.cluster);
 }

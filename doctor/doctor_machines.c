@@ -13,8 +13,9 @@ static const char *const remedies[] = {
     [MACHINE_SILENT] = "start them, or remove retired ones with `changeagent consumer remove`",
     [MACHINE_FAILED] = "correct or roll back the change, or repair the machines",
     [MACHINE_UNHEALTHY] = "repair the service, or roll back the change that has broken it",
-    [MACHINE_EDITED] = "publish the edits, because the next version removes them",
-    [MACHINE_UNKNOWN] = "try again when all members reply, with credentials or all their endpoints",
+    [MACHINE_EDITED] = "publish the edits to keep them; otherwise the next version removes them",
+    [MACHINE_UNKNOWN] =
+        "try again when all members reply, and give credentials or the endpoints of all members",
 };
 
 /* The prefix becomes part of a command, and a machine has chosen it. */

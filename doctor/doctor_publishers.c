@@ -15,7 +15,7 @@ static void add_release(const struct unfinished *publish, struct doctor_findings
     doctor_findings_add(findings, FINDING_RELEASE_ABANDONED, DOCTOR_WARN, publish->prefix,
                         "continue it with `changeagent release resume`, or end it with "
                         "`changeagent release abort`",
-                        "the release has lost its publisher, and has not advanced for %llu s",
+                        "no command is running this release, and it has not advanced for %llu s",
                         (unsigned long long)publish->idle_s);
 }
 

@@ -150,9 +150,9 @@ static bool set_value(struct args *args, const struct verb_row *flag, const char
         return add(args, at, value);
     case ROW_LIST:
         if (strcmp(flag->value, "PATTERN") == 0 && strchr(value, ',') != NULL)
-            print_stderr(
-                "warning: %s '%s' is one pattern with a comma; repeat the flag for several",
-                flag->name, value);
+            print_stderr("warning: %s '%s' is one pattern with a comma; to give several patterns, "
+                         "repeat the flag",
+                         flag->name, value);
         return add(args, at, value);
     case ROW_TAGS:
     case ROW_TERMS:
@@ -317,8 +317,8 @@ static void warn_if_replaced(const struct args *args, size_t slot)
         print_stderr("warning: %s is given more than once; only its last value counts",
                      given->flag->name);
     else
-        print_stderr("warning: %s replaces %s, which means the same here", next->flag->name,
-                     given->flag->name);
+        print_stderr("warning: %s replaces %s, because both set the same option in this command",
+                     next->flag->name, given->flag->name);
 }
 
 /* The unit passes its --consumer before those of the user. */

@@ -71,7 +71,7 @@ static const struct verb_row *find_setting(const struct reader *reader)
     char name[ARGS_SETTING_SIZE];
     if (span_is(reader->name, "directory"))
         return &directory_row;
-    bytes_append_span(&advice, SPAN_TEXT("is not known here; the known options are directory"));
+    bytes_append_span(&advice, SPAN_TEXT("is not a known option; the known options are directory"));
     for (size_t i = 0; i < COUNT_OF(sections); i++)
         for (const struct verb_row *row = sections[i] + 1; verb_row_belongs(row); row++) {
             if (!is_setting(row))
@@ -128,7 +128,7 @@ static const char *check_value(const struct verb_row *flag, const char *value)
     if (!is_path && !utf8_is_valid(SPAN_TEXT(value)))
         return "is not UTF-8; save the file in that encoding";
     if (flag->kind == ROW_SWITCH && strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
-        return "is neither yes nor no";
+        return "must be yes or no";
     return NULL;
 }
 
@@ -163,7 +163,7 @@ static bool read_setting(struct reader *reader, struct span line)
         (!args_given_accumulates(flag) || flag->kind == ROW_ARGUMENT))
         return reject(reader, "is given twice; remove one");
     if (reader->seen.count == SETTINGS_MAX)
-        return reject(reader, "is one setting too many; the limit is 256");
+        return reject(reader, "exceeds the limit of 256 settings");
     value = trim(value);
     const char *wrong = unquote(flag, &value);
     struct given_flag given = {flag, args_given_copy(&args->given, value), reader->line};
@@ -243,7 +243,8 @@ static bool read_config(struct args *args)
     bool is_read =
         read_lines(&reader, SPAN(clean.data, clean.size - 1)) &&
         (reader.seen.count > 0 ||
-         reject_file(args, 0, "", "sets nothing in a section sync; is it the right file?")) &&
+         reject_file(args, 0, "",
+                     "has no options in a section named sync; check that it is the right file")) &&
         add_directory(&reader);
     args_given_close(&reader.seen);
     return is_read;

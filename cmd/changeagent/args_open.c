@@ -81,9 +81,7 @@ static bool check_hosts(const struct args *args)
         if (find_lookup_failure(args->endpoints.at[i], end_ms) == NULL)
             return true;
     return ARGS_REJECT(
-        args,
-        "no address found for %.*s%s; the lookup says: %s; to wait until there is one, "
-        "write %s",
+        args, "no address found for %.*s%s: %s; to wait until the name resolves, write %s",
         (int)(strrchr(host, ':') - host), host,
         args->endpoints.count > 1 ? ", nor for the other endpoints" : "", reason, endpoint);
 }

@@ -82,10 +82,10 @@ static void note_lost_backslash(const struct parser *parser, struct value *value
     if (byte == '$' && value->quote == '"')
         return;
     note(parser, &value->found, parser->at - 1, !was_doubled && byte != '$',
-         was_doubled ? "systemd removes both backslashes from this command; write four for "
-                       "one, or " USE_CONFIG
-                     : "systemd removes a backslash from this command; write four for one (two if "
-                       "the whole value is in single quotes), or " USE_CONFIG);
+         was_doubled ? "systemd removes both backslashes from this command; write four backslashes "
+                       "to get one, or " USE_CONFIG
+                     : "systemd removes a backslash from this command; write four backslashes to "
+                       "get one (two if the whole value is in single quotes), or " USE_CONFIG);
 }
 
 static void add_byte(const struct parser *parser, struct value *value, uint8_t byte,
@@ -135,7 +135,7 @@ static void read_quoted(struct parser *parser, struct value *value)
     struct span rest = trim_end(SPAN(parser->text.data + start, parser->at - start));
     if (byte == 0 && memchr(rest.data, '\n', rest.size) != NULL)
         note(parser, &parser->found, start, true,
-             "this quote is not closed, so systemd takes the rest of the file for the value");
+             "this quote is not closed, so systemd reads the rest of the file as the value");
 }
 
 static void read_unquoted(struct parser *parser, struct value *value)

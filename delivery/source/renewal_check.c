@@ -80,7 +80,8 @@ void renewal_check_warn(const struct renewal_check *check)
                      harm->count, harm->path, harm->reason);
     harm = &check->locked_out;
     if (harm->count > 0)
-        print_stderr("publish: warning: %" PRIu64 " of these certificates can lock their machines "
-                     "out (%s: %s); restart all servers with their new files first",
+        print_stderr("publish: warning: %" PRIu64
+                     " of these certificates may leave their machines unable to connect (%s: %s); "
+                     "restart all servers with their new files first",
                      harm->count, harm->path, harm->reason);
 }

@@ -214,7 +214,8 @@ static void list_directory(struct walk *walk, const struct level *level)
     if (errno != 0)
         reject(walk, strerror(errno));
     else if (count == 0 && level->parent != NULL)
-        report(walk, "warning: skipping", "an empty directory has no key; add a file to keep it");
+        report(walk, "warning: skipping",
+               "an empty directory cannot be stored as a key; add a file to keep it");
     closedir(directory);
 }
 
@@ -279,8 +280,8 @@ static void report_result(const struct walk *walk)
 {
     const struct source_list *patterns = &walk->options->private_files;
     if (walk->rejected_count > 0)
-        print_stderr("publish: nothing was written, because %zu %s cannot be published; correct "
-                     "that, or use --exclude PATTERN",
+        print_stderr("publish: nothing was written, because %zu %s cannot be published; fix the "
+                     "errors above, or use --exclude PATTERN",
                      walk->rejected_count, walk->rejected_count == 1 ? "entry" : "entries");
     for (uint32_t i = 0; walk->rejected_count == 0 && i < patterns->count; i++)
         if (!walk->has_matched[i])

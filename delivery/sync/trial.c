@@ -125,8 +125,8 @@ static void drop_watch(struct trial *trial)
 {
     const struct ca_error *error = ca_last_error(trial->options.ca);
     if (!trial->has_warned)
-        print_stderr("sync: warning: not taking part in staged releases, which needs --read-keys "
-                     "%s%s in the certificate: %s: %s",
+        print_stderr("sync: warning: not taking part in staged releases, because that needs "
+                     "--read-keys %s%s in the certificate: %s: %s",
                      RELEASE_ROOT, trial->options.watch->prefix, error->name, error->detail);
     trial->has_warned = true;
     ca_watch_close(trial->watch);
@@ -312,7 +312,7 @@ static enum err follow(const struct trial *trial, uint64_t id, struct failure *f
 static enum err keep(const struct trial *trial, struct failure *failure)
 {
     TRY(version_set_drop_good(trial->options.directory->state, failure));
-    print_stderr("sync: the trial of release %s has ended; following the prefix",
+    print_stderr("sync: the trial of release %s has ended; following the prefix again",
                  trial->rules.joined.release);
     return ERR_NONE;
 }

@@ -40,8 +40,8 @@ static int sign_names(const struct signing *signing, struct span lines)
     int code = EXIT_OK;
     if (args->word_count < (args->file != NULL ? 3 : 4) ||
         !certificate_role_parse(SPAN_TEXT(args->words[2]), &role))
-        return args_usage(args, "the role or name is missing; write DIR server n1 n2 n3, DIR "
-                                "client NAME, or DIR --all");
+        return args_usage(args, "the role or name is missing; give 'DIR server NAME…', 'DIR client "
+                                "NAME…' or 'DIR --all'");
     if (args->public_key != NULL && (args->word_count > 4 || args->file != NULL))
         return args_usage(args, "--public-key can only be used with a single name");
     if (args->limits.count > 0 && role != CERTIFICATE_CLIENT)

@@ -143,12 +143,13 @@ static void print_warnings(const struct authority_batch *batch)
                      batch->extended_count);
     if (batch->widened_count > 0)
         print_stderr("warning: %zu of these files name another authority or cluster key, so "
-                     "machines will reject them if they are only published. Install each on its "
+                     "machines will reject them if you only publish them. Install each file on its "
                      "machine as KEYFILE.cred first",
                      batch->widened_count);
     if (batch->narrowed_count > 0)
-        print_stderr("warning: %zu of these files drop an authority or a cluster key. Publish them "
-                     "only when no server uses that any more, or they lock their machines out",
+        print_stderr("warning: %zu of these files drop an authority or a cluster key. Do not "
+                     "publish them while a server still uses it, because that would leave their "
+                     "machines unable to connect",
                      batch->narrowed_count);
 }
 

@@ -64,7 +64,7 @@ static void add_if_lost(struct authority *authority, struct span name, struct sp
     if (keys_parse(text, key) != ERR_NONE || issued_find_key(&authority->issued, text) != NULL)
         return;
     print_stderr("warning: %s/issued has no certificate for this key; revoking it for 3650 days. "
-                 "If the key is mistyped, the one that you meant stays valid",
+                 "If the key is mistyped, the key that you meant to revoke stays valid",
                  authority->dir);
     uint64_t now_s = clock_wall_ns(NULL) / 1000000000;
     issued_add_lost(&authority->issued, name, key,

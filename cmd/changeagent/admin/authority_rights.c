@@ -12,7 +12,7 @@ static bool set_terms(const struct args *args, const struct args_list *list, str
     for (uint32_t i = 0; i < list->count; i++) {
         if (list->at[i][0] == '\0' || terms_add(terms, SPAN_TEXT(list->at[i]), &reason))
             continue;
-        return ARGS_REJECT(args, "'%s': %s; * alone stands for everything", list->at[i], reason);
+        return ARGS_REJECT(args, "'%s': %s; use * alone to allow everything", list->at[i], reason);
     }
     return true;
 }
@@ -35,7 +35,8 @@ static void warn_about_prefixes(const struct args_list *list)
 {
     for (uint32_t i = 0; i < list->count; i++)
         if (strchr(list->at[i], ',') != NULL)
-            print_stderr("warning: '%s' is one prefix with a comma; repeat the flag for several",
+            print_stderr("warning: '%s' is one prefix with a comma; to give several prefixes, "
+                         "repeat the flag",
                          list->at[i]);
         else if (key_prefix_is_open_ended(SPAN_TEXT(list->at[i])))
             print_stderr("warning: the prefix '%s' does not end in /, so it also covers keys such "

@@ -30,12 +30,13 @@ static bool read_old(const struct signing *signing, struct span name, struct cre
 static bool set_given_key(const struct signing *signing, struct span name, struct span key,
                           struct credentials *to)
 {
-    const char *fault = keys_parse(key, to->public_key) != ERR_NONE
-                            ? "--public-key takes 40 characters, as changeagentd --show-key and "
-                              "changeagent key show print them, and so does a key in --file"
-                        : issued_is_revoked(&signing->authority->issued, to->public_key)
-                            ? "this key was revoked; create a new one with changeagent key new"
-                            : NULL;
+    const char *fault =
+        keys_parse(key, to->public_key) != ERR_NONE
+            ? "--public-key takes 40 characters, as does each key in --file; changeagentd "
+              "--show-key and changeagent key show print a key in this form"
+        : issued_is_revoked(&signing->authority->issued, to->public_key)
+            ? "this key was revoked; create a new one with changeagent key new"
+            : NULL;
     if (fault != NULL)
         authority_refuse_name(signing->args, fault, name);
     return fault == NULL;
@@ -135,8 +136,8 @@ static void set_end(const struct signing *signing, uint64_t lifetime_s,
 {
     uint64_t former = certificate->until, end = now_s() + lifetime_s;
     if (signing->is_all && certificate->role != CERTIFICATE_SERVER && former <= now_s())
-        print_stderr("%.*s: its certificate has expired and stays expired; sign it by name to "
-                     "renew it",
+        print_stderr("%.*s: its certificate has expired, and --all skips expired ones; sign it by "
+                     "name to renew it",
                      (int)certificate->name.size, (const char *)certificate->name.data);
     else
         certificate->until =

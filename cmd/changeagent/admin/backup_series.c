@@ -53,8 +53,9 @@ static bool open_locked(struct series *series)
         return true;
     if (errno != EWOULDBLOCK)
         return failed(series->path);
-    print_stderr("backup: %s: another backup is being written here; try again when it is done",
-                 series->path);
+    print_stderr(
+        "backup: %s: another backup is being written to this directory; try again when it is done",
+        series->path);
     return false;
 }
 

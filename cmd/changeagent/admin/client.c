@@ -37,7 +37,8 @@ static int set(struct ca *ca, const struct args *args)
                                .bytes_s = args->has_bytes_s ? args->bytes_s : CA_UNCHANGED,
                                .is_operator = args->has_operator ? args->operator: CA_UNCHANGED };
     if (*key == '\0' && !args->has_changes_s && !args->has_bytes_s && !args->has_operator)
-        return args_usage(args, "there is nothing to set; give --public-key, --operator or a rate");
+        return args_usage(args, "there is nothing to set; give --public-key, --operator, "
+                                "--changes-per-second or --bytes-per-second");
     if (strlen(name) >= sizeof client.name)
         return args_usage(args, "the name '%s' is too long; the limit is 32 bytes", name);
     if (*key != '\0' && keys_parse(SPAN_TEXT(key), bytes) != ERR_NONE) /* it may be a secret one */

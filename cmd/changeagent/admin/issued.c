@@ -100,8 +100,8 @@ static void index_lines(struct issued *issued)
 
 static bool reject_size(const char *path)
 {
-    print_stderr("%s: the limit of this file is 2 GiB; remove the lines of expired certificates "
-                 "that were renewed",
+    print_stderr("%s: the file has reached its limit of 2 GiB; remove the lines of expired "
+                 "certificates that were renewed",
                  path);
     return false;
 }

@@ -210,8 +210,8 @@ static int submit(const struct request_context *context, const struct requests *
     show_members(context, &members);
     if (members.done)
         return EXIT_OK;
-    print_stderr("not done yet: it waits %s. The change continues by itself: repeat the "
-                 "command to wait for it, or cancel it with changeagent member cancel",
+    print_stderr("not done yet: the membership change waits %s. It continues in the background; "
+                 "repeat the command to wait for it, or cancel it with changeagent member cancel",
                  members.waits_for);
     return EXIT_OPEN;
 }

@@ -287,8 +287,8 @@ static int back_up(const struct args *args)
                                     : node_backup(ca, args, slot, args->words[1], NULL);
     bool is_retired;
     if (code == EXIT_OK && ask_retired(ca, slot, &is_retired) && is_retired)
-        print_stderr("backup: warning: %s is retired, so the backup has the history that "
-                     "force-new-cluster has replaced",
+        print_stderr("backup: warning: %s is retired, so the backup contains the old history, "
+                     "which force-new-cluster has replaced",
                      node_list_endpoint(ca, (uint32_t)slot));
     return args_finish(ca, code);
 }

@@ -100,7 +100,7 @@ static bool end_file(struct backup *backup)
     hex_encode(digest.bytes, digest.size, text);
     backup->has_node_failed = strcmp(text, backup->digest) != 0;
     if (backup->has_node_failed)
-        return failed("its digest is not the one in the manifest; try another node", backup->name);
+        return failed("its checksum does not match the manifest; try another node", backup->name);
     bool fine = fsync(backup->fd) == 0 || failed(strerror(errno), backup->name);
     close(backup->fd);
     backup->fd = 0;
@@ -127,7 +127,8 @@ static bool end_manifest(struct backup *backup)
     struct digest id = {.size = HASH_SIZE};
     memcpy(id.bytes, backup->first.id, HASH_SIZE);
     if (!digest_matches(digest_span(&id), bytes_span(&backup->manifest)))
-        return failed("the hash of the manifest is not the id of the snapshot", backup->directory);
+        return failed("the hash of the manifest does not match the id of the snapshot",
+                      backup->directory);
     const uint8_t *at = memmem(backup->manifest.data, backup->manifest.size, mark, strlen(mark));
     size_t left = at != NULL ? backup->manifest.size - (size_t)(at + 1 - backup->manifest.data) : 0;
     const uint8_t *end = left > 0 ? memchr(at + 1, '\n', left) : NULL;

@@ -128,7 +128,8 @@ static int set_holder(struct ca *ca, const struct args *args)
                           for_time);
     struct ca_point from = {0};
     if (args->from_point == NULL)
-        return args_usage(args, "--from is missing: the id of the first change still needed");
+        return args_usage(
+            args, "--from is missing; give the id of the first change that the log must keep");
     if (!point_read(args, "--from", args->from_point, &from))
         return EXIT_USAGE;
     bool is_time = from.time != 0;
@@ -159,7 +160,7 @@ int verb_holder(const struct args *args)
 /* Returns false after it has reported an invalid --prefix. */
 static bool check_prefix(const struct args *args)
 {
-    const char *reason = "the prefix of a rule or validator has at most 63 bytes";
+    const char *reason = "the prefix of a rule or validator can have at most 63 bytes";
     struct span prefix = SPAN_TEXT(args->prefix);
     if (prefix.size <= SELECTOR_PREFIX_MAX && key_prefix_check(prefix, &reason))
         return true;
@@ -265,7 +266,9 @@ static int set_prefix_rule(struct ca *ca, const struct args *args)
     if (args->keep != NULL)
         return args_usage(args, "--keep needs a tag; a rule for a prefix can only limit rates");
     if (!args->has_changes_s && !args->has_bytes_s)
-        return args_usage(args, "there is nothing to set; give a rate");
+        return args_usage(
+            args,
+            "there is nothing to set; give a rate with --changes-per-second or --bytes-per-second");
     if (!check_prefix(args))
         return EXIT_USAGE;
     memcpy(rule.prefix, args->prefix, strlen(args->prefix));
@@ -286,7 +289,9 @@ static int set_rule(struct ca *ca, const struct args *args)
                           "--keep takes whole seconds, such as 90s, 12h or 365d, or 0; not '%s'",
                           args->keep);
     if (args->keep == NULL && !args->has_changes_s && !args->has_bytes_s)
-        return args_usage(args, "there is nothing to set; give --keep, or a rate");
+        return args_usage(
+            args,
+            "there is nothing to set; give --keep, --changes-per-second or --bytes-per-second");
     if (!tag_check_term(SPAN_TEXT(tag), &reason))
         return args_usage(args, "'%s': %s", tag, reason);
     if (strlen(tag) >= sizeof rule.tag)
@@ -463,12 +468,12 @@ static int remove_matching(struct ca *ca, const struct args *args, const char *p
         code = code == CA_NOT_FOUND || is_denied ? CA_OK : code;
     }
     if (removed > 0)
-        print_stderr(
-            "removed %u of %u; rollouts do not wait for one that is still running until it "
-            "reports again",
-            removed, list.all.count);
+        print_stderr("removed %u of %u consumers; if one of them is still running, rollouts ignore "
+                     "it until it reports again",
+                     removed, list.all.count);
     if (followers > 0)
-        print_stderr("kept %u whose stored position would be lost; remove each by its name",
+        print_stderr("kept %u of the consumers, because their stored positions would be lost; to "
+                     "remove one, give its exact name",
                      followers);
     if (code != CA_OK || denial.code != CA_OK)
         return args_fail(code != CA_OK ? ca_last_error(ca) : &denial);

@@ -232,9 +232,9 @@ int verb_bench(const struct args *given)
         args.tag_per_put = BENCH_PUTS_TAGS;
     if (outstanding > 16384 || args.size > MiB(1) || args.rate > SECOND_US ||
         !bench_puts_fit(&args) || !multiply_endpoints(&args, value_or(args.connections, 1))) {
-        print_stderr("bench: the limits are 16384 outstanding, 1 MiB of data, 1000000 per second, "
-                     "64 connections in total, and 256 MiB of prepared changes, which grow with "
-                     "--size and --distinct-tags");
+        print_stderr("bench: a value is too large; the limits are 16384 for --outstanding, 1 MiB "
+                     "for --size, 1000000 for --rate, 64 connections in total, and 256 MiB of "
+                     "prepared changes, which grow with --size and --distinct-tags");
         return EXIT_USAGE;
     }
     if (!args.has_warm)

@@ -122,8 +122,8 @@ static bool wait_for_orphans(const char *consumer, struct ca *ca)
 {
     for (pid_t pid, announced = 0; (pid = orphan_find(consumer)) != 0; announced = pid) {
         if (pid != announced)
-            print_stderr("follow: waiting for process %d, the command of an earlier follow of "
-                         "consumer %s, to exit",
+            print_stderr("follow: waiting for process %d, the command that an earlier run of "
+                         "consumer %s started, to exit",
                          (int)pid, consumer);
         if (!pause_for(ca, POLL_MS))
             return false;

@@ -101,8 +101,9 @@ static void keep_lock(struct deletion *deletion, const struct ca_row *row)
 {
     string_table_add(&deletion->locks, SPAN_OF(row->key));
     if (deletion->locks.count <= LOCKS_SHOWN)
-        print_stderr("delete: keeping %.*s, because %s; to delete it anyway, give its name",
-                     (int)row->key.size, (const char *)row->key.data, row_lock_reason(row));
+        print_stderr(
+            "delete: keeping %.*s, because %s; to delete it anyway, pass the key as an argument",
+            (int)row->key.size, (const char *)row->key.data, row_lock_reason(row));
 }
 
 /* The locks that are kept may be renewed or released meanwhile. */
@@ -152,10 +153,10 @@ static int choose_put_size(struct deletion *deletion)
     deletion->count_per_put = limit > 0 ? limit : CHANGES_MAX;
     if (deletion->count <= deletion->count_per_put || deletion->args->in_parts)
         return EXIT_OK;
-    print_stderr("delete: nothing was deleted, because there are %zu keys, and one put has at most "
-                 "%zu changes; --in-parts writes several puts, but consumers may then see the "
-                 "states in between",
-                 deletion->count, deletion->count_per_put);
+    print_stderr(
+        "delete: nothing was deleted, because there are %zu keys, and one put can have at most %zu "
+        "changes; --in-parts writes several puts, but consumers may then see the states in between",
+        deletion->count, deletion->count_per_put);
     return EXIT_REFUSED;
 }
 

@@ -24,7 +24,8 @@ static const char *explain_layout(struct span line)
         return "it is not a JSON object but an array; write one object per line, as `jq -c '.[]'` "
                "does";
     if (span_is(line, "{"))
-        return "it is not JSON by itself; write one object per line, as `jq -c .` does";
+        return "it is not JSON, but only the beginning of an object; write one object per line, as "
+               "`jq -c .` does";
     if (line.size > 0 && memmem(line.data, line.size, "}\r{", 3) != NULL)
         return "its lines end with CR alone; convert them with `tr '\\r' '\\n'`";
     return NULL;

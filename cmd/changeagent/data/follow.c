@@ -96,7 +96,7 @@ static int print_changes(struct ca *ca, struct ca_follow *follow, const struct a
     if (print_flush())
         ca_follow_ack(follow);
     if (args->verbose)
-        fprintf(stderr, "changeagent: filled %llu gaps of the stream; cursor %s\n",
+        fprintf(stderr, "changeagent: filled %llu gaps in the stream; cursor %s\n",
                 (unsigned long long)ca_follow_healed(follow), ca_follow_cursor(follow));
     return EXIT_OK;
 }
@@ -152,7 +152,8 @@ static int check_flags(const struct args *args)
         return args_usage(
             args, "--checkpoint can be used with --cursor, but not with another starting position");
     if (args->from_checkpoint && args->word_count > 0)
-        return args_usage(args, "--checkpoint prints a state, so it cannot be used with a command");
+        return args_usage(args, "--checkpoint prints the current state of the keys, so it cannot "
+                                "be used with a command");
     if (args->from_checkpoint && (args->key != NULL || args->prefix != NULL))
         return args_usage(args, "--checkpoint cannot select by key; `changeagent watch PREFIX` "
                                 "prints the state of a prefix and then its changes");

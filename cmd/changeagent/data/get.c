@@ -71,9 +71,11 @@ int verb_get(const struct args *args)
         return get_one(args, word != NULL ? word : args->key, 0);
     }
     if (args->at_point != NULL)
-        return args_usage(args, "--at needs a key; for a key of digits write --key %s", word);
+        return args_usage(
+            args, "--at needs a key; for a key that consists of digits, write --key %s", word);
     if (!parse_u64(SPAN_TEXT(word), &id) || id == 0)
-        return args_usage(args, "%s is not the id of a change; for a key of digits write --key %s",
-                          word, word);
+        return args_usage(
+            args, "%s is not the id of a change; for a key that consists of digits, write --key %s",
+            word, word);
     return get_one(args, NULL, id);
 }

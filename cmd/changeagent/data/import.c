@@ -182,13 +182,13 @@ static int explain(const struct import *import, const struct ca_error *error, bo
     bool is_rejected = code == EXIT_REFUSED || (is_new && is_rejection(error));
     if (code == EXIT_OPEN && !is_rejected && !can_resume)
         print_stderr("import: it is unknown whether lines %llu to %llu were written; look for them "
-                     "in the log, then import the missing lines as a file of their own",
+                     "in the log, then import the missing lines from a separate file",
                      first, last);
     else if (is_rejected && last > 0)
         print_stderr("import: lines %llu to %llu were rejected together; %scorrect the lines from "
-                     "%llu on and import them as a file of their own",
-                     first, last,
-                     can_resume ? "remove the cause and run the same command, or " : "", first);
+                     "%llu on and import them from a separate file",
+                     first, last, can_resume ? "fix the cause and run the same command, or " : "",
+                     first);
     else if (can_resume)
         print_stderr("import: run the same command again to continue");
     else

@@ -56,8 +56,8 @@ static int check_unnamed(const struct import_state *state, const struct target *
                      state->path, state->changes, target->last_id);
         return EXIT_REFUSED;
     }
-    print_stderr("import: warning: %s does not name its cluster, and is assumed to belong to this "
-                 "one; for another cluster, choose a new file with --state",
+    print_stderr("import: warning: %s does not record its cluster, and is assumed to belong to "
+                 "this one; for another cluster, choose a new file with --state",
                  state->path);
     return EXIT_OK;
 }
@@ -68,11 +68,11 @@ static int check_history(const struct import_state *state, const struct target *
     if (strcmp(state->history, target->history) == 0)
         return EXIT_OK;
     bool may_be_complete = state->done && target->last_id >= state->changes;
-    print_stderr("import: %sthe cluster was restored after this import began, and may have lost "
-                 "lines up to %" PRIu64 "; look for them in the log and import the missing lines "
-                 "as a file of their own, or remove %s to write all again",
-                 may_be_complete ? "warning: " : "", state->to > 0 ? state->to : state->line,
-                 state->path);
+    print_stderr(
+        "import: %sthe cluster was restored after this import began, and may have lost lines up to "
+        "%" PRIu64 "; look for them in the log and import the missing lines from a separate file, "
+        "or remove %s to write all lines again",
+        may_be_complete ? "warning: " : "", state->to > 0 ? state->to : state->line, state->path);
     return may_be_complete ? EXIT_OK : EXIT_REFUSED;
 }
 

@@ -82,7 +82,7 @@ static int read_all(const struct args *args, int fd, struct bytes *data)
             return args_usage(args, "%s: %s", name, strerror(errno));
         data->size += got > 0 ? (size_t)got : 0;
         if (data->size > DATA_MAX)
-            return args_usage(args, "%s has more than %d bytes; a change has at most %u", name,
+            return args_usage(args, "%s has more than %d bytes; a change can have at most %u", name,
                               DATA_MAX, change_limits_default.change_bytes_max);
     } while (got != 0);
     return EXIT_OK;

@@ -19,7 +19,7 @@ static int add_line(struct ca *ca, const struct args *args, struct put_changes *
     char wrong[DUMP_PARSE_WRONG_MAX];
     unsigned long long number = reader->number;
     if (changes->count == CHANGES_MAX)
-        return args_usage(args, "%s line %llu: one put has at most %d changes", name_of(args),
+        return args_usage(args, "%s line %llu: one put can have at most %d changes", name_of(args),
                           number, CHANGES_MAX);
     struct change_line *line = &changes->lines[changes->count];
     struct ca_change *change = &changes->at[changes->count++];
@@ -29,8 +29,8 @@ static int add_line(struct ca *ca, const struct args *args, struct put_changes *
                           wrong);
     *total += change->data.size; /* bounds the memory; the library checks the exact size */
     if (*total > change_limits_default.body_bytes_max)
-        return args_usage(args, "%s line %llu: one put has at most %u bytes", name_of(args), number,
-                          change_limits_default.body_bytes_max);
+        return args_usage(args, "%s line %llu: one put can have at most %u bytes", name_of(args),
+                          number, change_limits_default.body_bytes_max);
     return EXIT_OK;
 }
 
@@ -48,7 +48,7 @@ static int read_lines(struct ca *ca, const struct args *args, struct put_changes
                 code = add_line(ca, args, changes, &reader, line, &total);
             break;
         case LINE_READER_TOO_LONG:
-            return args_usage(args, "%s line %llu has %llu bytes; a change needs at most %d",
+            return args_usage(args, "%s line %llu has %llu bytes; a line can have at most %d",
                               name_of(args), (unsigned long long)reader.number,
                               (unsigned long long)reader.size, CHANGE_LINE_MAX_BYTES);
         case LINE_READER_WAIT:

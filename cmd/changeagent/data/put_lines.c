@@ -97,7 +97,7 @@ static void put_all(struct put_lines *put, struct line_reader *reader, struct ca
             put_line(put, change, reader->number, line);
             break;
         case LINE_READER_TOO_LONG:
-            print_stderr("line %llu has %llu bytes; a change has at most %zu",
+            print_stderr("line %llu has %llu bytes; a change can have at most %zu",
                          (unsigned long long)reader->number, (unsigned long long)reader->size,
                          reader->size_max);
             fail(put, EXIT_USAGE);

@@ -206,8 +206,8 @@ void put_terms_explain(const struct put_terms *terms, const struct ca_error *err
         return;
     if (is_of_other_history(terms, error)) {
         print_stderr("the log does not contain the position of the cursor: the cluster was "
-                     "restored after your read, or is another one; read again, and use the cursor "
-                     "of that read");
+                     "restored after your read, or the cursor is from another cluster; read again, "
+                     "and use the cursor of that read");
         return;
     }
     if (error->unmet > count) {
@@ -259,10 +259,10 @@ int put_terms_write(struct put_terms *terms, struct ca *ca, const struct ca_writ
             print_stderr("locks under %s changed during every attempt; run the command again",
                          unmet->prefix);
         else if (verdict == PREFIX_UNCHANGED || verdict == PREFIX_FORGOTTEN)
-            print_stderr(
-                "the cluster has forgotten deletions after change %llu, so it cannot confirm that "
-                "%s is unchanged; read the keys again, and use the id of that read",
-                (unsigned long long)unmet->id, unmet->prefix);
+            print_stderr("the cluster no longer has a record of the deletions after change %llu, "
+                         "so it cannot confirm that %s is unchanged; read the keys again, and use "
+                         "the id of that read",
+                         (unsigned long long)unmet->id, unmet->prefix);
         else
             put_terms_explain(terms, error);
         write_name_explain(result);

@@ -227,7 +227,8 @@ static int status_of_all(struct ca *ca, const struct args *args)
     }
     print_statuses_end(args->output, true);
     if (exit != EXIT_OK && args->output == OUTPUT_TABLE && print_flush())
-        print_stderr("status: not every node has given its status; changeagent doctor says why");
+        print_stderr("status: some nodes did not return their status; run changeagent doctor to "
+                     "find out why");
     return exit;
 }
 

@@ -66,7 +66,9 @@ static int resume_last_file(struct archive *archive)
         if (code != EXIT_OK)
             return code;
         if (writer->count > 0)
-            return writer->first == first ? EXIT_OK : refuse("it begins with another change", path);
+            return writer->first == first
+                       ? EXIT_OK
+                       : refuse("its first change is not the one in its name", path);
         code = remove_file(archive, first);
         if (code != EXIT_OK)
             return code;

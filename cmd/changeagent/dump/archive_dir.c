@@ -74,8 +74,9 @@ static bool lock(struct archive_dir *archive)
     if (archive->lock < 0)
         return failed(archive, strerror(errno));
     if (flock(archive->lock, LOCK_EX | LOCK_NB) != 0)
-        return failed(archive, errno == EWOULDBLOCK ? "another archive command uses this directory"
-                                                    : strerror(errno));
+        return failed(archive, errno == EWOULDBLOCK
+                                   ? "another archive command is using this directory"
+                                   : strerror(errno));
     return true;
 }
 

@@ -54,11 +54,10 @@ int verb_dump(const struct args *args)
     struct ca *ca = NULL;
     int code = EXIT_OK;
     if (args->file != NULL && args->since_point != NULL)
-        return args_usage(
-            args,
-            "--file continues after the last change in the file; with --since, redirect stdout");
+        return args_usage(args, "--file continues after the last change in the file; to use "
+                                "--since, omit --file and redirect stdout");
     if (!find_format(args, &writer.format))
-        return refuse("unknown format; --format is ndjson or binary", args->format);
+        return refuse("unknown format; --format takes ndjson or binary", args->format);
     if (args->file != NULL)
         code = dump_writer_open(&writer, args->file);
     if (writer.format == NULL)

@@ -36,7 +36,7 @@ static enum dump_reader_result truncated(struct dump_reader *reader)
     if (ferror(reader->file))
         return bad(reader, ERR_IO, strerror(errno));
     reader->err = ERR_CORRUPT;
-    reader->wrong = "the file is cut off here, and its end is missing";
+    reader->wrong = "the file is truncated here, and its end is missing";
     return DUMP_READER_TRUNCATED;
 }
 
@@ -73,8 +73,8 @@ static enum dump_reader_result parse_line(struct dump_reader *reader, struct spa
     reader->is_foreign = reader->count == 0 && !reader->lenient && is_foreign(line);
     if (reader->is_foreign)
         return bad(reader, ERR_BAD_REQUEST,
-                   "it is not a dump of changeagent: it has neither lines with hashes nor the "
-                   "header of a binary dump");
+                   "it is not a changeagent dump: it has neither lines with hashes nor the header "
+                   "of a binary dump");
     if (!dump_parse_open(record, line, reader->reason))
         return bad(reader, ERR_BAD_REQUEST, reader->reason);
     reader->count++;
@@ -191,10 +191,11 @@ static enum dump_reader_result next_block(struct dump_reader *reader, struct dum
         if (block.kind == DUMP_BINARY_CHANGE)
             return take_change(reader, record);
         if (!take_begin_or_end(reader, &block, body))
-            return bad(reader, ERR_CORRUPT,
-                       block.kind == DUMP_BINARY_BEGIN
-                           ? "another dump begins here"
-                           : "the number of changes at the end is wrong");
+            return bad(
+                reader, ERR_CORRUPT,
+                block.kind == DUMP_BINARY_BEGIN
+                    ? "another dump begins here"
+                    : "the count at the end of the dump does not match the number of changes");
     }
 }
 
@@ -283,8 +284,7 @@ const char *dump_reader_why_not(uint64_t id, const uint8_t hash[HASH_SIZE],
     if (record->row.id != id + 1)
         return "changes are missing before this one";
     if (find_time(hash, record) != 0)
-        return "its time was rounded, as jq and JavaScript round ts; `changeagent salvage` "
-               "restores "
-               "it";
+        return "its time was rounded, which happens when jq or JavaScript rewrites the field ts; "
+               "`changeagent salvage` restores it";
     return "it was edited: its hash does not match its contents; make a new dump";
 }

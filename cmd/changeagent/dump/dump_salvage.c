@@ -117,7 +117,7 @@ static void write_pending(struct dump_salvage *salvage)
 static void reject_pending(struct dump_salvage *salvage)
 {
     report_damage(salvage, salvage->pending.position,
-                  "its id fits neither the change before nor the one after");
+                  "its id is out of sequence with both the previous and the next change");
     clear_pending(&salvage->pending);
 }
 
@@ -154,11 +154,11 @@ static void take_change(struct dump_salvage *salvage, struct dump_record *record
         (void)dump_reader_restore_time(salvage->hash, record);
     settle_pending(salvage, record);
     if (record->row.id <= salvage->last_id || salvage->pending.is_set)
-        report_damage_here(salvage, "a change with this id, or a later one, was found before");
+        report_damage_here(salvage, "a change with this id, or a later one, was already found");
     else if (dump_reader_follows(salvage->last_id, salvage->hash, record))
         write_change(salvage, record, true);
     else if (record->row.id == salvage->last_id + 1 && !salvage->last_is_unproven)
-        report_damage_here(salvage, "its hash does not follow from the change before");
+        report_damage_here(salvage, "its hash does not follow from the previous change");
     else
         set_pending(salvage, record);
 }
@@ -186,7 +186,9 @@ static int report(const struct dump_salvage *salvage)
     fprintf(stderr, "%" PRIu64 " changes, ids %" PRIu64 " to %" PRIu64 ", hash %s\n",
             salvage->changes, salvage->first_id, salvage->last_id, hash);
     if (salvage->unproven > 0)
-        fprintf(stderr, "%" PRIu64 " of them cannot be proven: the change before each is missing\n",
+        fprintf(stderr,
+                "%" PRIu64
+                " of them cannot be verified, because the change before each of them is missing\n",
                 salvage->unproven);
     fprintf(stderr, "%s: %" PRIu64 " %s are damaged, %" PRIu64 " changes are missing\n",
             is_complete ? "nothing is missing" : "missing", salvage->damaged,

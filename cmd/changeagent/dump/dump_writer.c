@@ -185,7 +185,9 @@ int dump_writer_open(struct dump_writer *writer, const char *path)
     if (!is_line && reader.format == &dump_format_lines)
         return refuse(writer, "it is not a dump; choose another file, or a new one", path);
     if (writer->format != NULL && writer->format != reader.format)
-        return refuse(writer, "it has the other format; omit --format, or name another file", path);
+        return refuse(writer,
+                      "its format differs from --format; omit --format, or choose another file",
+                      path);
     writer->format = reader.format;
     return writer->format == &dump_format_binary
                ? resume_binary(writer, path, &reader, (uint64_t)size)
@@ -284,9 +286,9 @@ static int add_row(struct dump_writer *writer, struct pending *pending, const st
     struct dump_position position = {row->id, row->ts, SPAN(row->hash.data, row->hash.size)};
     if (!follows(writer, pending, row, &change)) {
         (void)refuse(writer,
-                     "it does not follow from the last change written; does the node have "
-                     "another history?",
-                     "a change of the node");
+                     "it does not follow from the last change written; the node may have a "
+                     "different history, for example after a restore",
+                     "a change from the node");
         return EXIT_REFUSED;
     }
     bool begins_put = row->ts != pending->ts || pending->count == CHANGES_MAX;
@@ -375,7 +377,8 @@ int dump_writer_check(const struct dump_writer *writer, struct ca *ca, const str
     if (!writer->has_hash)
         return EXIT_OK;
     if (!cursor_of(writer, head, cursor))
-        return refuse(writer, "not a cursor of this version", head->cursor);
+        return refuse(writer, "the cursor is not valid for this version of changeagent",
+                      head->cursor);
     enum ca_code code = ca_list(ca, &query, &page);
     ca_page_close(page);
     return code == CA_OK ? EXIT_OK : args_fail(ca_last_error(ca));

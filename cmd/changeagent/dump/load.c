@@ -87,12 +87,12 @@ static int refuse_file(const struct load *load, enum dump_reader_result result)
     int code = refuse(load, load->reader.err, load->reader.wrong);
     uint64_t whole_id = load->last_id - load->open.count;
     if (result == DUMP_READER_TRUNCATED && whole_id > 0)
-        print_stderr("--until %llu loads the intact puts; `changeagent dump --file`, or "
-                     "archive, completes the file",
+        print_stderr("use --until %llu to load only the intact puts, or complete the file with "
+                     "`changeagent dump --file` or `changeagent archive`",
                      (unsigned long long)whole_id);
     else if (load->reader.is_foreign)
-        print_stderr("`changeagent put --lines` writes each line of a file of "
-                     "another system as a change");
+        print_stderr("to write each line of a file from another system as a change, use "
+                     "`changeagent put --lines`");
     else if (result != DUMP_READER_TRUNCATED && load->reader.err != ERR_VERSION)
         print_stderr("make a new dump, or recover the intact changes with "
                      "`changeagent salvage`");
@@ -268,7 +268,8 @@ static int check_present(struct load *load, const struct dump_record *record)
     if (record->row.id < load->head.id)
         return EXIT_OK;
     if (memcmp(record->hash, load->head.hash, sizeof record->hash) != 0)
-        return refuse(load, ERR_IMPORT, "the cluster has other changes; load into an empty one");
+        return refuse(load, ERR_IMPORT,
+                      "the cluster already has different changes; load into an empty one");
     memcpy(load->hash, record->hash, sizeof load->hash);
     return EXIT_OK;
 }
@@ -418,14 +419,15 @@ static int load_from(struct load *load, const char *path)
 static int check_end(const struct load *load)
 {
     if (load->last_id < load->head.id)
-        return refuse(load, ERR_IMPORT, "the cluster has more changes than were to be loaded");
+        return refuse(load, ERR_IMPORT,
+                      "the cluster already has more changes than this command would load");
     if (load->until != UINT64_MAX && !load->until_reached && load->last_id != load->until)
         return refuse(load, ERR_AHEAD, "the dump ends before the change that --until names");
     if (load->last_id == 0)
         return refuse(load, ERR_NOT_FOUND,
-                      load->until_reached
-                          ? "this is the first put, and --until or --until-time is before its end"
-                          : "there is no change to load");
+                      load->until_reached ? "nothing can be loaded, because --until or "
+                                            "--until-time is before the end of the first put"
+                                          : "there is no change to load");
     return EXIT_OK;
 }
 

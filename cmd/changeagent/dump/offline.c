@@ -95,9 +95,9 @@ int verb_verify(const struct args *args)
         return verify_directory(args->words[0]);
     if (dump_salvage_format(args->words[0]) != NULL)
         return dump_verify_file(args->words[0]);
-    print_stderr("verify: %s: neither the data directory of a node nor a backup, an archive "
-                 "or a dump",
-                 args->words[0]);
+    print_stderr(
+        "verify: %s is neither the data directory of a node nor a backup, an archive or a dump",
+        args->words[0]);
     return EXIT_USAGE;
 }
 
@@ -108,7 +108,7 @@ int verb_salvage(const struct args *args)
     if (!find_path(args, &info))
         return EXIT_USAGE;
     if (args->format != NULL && format == NULL) {
-        print_stderr("salvage: %s: unknown format; --format is ndjson or binary", args->format);
+        print_stderr("salvage: %s: unknown format; --format takes ndjson or binary", args->format);
         return EXIT_USAGE;
     }
     const struct dump_format *from =

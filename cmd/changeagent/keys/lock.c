@@ -211,7 +211,7 @@ static int acquire(struct lock *lock)
     const struct ca_error *error = &lock->result.error;
     while (lock->signal == 0 && !lease_may_start(&lock->lease, clock_now_ms())) {
         if (clock_now_ms() > lock->wait_end_ms && clock_now_ms() - lock->wait_end_ms > GRACE_MS) {
-            print_stderr("lock: no node has granted %s within --wait", lock->key);
+            print_stderr("lock: no node granted the lock %s before --wait expired", lock->key);
             return EXIT_TIMEOUT;
         }
         enum ca_code code = keep_writing(lock);
@@ -350,8 +350,8 @@ int verb_lock(const struct args *args)
         return EXIT_USAGE;
     exit = acquire_and_run(&lock);
     if (!release(&lock) && lock.has_finished) {
-        print_stderr("lock: lost %s after its last renewal: another client has changed it, so the "
-                     "command may not have run alone",
+        print_stderr("lock: lost %s after its last renewal: another client has changed it, so "
+                     "another command may have run at the same time",
                      lock.key);
         exit = EXIT_TIMEOUT;
     }

@@ -113,8 +113,8 @@ static void print_notes(const struct machine_list *list, bool is_stale, size_t u
 {
     fflush(stdout);
     if (unsearched > 0)
-        print_stderr("there was no time to find the versions of %zu machines; select fewer with a "
-                     "pattern, --prefix or --state",
+        print_stderr("timed out looking up the versions of %zu machines; select fewer machines "
+                     "with a pattern, --prefix or --state",
                      unsearched);
     if (is_stale)
         print_stderr("warning: this node has no contact with a leader, so reports may be missing");
@@ -125,12 +125,12 @@ static void print_notes(const struct machine_list *list, bool is_stale, size_t u
     for (uint32_t i = 0; list->counts[MACHINE_UNKNOWN] > 0 && i < list->presence.gap_count; i++) {
         struct presence_gap gap = list->presence.gaps[i];
         print_text_clean(gap.member);
-        print_stderr("%s %s, so the unknown machines may be connected there", gap.member,
+        print_stderr("%s %s, so the machines shown as unknown may be connected there", gap.member,
                      gap.reason);
     }
     if (list->counts[MACHINE_UNKNOWN] > 0 && list->presence.lacks_endpoints)
-        print_stderr("name all members in --endpoints, or use credentials, with which the command "
-                     "finds the API addresses that `changeagent member list` shows");
+        print_stderr("list all members in --endpoints, or use credentials, so that the command can "
+                     "connect to the API addresses that `changeagent member list` shows");
 }
 
 /* Only the machines that are listed count. */

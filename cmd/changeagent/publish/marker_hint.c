@@ -42,8 +42,9 @@ static void catch_signals(void)
 void marker_hint_begin(const struct prefix_write *write, const char *command, const char *remedy)
 {
     snprintf(hint, sizeof hint,
-             "%s: %s may be incomplete, and its consumers then wait; to finish it, %s", command,
-             write->prefix, remedy);
+             "%s: %s may be incomplete, in which case its consumers receive no updates; to finish "
+             "it, %s",
+             command, write->prefix, remedy);
     is_catching = prefix_write_needs_marker(write);
     if (is_catching)
         catch_signals();

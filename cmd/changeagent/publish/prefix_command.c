@@ -29,8 +29,8 @@ static bool check_limits(const struct prefix_command *command)
         const struct prefix_put *part = &batch->parts[i];
         if (prefix_put_fits(part))
             continue;
-        print_stderr("%s: nothing was written, because it needs %" PRIu64 " changes and "
-                     "%" PRIu64 " bytes, and one put has at most %u changes and %u bytes; %s",
+        print_stderr("%s: nothing was written, because it needs %" PRIu64 " changes and %" PRIu64
+                     " bytes, and one put can have at most %u changes and %u bytes; %s",
                      name_of(command), part->count, prefix_put_size(part),
                      batch->limits.changes_max, batch->limits.body_bytes_max,
                      part->count == 1
@@ -62,8 +62,8 @@ static int report_no_room(const struct prefix_command *command, int error)
 static void report_conflict(const struct prefix_command *command, enum prefix_verdict verdict)
 {
     if (verdict == PREFIX_FORGOTTEN)
-        print_stderr("%s: the put was not written, because the cluster has forgotten deletions "
-                     "since the diff was read; run the command again",
+        print_stderr("%s: the put was not written, because the cluster no longer has a record of "
+                     "the deletions since the diff was read; run the command again",
                      name_of(command));
     else if (verdict == PREFIX_RESTORED)
         print_stderr("%s: the put was not written, because the cluster was restored after the diff "
@@ -212,8 +212,9 @@ static int rehearse_large(struct prefix_command *command)
     if (result.error.code == CA_OK)
         return EXIT_OK;
     int exit = args_fail(&result.error);
-    print_stderr("%s: the rehearsal of the change failed, and no key was written",
-                 name_of(command));
+    print_stderr(
+        "%s: the change failed the checks that run before it is written, so no key was written",
+        name_of(command));
     return exit;
 }
 
@@ -368,8 +369,9 @@ static int report_edits(const struct prefix_command *command)
                      "changes are kept; see: changeagent history %s",
                      name_of(command), command->target->prefix, command->target->prefix);
     if (edits->kept_count > 0)
-        print_stderr("%s: everything was written except %" PRIu64 " %s that another client had "
-                     "just changed or locked, such as %s; to overwrite that, run the command again",
+        print_stderr("%s: everything was written except %" PRIu64
+                     " %s that another client had just changed or locked, such as %s; to overwrite "
+                     "these changes, run the command again",
                      name_of(command), edits->kept_count, edits->kept_count == 1 ? "key" : "keys",
                      edits->kept_key);
     bool has_base = command->flags == &publish->plan && publish->base != NULL;

@@ -57,8 +57,8 @@ static void print_pause(const struct prefix_command *command, const struct relea
     const char *prefix = command->target->prefix;
     bool needs_approval = release_plan_awaits_approval(plan);
     if (command->rollout->consumers != NULL)
-        print_stderr("release: warning: --wait-for has not waited, because the change is not "
-                     "promoted yet; give it to the next command too");
+        print_stderr("release: warning: --wait-for had no effect, because the change is not "
+                     "promoted yet; pass it again to the command that continues the release");
     print_stderr("release: %s; within %" PRIu64 " s, run: changeagent release %s %s --id %s",
                  needs_approval ? "it waits for an approval" : "all stages have passed",
                  release_plan_ttl_s(plan), needs_approval ? "approve" : "promote", prefix,
@@ -86,9 +86,9 @@ static int print_end(const struct prefix_command *command, const struct release_
         print_stderr("release: to try a correction on machines that are already unhealthy, give "
                      "--include-unhealthy");
     if (plan->cause == RELEASE_CAUSE_UNTESTED)
-        print_stderr("release: repair the machines that are left out, upgrade sync where it is "
-                     "older, or remove machines that no longer exist with changeagent consumer "
-                     "remove NAME.release");
+        print_stderr("release: repair the machines that are left out, upgrade sync on those with "
+                     "an older version, or remove machines that no longer exist with changeagent "
+                     "consumer remove NAME.release");
     if (command->args->output != OUTPUT_TABLE)
         print_json_result(target, plan, findings);
     else if (plan->state == RELEASE_PROMOTED)
@@ -117,11 +117,13 @@ int print_release_result(const struct prefix_command *command, enum release_outc
                      plan->id);
         return EXIT_TIMEOUT;
     case RELEASE_IS_MISSING:
-        print_stderr("release: %s has no release; an open one disappears when it expires", prefix);
+        print_stderr("release: %s has no release; if there was an open one, it has expired",
+                     prefix);
         return EXIT_NOT_FOUND;
     case RELEASE_IS_VOID:
-        print_stderr("release: %s is void, because the cluster was restored; publish it again",
-                     plan->id);
+        print_stderr(
+            "release: %s is no longer valid, because the cluster was restored; publish it again",
+            plan->id);
         break;
     case RELEASE_IS_OTHER:
         print_stderr("release: %s has another release, %s; see: changeagent release status %s%s",
@@ -135,10 +137,10 @@ int print_release_result(const struct prefix_command *command, enum release_outc
             plan->id, prefix);
         break;
     case RELEASE_HAS_OTHER_STAGES:
-        print_stderr(
-            "release: %s is open with the stages '%s'; new ones must begin with those that "
-            "have passed, and keep each approve. To start again, run release abort first",
-            plan->id, plan->stages);
+        print_stderr("release: %s is open with the stages '%s'; the new stages must begin with the "
+                     "stages that have passed, and must keep every approve stage. To start again, "
+                     "run release abort first",
+                     plan->id, plan->stages);
         break;
     case RELEASE_IS_OUTDATED:
         print_stderr("release: nothing was written, because a key under %s changed after the diff "

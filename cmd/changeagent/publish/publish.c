@@ -129,8 +129,8 @@ static int check_base(struct publish *publish)
     if (check.verdict == PREFIX_RESTORED)
         return report_unusable_base(publish, "the cluster was restored after --base");
     if (check.verdict == PREFIX_UNKNOWN) {
-        print_stderr("publish: nothing was written, because no node was current enough to check "
-                     "--base; run the command again");
+        print_stderr("publish: nothing was written, because no node was sufficiently up to date to "
+                     "check --base; run the command again");
         return EXIT_TIMEOUT;
     }
     publish->is_base_forgotten = check.verdict == PREFIX_FORGOTTEN;
@@ -143,9 +143,10 @@ static int check_forgotten_deletions(const struct publish *publish)
 {
     if (!publish->is_base_forgotten || publish->new_count == 0)
         return EXIT_OK;
-    return report_unusable_base(
-        publish, "the cluster has forgotten deletions after --base (retention.deleted_s), so a new "
-                 "file may bring back a key that was deleted; no existing key was written since");
+    return report_unusable_base(publish,
+                                "the cluster no longer has a record of the deletions after --base "
+                                "(retention.deleted_s), so a new file may bring back a key that "
+                                "was deleted; no existing key was written after --base");
 }
 
 /* ---- planning -------------------------------------------------------------------------------- */
@@ -221,9 +222,9 @@ static const char *find_hazard(const struct publish *publish, const struct sourc
         return "it is the key of an authority; publish the subdirectory public instead, or give "
                "--private";
     if (renewal_check_locks_out(current, row, publish->prefix))
-        return "this certificate may not read the prefix, so it would lock its client out of later "
-               "renewals; "
-               "sign it with --read-keys for every prefix, or delete its key first";
+        return "this certificate does not allow reading the prefix, so its client could not "
+               "receive later renewals; sign it with --read-keys for every prefix, or delete its "
+               "key first";
     return NULL;
 }
 
@@ -238,8 +239,8 @@ static void report_lock(struct publish *publish, const struct source_file *file,
                         const struct ca_row *current)
 {
     if (++publish->bad_count <= KEYS_SHOWN)
-        print_stderr("publish: cannot publish %s: its key is kept, because %s; if no program holds "
-                     "it, delete the key first",
+        print_stderr("publish: cannot publish %s: its key is not overwritten, because %s; if no "
+                     "program holds it, delete the key first",
                      file->path, row_lock_reason(current));
 }
 
@@ -414,8 +415,8 @@ static void report_counts(const struct publish *publish)
         print_stderr("publish: warning: %" PRIu64 " more files look secret, but are not private",
                      publish->unmarked_count - KEYS_SHOWN);
     if (publish->bad_count > 0)
-        print_stderr("publish: nothing was written, because %" PRIu64 " %s cannot be published; "
-                     "correct that, or use --exclude PATTERN",
+        print_stderr("publish: nothing was written, because %" PRIu64
+                     " %s cannot be published; fix the errors above, or use --exclude PATTERN",
                      publish->bad_count, publish->bad_count == 1 ? "file" : "files");
 }
 

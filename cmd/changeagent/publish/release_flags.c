@@ -78,7 +78,7 @@ static const char *read_values(const struct stages_args *flags, struct release_p
     if (!read_tolerance(*value = flags->tolerate, &plan->tolerate_percent))
         return "--tolerate takes a percentage from 0% to 99%";
     if ((*value = flags->at_once) != NULL && !release_plan_parse_at_once(plan, *value))
-        return "--at-once takes a number from 1 on, or a percentage from 1% to 100%";
+        return "--at-once takes a positive number, or a percentage from 1% to 100%";
     return NULL;
 }
 
@@ -231,7 +231,7 @@ static bool check_other(const struct publication *target, struct span other, boo
         return true;
     if (has_stages)
         print_stderr("publish: warning: %.*s has a policy, but its machines do not take part in a "
-                     "release of %s, and get the change untried",
+                     "release of %s, so they get the change without trying it first",
                      (int)other.size, (const char *)other.data, target->prefix);
     else
         print_stderr(
@@ -353,8 +353,8 @@ static int apply_policy(const struct prefix_command *command, struct policy *pol
     SCOPED(bytes) text = {0};
     int exit = read_policy(command->target, true, policy);
     if (exit != EXIT_OK)
-        print_stderr("publish: nothing was written, because the policy of %s cannot be read; "
-                     "--stages or --no-stages does without it",
+        print_stderr("publish: nothing was written, because the policy of %s cannot be read; give "
+                     "--stages or --no-stages to publish without the policy",
                      prefix);
     if (exit != EXIT_OK || policy->flags.list == NULL)
         return exit;
@@ -378,7 +378,8 @@ int release_flags_check(const struct args *args, struct rollout_args *rollout)
         return flags->list != NULL ? args_usage(args, "give either --stages or --no-stages")
                                    : check_unstaged(args);
     if (flags->no_promote && rollout->consumers != NULL)
-        return args_usage(args, "with --no-promote, give --wait-for to release promote instead");
+        return args_usage(
+            args, "with --no-promote, pass --wait-for to changeagent release promote instead");
     if (flags->list != NULL && args->publish.plan.in_parts)
         return args_usage(args, "--stages cannot be combined with --in-parts; use --large");
     if (flags->list != NULL && !may_have_stages(args->words[1]))
@@ -432,6 +433,6 @@ int release_flags_run_policy(const struct prefix_command *command)
     if (flags->is_off)
         return args_usage(args, "--none removes the whole policy, and takes no other flag");
     if (flags->list == NULL)
-        return args_usage(args, "a policy is replaced as a whole, so give --stages too");
+        return args_usage(args, "--stages is missing; a policy is always replaced as a whole");
     return check_values(args, flags) == EXIT_OK ? write_policy(command, flags) : EXIT_USAGE;
 }

@@ -135,8 +135,9 @@ static void note_reverts(struct release_notes *reverts, const struct release_pla
         else if (state == RELEASE_RETURN_PENDING)
             release_notes_set(reverts, name, RELEASE_NOTE_UNCONFIRMED, "no answer within --wait");
         else if (state == RELEASE_RETURN_UNKNOWN)
-            release_notes_set(reverts, name, RELEASE_NOTE_UNCONFIRMED,
-                              "it has stopped, is silent, or cannot report that");
+            release_notes_set(
+                reverts, name, RELEASE_NOTE_UNCONFIRMED,
+                "it has stopped, is silent, or runs a sync that cannot report reverts");
     }
 }
 
@@ -198,8 +199,8 @@ static void print_round(struct monitor *monitor, const struct release_plan *plan
     if (plan->at_once == 0 || tenths <= monitor->tenths_shown)
         return;
     monitor->tenths_shown = tenths;
-    print_stderr("release: the rounds of stage %u have reached %" PRIu64 " of %" PRIu64 " machines",
-                 plan->stage, admitted, members);
+    print_stderr("release: stage %u has reached %" PRIu64 " of %" PRIu64 " machines", plan->stage,
+                 admitted, members);
 }
 
 /* `previous` is NULL for the first plan that this publisher writes. */
@@ -216,7 +217,7 @@ static void print_step(struct monitor *monitor, const struct release_plan *previ
     if (is_new_stage)
         monitor->tenths_shown = 0;
     if (next->state == RELEASE_CALLING)
-        print_stderr("release: %s is calling the machines", next->id);
+        print_stderr("release: %s is asking which machines are ready", next->id);
     if (next->state != RELEASE_RUNNING || next->stage == 0 || next->has_passed)
         return;
     if (!is_new_stage)
@@ -241,10 +242,11 @@ static void show_wait(struct monitor *monitor)
     if (plan->state == RELEASE_CALLING && !monitor->has_explained_call &&
         clock_now_ms() >= run->since_ms + EXPLAIN_AFTER_MS) {
         progress_wipe(&monitor->step);
-        print_stderr("release: waiting up to %" PRIu64 " s for machines that run sync --health and "
-                     "fit the stages; ready so far: %" PRIu64 ", still checking: %" PRIu64
-                     ", expected: %" PRIu64,
-                     plan->wait_s, tally.passed, tally.checking, max_u64(plan->expect, 1));
+        print_stderr(
+            "release: waiting up to %" PRIu64
+            " s for machines that run sync --health and match the stages; ready so far: %" PRIu64
+            ", still checking: %" PRIu64 ", expected: %" PRIu64,
+            plan->wait_s, tally.passed, tally.checking, max_u64(plan->expect, 1));
         monitor->has_explained_call = true;
     }
     if (plan->state == RELEASE_RUNNING)
@@ -322,10 +324,9 @@ static int report_failure(const struct release_driver *driver, enum release_driv
     const struct ca_error *error = &driver->error;
     const char *prefix = driver->promotion.target->prefix;
     if (end == RELEASE_DRIVE_REPLACED) {
-        print_stderr(
-            "release: %s has ended, and %s no longer has its change, because of a rollback or "
-            "another write after the promotion; see: changeagent history %s",
-            run->plan.id, prefix, prefix);
+        print_stderr("release: %s has ended, and %s no longer has its change, because it was "
+                     "rolled back or overwritten after the promotion; see: changeagent history %s",
+                     run->plan.id, prefix, prefix);
         return EXIT_CONFLICT;
     }
     int exit =
@@ -342,9 +343,11 @@ static int report_failure(const struct release_driver *driver, enum release_driv
                      run->plan.id, prefix);
     if (end != RELEASE_DRIVE_UNSTARTED)
         return exit;
-    print_stderr("publish: no release was started, because the rehearsal of its promotion failed%s",
+    print_stderr("publish: no release was started, because the cluster did not accept a dry run of "
+                 "its promotion%s",
                  strcmp(error->name, err_name(ERR_LIMIT)) == 0
-                     ? "; it writes the changes and the plan in one put, unless you give --large"
+                     ? "; a promotion writes the changes and the state of the release in one put, "
+                       "unless you give --large"
                      : "");
     return exit == EXIT_USAGE ? EXIT_REFUSED : exit;
 }

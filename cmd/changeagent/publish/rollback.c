@@ -47,9 +47,10 @@ static int check_release(struct rollback *rollback, const struct put_summary *la
     if (!release.has_plan || release.plan.state == RELEASE_PROMOTED ||
         release.plan.base < last->last_id)
         return EXIT_OK;
-    print_stderr("rollback: the last publish is release %s, which was not promoted, so the keys "
-                 "stay as they are; to go back further, take an id from: changeagent history %s",
-                 release.plan.id, target->prefix);
+    print_stderr(
+        "rollback: the last publish is release %s, which was not promoted, so the keys stay as "
+        "they are; to go back further, give --to an id from: changeagent history %s",
+        release.plan.id, target->prefix);
     rollback->differences.to.point.id = target->id;
     rollback->is_previous = false;
     return EXIT_OK;
@@ -57,9 +58,10 @@ static int check_release(struct rollback *rollback, const struct put_summary *la
 
 static int report_trimmed(const struct rollback *rollback)
 {
-    print_stderr("rollback: nothing was written, because the version before the last publish under "
-                 "%s was trimmed from the log; publish its files again, or take them from a backup",
-                 rollback->target.prefix);
+    print_stderr(
+        "rollback: nothing was written, because the version before the last publish under %s was "
+        "trimmed from the log; publish its files again, or recover them from a backup",
+        rollback->target.prefix);
     return EXIT_TRUNCATED;
 }
 

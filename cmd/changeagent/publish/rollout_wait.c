@@ -71,9 +71,9 @@ static void warn_of_older_cluster(struct ca *ca)
     for (uint32_t i = 0; i < settings.count; i++)
         if (strcmp(settings.at[i].name, "cluster.feature_level") == 0 &&
             settings.at[i].value < SETTINGS_LEVEL_FLEETS)
-            print_stderr("warning: below feature level 7, the cluster does not know consumers that "
-                         "are starting or whose reports it rejects; give --expect, or upgrade all "
-                         "servers");
+            print_stderr(
+                "warning: below feature level 7, the cluster does not list consumers that are "
+                "starting or whose reports it rejects; give --expect, or upgrade all servers");
 }
 
 static void advise_rollback(const struct rollout_wait *wait, struct ca *ca)
@@ -97,7 +97,8 @@ static void print_next_step(const struct rollout_wait *wait, const struct consum
     if (result == ROLLOUT_HAS_FAILURES)
         advise_rollback(wait, ca);
     else if (states->rollout.unmatched.size > 0)
-        print_stderr("no consumer that counts matches '%.*s'; see: changeagent consumer list",
+        print_stderr("none of the consumers that this rollout counts matches '%.*s'; see: "
+                     "changeagent consumer list",
                      (int)states->rollout.unmatched.size,
                      (const char *)states->rollout.unmatched.data);
     else if (states->rejected > 0)
@@ -111,7 +112,8 @@ static void print_next_step(const struct rollout_wait *wait, const struct consum
         print_stderr(
             "fewer consumers have reported than expected; check that the others are running");
     else if (states->rollout.ignored == 0 && consumer_states_other(states, 0) != NULL)
-        print_stderr("none of these consumers follows %s; check the prefix on both sides",
+        print_stderr("none of these consumers follows %s; check the prefix in this command and in "
+                     "the consumers",
                      wait->prefix);
     else if (states->rollout.ignored == 0)
         print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);

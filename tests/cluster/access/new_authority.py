@@ -8,7 +8,7 @@ from kit.commands import CHANGEAGENT, CHANGEAGENTD, execute
 from kit.files import read_text, write_file
 from kit.harness import ROOT, check, tool, wait_for
 
-REJECTED, LOCKED_OUT = "machines will reject", "lock their machines out"
+REJECTED, LOCKED_OUT = "machines will reject", "leave their machines unable to connect"
 NAME = "edge.web1"
 
 

@@ -56,7 +56,7 @@ def test_import_resumes_from_a_state_file_that_names_no_cluster(sandbox):
     check(code == 1 and "another cluster" in err and data_of(node) == [], err)
     check(feed(node, b"a\nb\n", "put", "--lines")[0] == 0, "no put")
     code, _, err = run_tool(node, "import", path)
-    check(code == 0 and "does not name its cluster" in err and data_of(node) == ["a", "b", "c"], err)
+    check(code == 0 and "does not record its cluster" in err and data_of(node) == ["a", "b", "c"], err)
 
 
 def test_import_takes_json_data_and_the_lines_of_list_and_the_gateway(sandbox):

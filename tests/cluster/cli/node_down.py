@@ -31,7 +31,7 @@ def test_the_commands_and_the_log_say_that_a_node_is_down(sandbox: Sandbox) -> N
     wait_for("a warning", 60, lambda: "warn process=consensus event=peer_disconnected" in log_of(leader))
     said = execute(*argv, "node", "ready", dead.name, code=3).stderr
     check("may be down" in said and "does not reply" in said, said)
-    check("doctor says why" in execute(*argv, "status", "--all", "--timeout", "1s").stderr, "no next step")
+    check("run changeagent doctor" in execute(*argv, "status", "--all", "--timeout", "1s").stderr, "no next step")
     status = json.loads(execute(*argv, "status", "-o", "json", code=0).stdout)
     check(status["endpoint"] in [node.places()["api"] for node in nodes if node.name == status["name"]], status)
 

@@ -68,17 +68,17 @@ def test_commands_arrive_byte_for_byte_however_the_file_is_saved(sandbox):
 
 
 def test_errors_name_the_line_and_the_setting(sandbox):
-    for line, wanted in [("relaod = x", "relaod: is not known here"), ("once = true", "once: is neither yes nor no"),
+    for line, wanted in [("relaod = x", "relaod: is not a known option"), ("once = true", "once: must be yes or no"),
                          ("prefix = b/", "prefix: is given twice"), ("check =", "check: has no value"),
                          ("check = a \\", "check: ends in a backslash"), ("check = 'a", "check: has no closing quote"),
                          ('check = "a "b""', "check: continues after"), ("consumer = a#b", "consumer: contains #"),
                          ("credentials = ~/a", "credentials: ~ and"), ("mode = 0777", "mode: --mode must be"),
                          ("consumer = a.$(hostname)", "consumer: --consumer: the name"),
-                         ("timeout = soon", "timeout: --timeout takes"), ("config = f", "config: is not known"),
+                         ("timeout = soon", "timeout: --timeout takes"), ("config = f", "config: is not a known"),
                          ("  check = a", "check: is indented more"), ("check = " + "a" * 4097, "check: is longer")]:
         said = check_config(sandbox, HEAD + "    " + line, code=2)
         check("f:4: sync/" + wanted in said, said)
-    for text, wanted in [(HEAD.encode("utf-16"), "UTF-16"), ("", "sets nothing"),
+    for text, wanted in [(HEAD.encode("utf-16"), "UTF-16"), ("", "has no options"),
                          ("SYNC_ARGUMENTS=a/ b", "not a section"),
                          ("sync\n  directory = a\n  sqlite = b", "needs a prefix"),
                          (HEAD.replace("\n", "\r"), "with CR"), (HEAD.encode() + b"    check = \xe9", "not UTF-8")]:

@@ -223,7 +223,7 @@ def test_large_change_is_rehearsed_before_the_claim(sandbox: Sandbox) -> None:
     shell.put("app/z", "", "--tag", "prices")
     set_validator(shell.node, url=Validator().url, tag="prices")
     before = head(shell)
-    shell.fails(1, "the rehearsal of the change failed", "publish", source, "app/", "--large")
+    shell.fails(1, "the change failed the checks", "publish", source, "app/", "--large")
     same(head(shell), before)
 
 

@@ -98,7 +98,7 @@ def test_dead_and_cloned_machines_are_found(sandbox):
     says(fleet.run("doctor"), "warn  app/: 1 of 6 machines is silent: edge.dead",
          "changeagent machines --prefix app/ --state silent")
     says(execute(CHANGEAGENT, "machines", "edge.dead", "-e", endpoints_of(cluster.nodes[:3]), code=4),
-         "remote is not among the endpoints", "name all members in --endpoints")
+         "remote is not among the endpoints", "list all members in --endpoints")
     check_dead_members(fleet, cluster, replica)
 
 

@@ -198,7 +198,7 @@ def test_a_renewal_that_would_lock_its_machine_out_is_not_published(sandbox: Any
         shell.run("publish", authority + "/public", "certs/", code=code)
     renew("--read-keys", "certs/", code=0)
     renew("--read-keys", "app/", code=1)
-    check("lock its client out" in shell.err, shell.err)
+    check("not receive later renewals" in shell.err, shell.err)
     renew("--read", "*", code=0)
     renew("--read", "", code=1)
     renew("--read-keys", "app/", "--read-keys", "certs/", code=0)

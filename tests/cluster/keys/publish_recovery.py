@@ -88,11 +88,11 @@ def test_a_base_older_than_the_known_deletions_brings_no_key_back(sandbox):
     write_files(source, {"a": "2"})
     publish(shell, source, "quiet/", "--base", base)
     shell.fails(10, "wrote quiet/a", "publish", source, "quiet/", "--base", base)
-    shell.fails(10, "has forgotten deletions", "put", "1", "--key", "app/b", "--if-prefix", "app/=%d" % base)
+    shell.fails(10, "no longer has a record", "put", "1", "--key", "app/b", "--if-prefix", "app/=%d" % base)
     status, _, body = Gateway(sandbox, [shell.node]).ask("PUT", "/keys/app/b?if-prefix=app/=%d" % base, "1")
     check(status == 412 and b"deletions that the cluster remembers" in body, "%d: %r" % (status, body))
     for flags in ["--dry-run"], []:
-        shell.fails(10, "has forgotten deletions", "publish", source, "app/", "--base", base, *flags)
+        shell.fails(10, "no longer has a record", "publish", source, "app/", "--base", base, *flags)
     publish(shell, source, "app/", "--base", advised_base(shell))
 
 

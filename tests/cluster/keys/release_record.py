@@ -143,7 +143,7 @@ def test_an_earlier_publisher_cannot_pass_an_approval(sandbox: Sandbox) -> None:
     for name, action in ("v2", "resume"), ("v3", "promote"):
         fleet.program = CHANGEAGENT
         done = fleet.publish(version(name), "--stages", "1,approve", "--bake", "0s", "--wait", "5s", "--wait-for", "*")
-        check("--wait-for has not waited" in done.stderr, done.stderr)
+        check("--wait-for had no effect" in done.stderr, done.stderr)
         fleet.program = os.path.join(older_programs(LEVEL7), "changeagent")
         check("needs a newer changeagent" in fleet.release(action, code=4).stderr, "it does not say why")
         fleet.machines[0].wait_live(version("v1"))

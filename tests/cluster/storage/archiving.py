@@ -176,7 +176,7 @@ def test_files_of_an_archive_follow_each_other_and_go_on_behind_a_backup(sandbox
     check(code == 0 and run("verify", late)[0] == 0 and "up to id 161" in text, "its name says where: code %d, %s" % (code, text))
     os.rename(files_of(late)[0], os.path.join(late, "%020d.dump" % 3))
     code, _, text = run("archive", late, "-e", api)
-    check(code == USAGE and "begins with another change" in text, "another name: code %d, %s" % (code, text))
+    check(code == USAGE and "not the one in its name" in text, "another name: code %d, %s" % (code, text))
     chain = status(node)["chain"]
     again = restored(sandbox, cluster, copy)
     there = again.places()["api"]

@@ -111,7 +111,7 @@ def test_doctor_leads_through_the_loss_of_a_site_and_its_return(sandbox: Sandbox
     force_as_advised(sites, sites.wait_finding("n4", "cut off"))
     sites.put("b")
     sites.start(*VOTERS)
-    finding = sites.wait_finding("n3", "at n4, which lacks any changes that it has after 1")
+    finding = sites.wait_finding("n3", "at n4, which lacks any changes that this node has after change 1")
     check(rejoin_as_advised(sites, finding, VOTERS) == ["a", "only-old"], "the changes of the old site are not saved")
     sites.wait_voters(sites.names, 60)
     sites.check_working(["a", "b"])

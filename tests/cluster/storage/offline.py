@@ -235,7 +235,7 @@ def test_a_damaged_binary_dump_is_named_and_salvaged(sandbox):
         given = given.splitlines(True)
         check(code == CORRUPT and len(given) >= len(lines) - 1 and all(line in lines for line in given),
               "byte %d: salvage: code %d, %d changes, %s" % (at, code, len(given), text))
-    for content, words in ((b"\x00\xffgarbage" * 99, ("E_BAD_REQUEST", "neither")), (b"\x8eCAB", ("E_CORRUPT", "cut off")),
+    for content, words in ((b"\x00\xffgarbage" * 99, ("E_BAD_REQUEST", "neither")), (b"\x8eCAB", ("E_CORRUPT", "truncated")),
                            (binary + b"x", ("E_CORRUPT", "after the end")), (binary + binary, ("E_CORRUPT", "after the end")),
                            (binary[20:], ("E_CORRUPT", "begin"))):
         write(path, content)
