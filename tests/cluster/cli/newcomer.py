@@ -43,7 +43,7 @@ def test_who_waits_learns_why(_sandbox):
 
 def test_a_word_that_is_no_host_ends_the_command_at_once(_sandbox):
     code, _, err = run("no..host", "head")
-    check(code == 2 and "no address found for no..host;" in err and "tcp://no..host:7600" in err, "%d %s" % (code, err))
+    check(code == 2 and "no address found for no..host:" in err and "tcp://no..host:7600" in err, "%d %s" % (code, err))
     code, _, err = run("tcp://no..host:7600", "head", "--timeout", "300")  # it may be about to start
     check(code == 4 and "unknown host" in err, "%d %s" % (code, err))
 
