@@ -199,8 +199,8 @@ static void print_round(struct monitor *monitor, const struct release_plan *plan
     if (plan->at_once == 0 || tenths <= monitor->tenths_shown)
         return;
     monitor->tenths_shown = tenths;
-    print_stderr("release: stage %u has reached %" PRIu64 " of %" PRIu64 " machines", plan->stage,
-                 admitted, members);
+    print_stderr("release: in stage %u, the change has reached %" PRIu64 " of %" PRIu64 " machines",
+                 plan->stage, admitted, members);
 }
 
 /* `previous` is NULL for the first plan that this publisher writes. */
