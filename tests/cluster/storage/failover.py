@@ -17,13 +17,16 @@ from kit.sites import VOTERS, Sites
 from kit.sync import read_tree
 
 FORCE, REJOIN, UNDO = range(3)
+# A client gets the stale data of a retired node until its own connection to the new site is back.
 PYTHON_CLIENT = """
-import changeagent, sys
+import changeagent, sys, time
 with changeagent.Client() as client:
     client.put(b"value", key=sys.argv[1])
     print("written", flush=True)
     sys.stdin.readline()
-    print(client.get(key="app/b").data.decode())
+    while (change := client.get(key="app/b")) is None:
+        time.sleep(0.1)
+    print(change.data.decode())
     client.put(b"value", key=sys.argv[1])
 """
 NODE_CLIENT = """
@@ -31,7 +34,9 @@ const client = new (await import(process.argv[2])).Client();
 await client.put("value", { key: process.argv[1] });
 console.log("written");
 await new Promise((resolve) => process.stdin.once("data", resolve));
-console.log((await client.get({ key: "app/b" })).data.toString());
+let change;
+while (!(change = await client.get({ key: "app/b" }))) await new Promise((resolve) => setTimeout(resolve, 100));
+console.log(change.data.toString());
 await client.put("value", { key: process.argv[1] });
 await client.close();
 """
