@@ -271,7 +271,8 @@ static bool check_count(const struct walk *walk)
     if (!walk->options->is_large || walk->tree->count <= SOURCE_TREE_LARGE_FILES_MAX)
         return true;
     print_stderr("publish: nothing was written, because %s has %zu files, and the limit with "
-                 "--large is %d; publish subdirectories separately",
+                 "--large is %d; publish subdirectories separately, or use --in-parts if consumers "
+                 "may see unfinished states",
                  walk->directory, walk->tree->count, SOURCE_TREE_LARGE_FILES_MAX);
     return false;
 }
