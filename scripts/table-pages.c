@@ -13,7 +13,7 @@
 
 static void print_metric(const char *name, const char *end, const char *type, const char *sentence)
 {
-    printf("| `%s%s` | %s%s |\n", name, end, type, sentence);
+    printf("| `changeagent_%s%s` | %s%s |\n", name, end, type, sentence);
 }
 
 static void print_section(const char *title, const char *text)
@@ -35,7 +35,7 @@ static void print_node_metrics(void)
         "Nodes", "Each configured endpoint has these, and so does each other member that the "
                  "gateway has reached at its `api` address.\nLabels: `node` and `endpoint`. A node "
                  "that does not reply has only the first metric. Counters other than\n"
-                 "`changes_total` start at 0 when the node starts. The "
+                 "`changeagent_changes_total` start at 0 when the node starts. The "
                  "histograms have 15 buckets, from 0.1 ms to 5 s.");
 #define NODE_METRIC    PRINT
 #define LATENCY_METRIC PRINT
@@ -55,8 +55,8 @@ static void print_metrics(void)
     puts("# Metrics\n\n"
          "The [gateway](gateway.md) serves these at `GET /metrics`, as OpenMetrics or as "
          "Prometheus text 0.0.4.\n[monitoring.md](monitoring.md) explains how to collect them. "
-         "Every name begins with `changeagent_`, which the tables\nleave out. A name that ends in "
-         "`_total` is a counter, and the others are gauges unless the table says otherwise.");
+         "A name that ends in `_total` is a counter, and the others are\ngauges unless the table "
+         "says otherwise.");
     print_node_metrics();
     print_section("Cluster", "These have no labels.");
 #define CLUSTER_METRIC PRINT

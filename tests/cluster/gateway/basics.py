@@ -371,8 +371,7 @@ def check_local_reads(gateway):
 
 def check_metrics(gateway):
     """What is reported is what the table has."""
-    rows = re.findall(r"^\| `(\w+?)(?:_total)?` \|", read_text(ROOT, "docs", "metrics.md"), re.M)
-    listed = {"changeagent_" + name for name in rows}
+    listed = set(re.findall(r"^\| `(\w+?)(?:_total)?` \|", read_text(ROOT, "docs", "metrics.md"), re.M))
     _, headers, text = gateway.ask("GET", "/metrics", None, {"Accept": "application/openmetrics-text"})
     found = set(re.findall(r"^# TYPE (\w+)", text.decode(), re.M))
     check(found == listed, "only in one of docs/metrics.md and /metrics: %s" % (found ^ listed))
