@@ -309,4 +309,4 @@ def test_gateway_tree_and_search_work_with_a_million_keys(sandbox):
         slowest = max(end - begin for begin, end in zip(times, times[1:]))
         print("%s: %d pages in %.2f s, the slowest %.2f s" % (path, len(times) - 1, times[-1] - times[0], slowest))
         check(found == count, "%s: %d found" % (path, found))
-    call(gateway, "GET", "/rollback?prefix=k/&to=%d" % old, status=413)
+    call(gateway, "GET", "/rollback?prefix=k/&to=1", status=413)

@@ -7,6 +7,7 @@ import signal
 from kit.commands import cli
 from kit.harness import check, long_only, must_stay, wait_for
 from kit.members import empty_cluster, init, make_node
+from kit.members import members as member_rows
 from kit.servers import Servers, start_server, status_at, stop_servers, wait_ready
 
 
@@ -58,10 +59,10 @@ def test_a_server_is_removed_as_soon_as_it_has_joined(sandbox):
     for number in range(10):
         node = make_node(cluster, "new%d" % number, join=first)
         node.start()
-        wait_for("it to be listed", 30, lambda new=node: new.name in [row["name"] for row in members.members(first)],
+        wait_for("it to be listed", 30, lambda new=node: new.name in [row["name"] for row in member_rows(first)],
                  every=0.005)
         cli("member", "remove", node.name, "-e", first.places()["api"])
-        must_stay(0.7, lambda new=node: all(row["state"] == "removed" for row in members.members(first)
+        must_stay(0.7, lambda new=node: all(row["state"] == "removed" for row in member_rows(first)
                                             if row["name"] == new.name), "it has added itself again")
         node.stop()
 
