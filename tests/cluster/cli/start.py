@@ -207,7 +207,7 @@ MISTAKES = {
     "a member without a key": ('consensus\n    member = "tcp://127.0.0.1:1"\n', ["consensus/member", "PUBLICKEY"]),
     "a member twice": ("consensus\n" + MEMBER % 1 + MEMBER % 2, ["consensus/member", "same key"]),
     "too many members": ("consensus\n" + "".join(MEMBER % port for port in range(1, 18)), ["consensus/member", ":18:", "16 times"]),
-    "fewer expected than listed": ("consensus\n    expect = 1\n" + MEMBER % 1, ["consensus/expect", "fewer"]),
+    "fewer expected than listed": ("consensus\n    expect = 1\n" + MEMBER % 1, ["consensus/expect", "at least"]),
     "more expected than there may be": ("consensus\n    expect = 10\n", ["consensus/expect", "10"]),
     "a hint that is none": ('discovery\n    member = "somewhere"\n', ["discovery/member", "somewhere"]),
     "an election faster than the heartbeat": (
