@@ -3,7 +3,6 @@ import os
 import re
 import shutil
 import subprocess
-import time
 
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, execute
 from kit.files import read_text, write_file
@@ -39,12 +38,6 @@ class Fleet:
         self.publish("ca")
         self.install("ca")
         run(*make)
-
-    def sign_first_step(self):
-        """A machine tells the newer of two certificates by its expiry, which is in whole seconds."""
-        second = int(time.time())
-        wait_for("the next second", 10, lambda: time.time() >= second + 1.05, every=0.05)
-        return run(*self.steps[0])
 
     def restart(self, process, *argv):
         if process is not None:
@@ -84,7 +77,8 @@ def check_warnings(said, *expected):
 def test_the_authority_of_a_fleet_is_replaced_as_the_manual_says(sandbox):
     fleet = Fleet(sandbox)
     check_warnings(run("authority", "sign", "ca", "--all") + fleet.publish("ca"))
-    check_warnings(fleet.sign_first_step(), REJECTED)
+    fleet.wait_accepted("ca")  # or sync could save this renewal over the file that is installed next
+    check_warnings(run(*fleet.steps[0]), REJECTED)
     fleet.install("ca")
     fleet.restart_server("ca")
     check_warnings(fleet.publish("ca"), REJECTED)
@@ -101,7 +95,7 @@ def test_steps_that_are_only_published_are_rejected(sandbox):
     first = read_text("host.key.cred")
     check_warnings(fleet.publish("ca2", "--dry-run"), REJECTED, LOCKED_OUT)
     check_warnings(run(*fleet.steps[1]), REJECTED)
-    fleet.sign_first_step()
+    run(*fleet.steps[0])
     check_warnings(fleet.publish("ca"), REJECTED)
     wait_for("the rejection", 60, lambda: "another authority" in read_text("sync.log"), every=0.1)
     check(read_text("host.key.cred") == first and fleet.connects(), "the machine has not kept its certificate")
@@ -109,7 +103,7 @@ def test_steps_that_are_only_published_are_rejected(sandbox):
 
 def test_steps_that_are_published_too_early_are_warned_of(sandbox):
     fleet = Fleet(sandbox)
-    fleet.sign_first_step()
+    run(*fleet.steps[0])
     fleet.install("ca")
     fleet.publish("ca")
     run(*fleet.steps[1])
