@@ -280,7 +280,8 @@ static enum err on_count(void *owner, uint32_t neighbour, const struct message *
 {
     struct consensus *self = owner;
     SCOPED(bytes) map = {0};
-    report_counters(self->raft, &self->peers, bytes_span(&self->checker.counters), &map);
+    report_counters(self->raft, &self->peers, retire_notices_count(&self->notices, self->raft),
+                    bytes_span(&self->checker.counters), &map);
     struct message reply = {.type = MESSAGE_COUNTED, .counted = {bytes_span(&map)}};
     return link_send(&self->local, neighbour, &reply);
 }

@@ -38,8 +38,8 @@ bool report_differs(const struct raft_status *a, const struct raft_status *b)
            (a->clock_now == 0) != (b->clock_now == 0) || strcmp(a->waits_for, b->waits_for) != 0;
 }
 
-void report_counters(const struct raft *raft, const struct peer_link *peers, struct span more,
-                     struct bytes *out)
+void report_counters(const struct raft *raft, const struct peer_link *peers, uint32_t former_count,
+                     struct span more, struct bytes *out)
 {
     struct wire_value map;
     bool has_more = wire_next(&more, &map) && map.kind == WIRE_MAP;
@@ -79,6 +79,7 @@ void report_counters(const struct raft *raft, const struct peer_link *peers, str
         {"peer_sent", peers->sent},
         {"peer_dropped", peers->dropped},
         {"peer_refused", peers->refused},
+        {"former_members", former_count},
     };
     wire_pack_map(out, COUNT_OF(counters) + (has_more ? (uint32_t)map.number : 0));
     for (uint32_t i = 0; i < COUNT_OF(counters); i++)

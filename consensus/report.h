@@ -16,7 +16,7 @@ bool report_differs(const struct raft_status *a, const struct raft_status *b);
 
 /* Appends a msgpack map of all counters. */
 /* `more`: a map of counters from another process, or empty. */
-void report_counters(const struct raft *raft, const struct peer_link *peers, struct span more,
-                     struct bytes *out);
+void report_counters(const struct raft *raft, const struct peer_link *peers, uint32_t former_count,
+                     struct span more, struct bytes *out);
 
 #endif

@@ -93,6 +93,11 @@ static void dial(struct retire_notices *notices, struct retire_notice *notice)
     notice->has_reply = true;
 }
 
+static bool applies(const struct retire_notices *notices, const struct raft_status *status)
+{
+    return status->has_cluster && status->history == notices->members.history;
+}
+
 void retire_notices_open(struct retire_notices *notices, struct loop *loop, const struct keys *keys,
                          const struct raft *raft, const char *data)
 {
@@ -112,14 +117,21 @@ void retire_notices_close(struct retire_notices *notices)
 
 void retire_notices_tick(struct retire_notices *notices, const struct raft_status *status)
 {
-    bool applies = status->has_cluster && status->history == notices->members.history;
     for (uint32_t i = 0; i < notices->members.count; i++) {
         struct retire_notice *notice = &notices->at[i];
-        if (!applies || notice->has_reply || has_joined(notice) || !has_turn(notices, i))
+        if (!applies(notices, status) || notice->has_reply || has_joined(notice) ||
+            !has_turn(notices, i))
             hang_up(notice);
         else if (notice->dialer.state == DIALER_CLOSED)
             dial(notices, notice);
         else if (notice->dialer.state == DIALER_UP)
             send_notice(notice);
     }
+}
+
+uint32_t retire_notices_count(const struct retire_notices *notices, const struct raft *raft)
+{
+    struct raft_status status;
+    raft_status(raft, &status);
+    return applies(notices, &status) ? notices->members.count : 0;
 }

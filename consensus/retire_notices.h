@@ -34,4 +34,8 @@ void retire_notices_close(struct retire_notices *notices);
 /* Call it a few times per second, with the status of the core. */
 void retire_notices_tick(struct retire_notices *notices, const struct raft_status *status);
 
+/* Returns how many members force-new-cluster has removed on this node, or 0 if the node no longer
+ * has the history that began then. */
+uint32_t retire_notices_count(const struct retire_notices *notices, const struct raft *raft);
+
 #endif
