@@ -97,12 +97,13 @@ static bool has_missed_retirement(const struct doctor_facts *facts, const struct
 static void advise_force(const struct doctor_node *survivor, const char *before,
                          char remedy[DOCTOR_REMEDY_MAX])
 {
-    snprintf(remedy, DOCTOR_REMEDY_MAX,
-             "%sstop %.80s, which has the most data of the nodes that reply, run `changeagent node "
-             "force-new-cluster --data DIR` with its data directory, and start it again%s; see "
-             "docs/failover.md",
-             before, name_of(survivor),
-             strcmp(survivor->status.role, "replica") == 0 ? " without the role replica" : "");
+    snprintf(
+        remedy, DOCTOR_REMEDY_MAX,
+        "%sstop %.80s, which has the most data of the nodes that reply, run `changeagent node "
+        "force-new-cluster --data DIR` as the owner of its data directory, and start it again%s; "
+        "see docs/failover.md",
+        before, name_of(survivor),
+        strcmp(survivor->status.role, "replica") == 0 ? " without the role replica" : "");
 }
 
 static bool is_at(const struct ca_member *member, const struct doctor_node *node)
@@ -231,9 +232,10 @@ void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_
                  ", which lacks any changes that this node has after change %" PRIu64,
                  status_counter(&successor->status, "api", "fork_id"));
     snprintf(remedy, sizeof remedy,
-             "stop it, move its data directory aside, and start it with `--join %.271s`; "
-             "`changeagent salvage DIR` prints the changes in the old directory. To return to this "
-             "history instead, stop the new site and run `changeagent node reinstate`",
+             "stop it, move its data directory aside, and start it with `--join %.271s`, or with "
+             "that address as `join` in its configuration file; `changeagent salvage DIR` prints "
+             "the changes in the old directory. To return to this history instead, stop the new "
+             "site and run `changeagent node reinstate`; see docs/failover.md",
              successor->endpoint);
     doctor_findings_add(findings, FINDING_NODE_RETIRED, DOCTOR_BAD, subject, remedy,
                         "is retired, because force-new-cluster has continued the cluster at %s%s",

@@ -47,38 +47,109 @@ static bool is_down(const struct doctor_facts *facts, const struct ca_member *me
     return member->has_progress && !member->leader && member->silent_ms > limit_ms;
 }
 
+static bool is_removed(const struct ca_member *member)
+{
+    return strcmp(member->role, "none") == 0;
+}
+
+/* Returns the member that has this client address, or NULL. */
+static const struct ca_member *find_member_at(const struct doctor_facts *facts,
+                                              const char *endpoint)
+{
+    for (uint32_t i = 0; facts->members != NULL && i < facts->members->count; i++) {
+        const struct ca_member *member = &facts->members->at[i];
+        if (!is_removed(member) && strcmp(member->api, endpoint) == 0)
+            return member;
+    }
+    return NULL;
+}
+
+static bool is_denied(const struct doctor_node *node)
+{
+    return strcmp(node->error.name, "E_DENIED") == 0;
+}
+
+static bool is_unreachable(const struct doctor_facts *facts, const struct ca_member *member)
+{
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct doctor_node *node = &facts->nodes[i];
+        if (node->code != CA_OK && !is_denied(node) && strcmp(node->endpoint, member->api) == 0)
+            return true;
+    }
+    return false;
+}
+
+static const char down_remedy[] =
+    "start the node (`systemctl start changeagent` on its server), or check its network if it is "
+    "running; if its data is lost, start it with an empty data directory (without credentials, add "
+    "--join); if the machine is permanently lost, remove it with `changeagent member remove`";
+
+static void report_down(const struct doctor_facts *facts, const struct ca_member *member,
+                        struct doctor_findings *findings)
+{
+    const char *name = name_of(facts, member), *address = name != member->api ? member->api : "";
+    uint32_t slot = findings->count;
+    doctor_findings_add(findings, FINDING_MEMBER_DOWN, DOCTOR_BAD, name, down_remedy,
+                        "the leader has not heard from it for %llu s%s%.120s",
+                        (unsigned long long)member->silent_ms / 1000,
+                        address[0] != '\0' ? "; its address is " : "", address);
+    if (slot < findings->count)
+        findings->at[slot].is_repetition = is_unreachable(facts, member);
+}
+
+/* Returns true if the reference node knows a leader, and has this counter above 0. */
+static bool has_counter(const struct doctor_facts *facts, const char *process, const char *name)
+{
+    uint32_t at = doctor_reference(facts->nodes, facts->count);
+    return at < facts->count && facts->nodes[at].status.leader[0] != '\0' &&
+           status_counter(&facts->nodes[at].status, process, name) > 0;
+}
+
+/* A cluster that has always had one voter is meant to be so. */
+static void judge_voters(const struct doctor_facts *facts, uint32_t voters, uint32_t down,
+                         struct doctor_findings *findings)
+{
+    if (voters == 1 && has_counter(facts, "consensus", "former_members"))
+        doctor_findings_add(findings, FINDING_QUORUM_AT_RISK, DOCTOR_WARN, "cluster",
+                            "add servers until there are three voters; see docs/failover.md",
+                            "has only one voter after a failover: if that node stops, nothing can "
+                            "be written");
+    else if (voters == 2 || (voters > 2 && down > 0 && voters - down == voters / 2 + 1))
+        doctor_findings_add(
+            findings, FINDING_QUORUM_AT_RISK, DOCTOR_WARN, "cluster",
+            voters == 2 ? "add a third voter" : "start the voters that are down",
+            "%u of %u voters are up: %sif one more stops, nothing can be written", voters - down,
+            voters,
+            voters - down > voters / 2 && !facts->members->stale ? "the cluster works, but " : "");
+    else if (voters > 2 && voters % 2 == 0 && facts->members->done)
+        doctor_findings_add(findings, FINDING_VOTERS_EVEN, DOCTOR_WARN, "cluster",
+                            "remove a voter, or make it a replica with `changeagent member set "
+                            "NAME role=replica`; after a failover, see docs/failover.md",
+                            "has %u voters, an even number: if %u of them stop or are cut off, "
+                            "nothing can be written",
+                            voters, voters / 2);
+}
+
 static void judge_members(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     const struct ca_members *members = facts->members;
     uint32_t voters = 0, down = 0;
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         const struct ca_member *member = &members->at[i];
-        const char *name = name_of(facts, member);
-        if (strcmp(member->role, "none") == 0)
+        if (is_removed(member))
             continue;
-        const char *address = name != member->api ? member->api : "";
         bool votes = strcmp(member->role, "voter") == 0;
         voters += votes;
         down += votes && is_down(facts, member);
         if (is_down(facts, member))
-            doctor_findings_add(findings, FINDING_MEMBER_DOWN, DOCTOR_BAD, name,
-                                "start the node; if its data is lost, start it with an empty data "
-                                "directory (without credentials, add --join); if the machine is "
-                                "permanently lost, remove it with `changeagent member remove`",
-                                "the leader has not heard from it for %llu s%s%.120s",
-                                (unsigned long long)member->silent_ms / 1000,
-                                address[0] != '\0' ? "; its address is " : "", address);
+            report_down(facts, member, findings);
         else if (!facts->finds_endpoints && !is_listed(facts, member) && member->api[0] != '\0')
             doctor_findings_add(
-                findings, FINDING_ENDPOINT_MISSING, DOCTOR_WARN, name,
+                findings, FINDING_ENDPOINT_MISSING, DOCTOR_WARN, name_of(facts, member),
                 "add its address, so that clients keep working if the other nodes fail",
                 "is a member, but --endpoints does not name %.120s", member->api);
     }
-    if (voters == 2 || (voters > 2 && down > 0 && voters - down == voters / 2 + 1))
-        doctor_findings_add(findings, FINDING_QUORUM_AT_RISK, DOCTOR_WARN, "cluster",
-                            voters == 2 ? "add a third voter" : "start the voters that are down",
-                            "%u of %u voters are up: if one more stops, nothing can be written",
-                            voters - down, voters);
+    judge_voters(facts, voters, down, findings);
     if (members != NULL && !members->done && members->waits_for[0] != '\0')
         doctor_findings_add(
             findings, FINDING_MEMBER_CHANGE_WAITING, DOCTOR_WARN, "cluster",
@@ -285,7 +356,7 @@ static const char *cause_of_silence(const struct doctor_node *node)
     return cause;
 }
 
-static void judge_silent_node(const struct doctor_node *node, struct doctor_findings *findings)
+static const char *silence_remedy(const struct doctor_node *node)
 {
     static const struct {
         const char *part, *remedy;
@@ -297,23 +368,61 @@ static void judge_silent_node(const struct doctor_node *node, struct doctor_find
              "client port"},
     };
     size_t i = 0;
-    if (strcmp(node->error.name, "E_DENIED") == 0) {
-        add(findings, FINDING_ENDPOINT_DENIED, DOCTOR_BAD, node,
-            "check the port and --credentials; or add the client's key with `changeagent client "
-            "set`, and check --server-key",
-            "%s", node->error.detail);
-        return;
-    }
     while (strstr(node->error.detail, causes[i].part) == NULL)
         i++;
+    return causes[i].remedy;
+}
+
+/* For an endpoint that no member has as its address. A new history does not record the members of
+ * the old one, so this is true only if each current member is at another endpoint. */
+static bool may_be_former_member(const struct doctor_facts *facts)
+{
+    if (facts->members == NULL || !has_counter(facts, "api", "parent_history"))
+        return false;
+    for (uint32_t i = 0; i < facts->members->count; i++)
+        if (!is_removed(&facts->members->at[i]) && !is_listed(facts, &facts->members->at[i]))
+            return false;
+    return true;
+}
+
+static void report_unreachable(const struct doctor_facts *facts, const struct ca_member *member,
+                               const struct doctor_node *node, struct doctor_findings *findings)
+{
+    const char *cause = cause_of_silence(node), *remedy = silence_remedy(node);
+    char more[80] = "";
+    if (member != NULL && is_down(facts, member)) {
+        snprintf(more, sizeof more, "; the leader has not heard from it for %llu s",
+                 (unsigned long long)member->silent_ms / 1000);
+        remedy = down_remedy;
+    } else if (member == NULL && may_be_former_member(facts)) {
+        snprintf(more, sizeof more, "; no member of the cluster has this address");
+        remedy = "if a failover or a restore has removed this server, start it empty so that it "
+                 "joins again (see docs/failover.md), or take it out of --endpoints";
+    }
+    add(findings, FINDING_NODE_UNREACHABLE, DOCTOR_BAD, node, remedy,
+        "the node does not reply%s%s%s", cause[0] != '\0' ? ": " : "", cause, more);
+}
+
+static void judge_silent_node(const struct doctor_facts *facts, const struct doctor_node *silent,
+                              struct doctor_findings *findings)
+{
+    if (is_denied(silent)) {
+        add(findings, FINDING_ENDPOINT_DENIED, DOCTOR_BAD, silent,
+            "check the port and --credentials; or add the client's key with `changeagent client "
+            "set`, and check --server-key",
+            "%s", silent->error.detail);
+        return;
+    }
+    const struct ca_member *member = find_member_at(facts, silent->endpoint);
+    struct doctor_node node = *silent;
     uint32_t slot = findings->count;
-    const char *cause = cause_of_silence(node);
-    add(findings, FINDING_NODE_UNREACHABLE, DOCTOR_BAD, node, causes[i].remedy,
-        "the node does not reply%s%s", cause[0] != '\0' ? ": " : "", cause);
+    if (member != NULL && node.status.name[0] == '\0')
+        memcpy(node.status.name, member->name, sizeof node.status.name);
+    report_unreachable(facts, member, &node, findings);
     if (slot < findings->count)
         snprintf(findings->at[slot].headline, sizeof findings->at[slot].headline,
                  "%.140s does not reply",
-                 node->status.name[0] != '\0' ? node->status.name : node->endpoint);
+                 node.status.name[0] != '\0' ? node.status.name : node.endpoint);
 }
 
 static bool is_leader_known(const struct doctor_facts *facts)
@@ -499,7 +608,7 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
     uint32_t before = findings->count;
     char subject[SUBJECT_MAX];
     if (node->code != CA_OK) {
-        judge_silent_node(node, findings);
+        judge_silent_node(facts, node, findings);
         return;
     }
     if (strcmp(node->status.role, "removed") == 0) {

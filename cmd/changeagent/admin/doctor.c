@@ -83,6 +83,8 @@ static void print_finding(const struct doctor_finding *finding, enum output outp
         json_out_print(&json);
         return;
     }
+    if (finding->is_repetition)
+        return;
     snprintf(text, sizeof text, "%-4s  %s: %s", level, finding->subject, finding->text);
     print_text_clean(text);
     printf("%s\n%s%s%s", text, *finding->remedy != '\0' ? "      -> " : "", finding->remedy,

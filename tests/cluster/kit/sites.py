@@ -18,11 +18,13 @@ Finding = dict[str, str]
 
 class Sites(Servers):
     """The voters n1 to n3, or fewer, and the replica n4 if there are four servers. Each has the configuration file of
-    docs/install.md. `programs` names the directory of a server's programs, if it runs another release."""
+    docs/install.md. `programs` names the directory of a server's programs, if it runs another release. `spare` more
+    machines have no server yet, and are not in `names`."""
 
-    def __init__(self, sandbox: Sandbox, count: int, programs: dict[str, str] | None = None) -> None:
-        super().__init__(sandbox, count, 3)
+    def __init__(self, sandbox: Sandbox, count: int, programs: dict[str, str] | None = None, spare: int = 0) -> None:
+        super().__init__(sandbox, count + spare, 3)
         self.programs, self.flags = programs or {}, {name: [] for name in self.names}
+        self.names = self.names[:count]
         self.moved = 0
         for name in self.names:
             lines = ['data = "%s"' % self.data(name), 'credentials = "%s"' % self.authority.file(name),
@@ -34,6 +36,11 @@ class Sites(Servers):
         self.start(*self.names)
         self.wait_ready(*self.names)
         self.wait_voters(self.founders, 60)
+
+    def set_names(self, *names: str) -> None:
+        """Changes which servers the operator has as endpoints."""
+        self.names = list(names)
+        self.operator["CHANGEAGENT_ENDPOINTS"] = self.endpoints(*names)
 
     def config(self, name: str) -> str:
         return self.data(name) + ".conf"
@@ -122,8 +129,11 @@ class Sites(Servers):
 
     def check_working(self, keys: list[str]) -> None:
         """All servers have one history with these changes, and accept another."""
+        def is_sound() -> bool:
+            expected = ["voters_even"] if len(self.voters(self.names[0])) in (4, 6) else []
+            return [row["kind"] for row in self.findings()] == expected
         try:
-            wait_for("doctor to find nothing", 60, lambda: not self.findings())
+            wait_for("doctor to find no fault", 60, is_sound)
         except Failed as failed:
             raise Failed("%s: %r" % (failed, self.findings())) from failed
         self.put("last")

@@ -428,4 +428,72 @@ TEST(a_member_that_is_down_may_be_started_empty)
     CHECK(findings.count > 3 && strstr(findings.at[3].remedy, "empty data directory") != NULL);
 }
 
+TEST(a_node_that_is_down_has_its_name_and_the_remedy_of_a_member)
+{
+    struct doctor_findings findings = {0};
+    make_sound();
+    nodes[2] = (struct doctor_node){.endpoint = "tcp://c:1", .code = CA_TIMEOUT};
+    strcpy(members.at[2].api, "tcp://c:1");
+    members.at[2].silent_ms = 60000;
+    doctor_judge(&facts, &findings);
+    CHECK(strcmp(findings.at[2].subject, "n3 (tcp://c:1)") == 0);
+    CHECK(strstr(findings.at[2].text, "not heard from it for 60 s") != NULL);
+    CHECK(strstr(findings.at[2].remedy, "systemctl start changeagent") != NULL);
+    CHECK(findings.kind_counts[FINDING_NODE_UNREACHABLE] == 1);
+    CHECK(findings.kind_counts[FINDING_MEMBER_DOWN] == 1);
+    CHECK(!findings.at[2].is_repetition && findings.at[3].is_repetition);
+}
+
+TEST(a_single_voter_is_a_risk_only_after_a_failover)
+{
+    make_sound();
+    facts.count = members.count = 1;
+    set_counter(0, "consensus", "former_members", 3);
+    CHECK(finds(DOCTOR_WARN, "only one voter"));
+    set_counter(0, "consensus", "former_members", 3);
+    CHECK(has_verdict("The cluster is healthy."));
+    facts.count = members.count = 1;
+    set_counter(0, "api", "parent_history", 7); /* a restore */
+    CHECK(has_verdict("The cluster is healthy."));
+    bytes_close(&counters);
+}
+
+static void add_fourth_member(const char *role)
+{
+    members.at[members.count] = (struct ca_member){.node = "n4"};
+    strcpy(members.at[members.count++].role, role);
+}
+
+TEST(an_even_number_of_voters_is_found)
+{
+    make_sound();
+    add_fourth_member("voter");
+    CHECK(finds(DOCTOR_WARN, "4 voters, an even number"));
+    add_fourth_member("voter");
+    members.done = false;
+    CHECK(!finds(DOCTOR_WARN, "even number"));
+    add_fourth_member("replica");
+    CHECK(has_verdict("The cluster is healthy."));
+}
+
+static bool blames_firewall(uint32_t member_count, uint64_t parent_history)
+{
+    struct doctor_findings findings = {0};
+    make_sound();
+    nodes[2] = (struct doctor_node){.endpoint = "tcp://c:1", .code = CA_TIMEOUT};
+    members.count = member_count;
+    set_counter(0, "api", "parent_history", parent_history);
+    doctor_judge(&facts, &findings);
+    bytes_close(&counters);
+    CHECK(findings.at[2].kind == FINDING_NODE_UNREACHABLE && findings.at[2].level == DOCTOR_BAD);
+    return strstr(findings.at[2].remedy, "firewall") != NULL;
+}
+
+TEST(the_firewall_is_not_blamed_for_a_server_that_a_failover_has_removed)
+{
+    CHECK(!blames_firewall(2, 7));
+    CHECK(blames_firewall(2, 0));
+    CHECK(blames_firewall(3, 7)); /* the endpoint may be another address of n3 */
+}
+
 TEST_MAIN()
