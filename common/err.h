@@ -40,7 +40,7 @@
       "the node is drained; undrain it first, or choose another node")                             \
     X(ERR_TIMEOUT, "E_TIMEOUT", true, NONE, "no reply in time; try again")                         \
     X(ERR_OPEN, "E_OPEN", true, OPEN,                                                              \
-      "the outcome is not known yet; retry with the same txid and born")                           \
+      "the outcome is not known yet; a retry is safe only with the same write id")                 \
     X(ERR_TXID_REUSED, "E_TXID_REUSED", false, FINAL,                                              \
       "this txid was used with another body; use a new txid for each new write")                   \
     X(ERR_OUTCOME_EXPIRED, "E_OUTCOME_EXPIRED", false, OPEN,                                       \

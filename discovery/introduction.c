@@ -91,8 +91,11 @@ static void decide_on_bootstrap(const struct introduction *introduction,
             return;
         }
         if (introduction->expect == NULL && at->peer.text[0] == '\0') {
-            wait_for(decision, "the server at %s: %s; start it, or remove it from the list",
-                     at->endpoint, at->problem[0] != '\0' ? at->problem : "it does not reply");
+            wait_for(
+                decision,
+                "the server at %s: %s; start it, or remove it from the list; after a failover, "
+                "set `join` to the address of the forced node instead",
+                at->endpoint, at->problem[0] != '\0' ? at->problem : "it does not reply");
             return;
         }
     }

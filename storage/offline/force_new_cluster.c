@@ -88,6 +88,8 @@ static void print_loss(const struct new_history *new_history, bool retires)
     printf(retires ? "When this node reaches them, they are retired and stop accepting writes.\n"
                    : "They are NOT retired, because this directory is a copy, or is not a member. "
                      "If it is to replace\nthem, make sure that they stay down.\n");
+    printf("Machines whose sync has applied a lost change switch back to the version of this "
+           "node.\n");
     printf("If another data directory of this cluster is left, use the one whose last entry has "
            "the highest term,\nand among equal terms the one with the highest entry. If a majority "
            "can still be brought back, do not continue.\n");
@@ -131,7 +133,8 @@ static int run(const char *data_dir, bool confirmed)
         return print_error(data_dir, err);
     printf("history %016" PRIx64 " has begun after entry %" PRIu64 "; this node is its only "
            "voter.\nStart it, without the role replica. Move the data directories of the others "
-           "aside, and start them\nwith --join.\n",
+           "aside, and start them\nwith --join, or with `join` in their configuration files; see "
+           "docs/failover.md.\n",
            history, new_history.journal.last_index - 1);
     return EXIT_DONE;
 }

@@ -28,6 +28,33 @@ static enum ca_code open_for_search(const struct args *args, struct ca **ca)
     return args_open(&search_args, NULL, ca);
 }
 
+static bool is_endpoint(struct ca *ca, const struct args *args, const char *address)
+{
+    for (uint32_t slot = 0; slot < args->endpoints.count; slot++)
+        if (strcmp(node_list_endpoint(ca, slot), address) == 0)
+            return true;
+    return false;
+}
+
+/* Returns false, and prints nothing, unless `word` names a member whose address was not given. */
+static bool report_missing_endpoint(struct ca *ca, const struct args *args, const char *word)
+{
+    struct ca_members members;
+    if (ca_members(ca, NULL, 0, 0, 0, &members) != CA_OK)
+        return false;
+    for (uint32_t i = 0; i < members.count; i++) {
+        const struct ca_member *member = &members.at[i];
+        bool matches = strcmp(word, member->name) == 0 || strcmp(word, member->node) == 0;
+        if (matches && strcmp(member->role, "none") != 0 && member->api[0] != '\0' &&
+            !is_endpoint(ca, args, member->api)) {
+            print_stderr("'%s' is a member at %s; add that address to --endpoints", word,
+                         member->api);
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool find_or_report(struct ca *ca, const struct args *args, const char *word,
                            struct found_node *target)
 {
@@ -43,7 +70,7 @@ static bool find_or_report(struct ca *ca, const struct args *args, const char *w
         print_stderr("'%s' may be down: %s does not reply, and no node that replies has this name "
                      "or id; see changeagent doctor",
                      word, target->silent);
-    else
+    if (!report_missing_endpoint(ca, args, word) && target->silent == NULL)
         print_stderr("no node at these endpoints has the name or id '%s'; changeagent status "
                      "--all shows names and ids",
                      word);

@@ -131,6 +131,12 @@ TEST(the_reason_names_a_server_that_cannot_be_reached)
     CHECK(decide("tcp://n3:7603: unknown host") == INTRODUCTION_WAITS);
 }
 
+TEST(a_server_whose_list_names_a_lost_site_is_told_about_join)
+{
+    greeted.at[2] = (struct contact){.endpoint = "tcp://n3:7603", .problem = "No route to host"};
+    CHECK(decide("after a failover, set `join`") == INTRODUCTION_WAITS);
+}
+
 TEST(a_server_that_is_not_expected_founds_nothing)
 {
     snprintf(greeted.self.role, sizeof greeted.self.role, "outside");
