@@ -16,7 +16,7 @@ from kit.releases import LEVEL7, older_programs
 from kit.sites import VOTERS, Sites
 from kit.sync import read_tree
 
-FORCE, REJOIN, UNDO = range(3)
+SIGN, INSTALL, FORCE, JOIN_LINE, REJOIN, MOVE_BACK, UNDO = range(7)
 # A client gets the stale data of a retired node until its own connection to the new site is back.
 PYTHON_CLIENT = """
 import changeagent, sys, time
@@ -42,17 +42,32 @@ await client.close();
 """
 
 
-def follow_manual(sites: Sites, block: int, name: str) -> None:
-    """Runs a block of the page on this server. The test takes the place of systemd."""
-    code = re.findall(r"```sh[^\n]*\n(.*?) *```", read_text(ROOT, "docs/failover.md"), re.S)[block]
+def printed(block: int) -> str:
+    return textwrap.dedent(re.findall(r"```\w+[^\n]*\n(.*?) *```", read_text(ROOT, "docs/failover.md"), re.S)[block])
+
+
+def run_on_server(sites: Sites, code: str, name: str) -> None:
+    """The test takes the place of systemd, and has no user changeagent."""
     code = code.replace("/var/lib/changeagent", sites.data(name)).replace("10.0.1.1", sites.between.address("n4"))
     code = code.replace("/etc/changeagent/changeagent.conf", sites.config(name))
+    code = code.replace("/etc/changeagent/server.cred", sites.data(name) + ".cred").replace(" -g changeagent", "")
     code = re.sub(r"10\.0\.0\.(\d)", lambda found: sites.between.address("n" + found[1]), code)
-    for line in re.sub(r"sudo (-u changeagent )?", "", textwrap.dedent(code)).splitlines():
-        if line.startswith("systemctl "):
-            (sites.start if line == "systemctl start changeagent" else sites.stop)(name)
-        else:
-            sites.shell(line)
+    for part in re.split(r"^(systemctl .*)\n", re.sub(r"sudo (-u changeagent )?", "", code), flags=re.M):
+        if part.startswith("systemctl "):
+            {"start": sites.start, "enable": sites.start, "stop": sites.stop}[part.split()[1]](name)
+        elif part:
+            sites.shell(part)
+
+
+def follow_manual(sites: Sites, block: int, name: str) -> None:
+    run_on_server(sites, printed(block), name)
+
+
+def add_by_manual(sites: Sites, name: str, last_line: str = 'role = "replica"') -> None:
+    sites.shell(printed(SIGN).replace("n4", name))
+    shutil.copy(sites.authority.file(name), sites.sandbox.dir)
+    run_on_server(sites, printed(INSTALL).replace("n4", name).replace('role = "replica"', last_line), name)
+    sites.wait_ready(name)
 
 
 def with_replica(sandbox: Sandbox, programs: dict[str, str] | None = None) -> Sites:
@@ -86,7 +101,13 @@ def check_commands(sites: Sites, program: str, label: str) -> None:
 
 
 def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None:
-    sites = with_replica(sandbox)
+    sites = Sites(sandbox, 3, spare=1)
+    add_by_manual(sites, "n4")
+    advice = "'n4' is a member at %s; add" % sites.endpoint("n4")
+    wait_for("the address of n4", 60, lambda: advice in sites.run("node", "ready", "n4", code=3).stderr)
+    sites.set_names(*VOTERS, "n4")
+    sites.put("app/a")
+    sites.wait_applied(1, *sites.names)
     sites.kill("n4")
     for key in "app/only-old", *["old"] * 20:
         sites.put(key, *VOTERS)
@@ -94,6 +115,8 @@ def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None
     sites.start("n4")
     follow_manual(sites, FORCE, "n4")
     sites.put("app/b")
+    sites.wait_finding("cluster", "only one voter")
+    check("failover" in sites.wait_finding(sites.endpoint("n1"), "no member")["remedy"], "n1 is taken for a member")
     sites.start(*VOTERS)
     sites.wait_role("retired", *VOTERS)
     check_commands(sites, CHANGEAGENT, "new")
@@ -114,6 +137,38 @@ def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None
     check("app/only-old" in read_text(sandbox.dir, "old-site.ndjson"), "the changes of the old site are not saved")
     sites.wait_voters(sites.names, 60)
     sites.check_working(["app/a", "app/b", *["new/file"] * 3])
+
+
+@long_only
+def test_servers_are_added_at_the_second_site_and_the_cluster_moves_back(sandbox: Sandbox) -> None:
+    sites, second_site = Sites(sandbox, 3, spare=3), ["n4", "n5", "n6"]
+    add_by_manual(sites, "n4")
+    sites.put("a")
+    sites.wait_applied(1, "n4")
+    sites.kill(*VOTERS)
+    follow_manual(sites, FORCE, "n4")
+    for name in "n5", "n6":
+        add_by_manual(sites, name, printed(JOIN_LINE).strip())
+    sites.set_names(*second_site)
+    sites.wait_voters(second_site, 60)
+    sites.check_working(["a"])
+
+    sites.set_names(*VOTERS, *second_site)
+    sites.start(*VOTERS)
+    for name in VOTERS:
+        sites.wait_finding(name, "after change 1")
+        follow_manual(sites, REJOIN, name)
+    sites.wait_voters(sites.names, 60)
+    sites.wait_finding("cluster", "6 voters, an even number")
+
+    follow_manual(sites, MOVE_BACK, "n1")
+    sites.stop("n5", "n6")
+    sites.set_names(*VOTERS, "n4")
+    sites.wait_voters(VOTERS, 60)
+    sites.wait_role("replica", "n4")
+    sites.check_working(["a", "last"])
+    sites.kill("n4")
+    sites.put("without-the-second-site", *VOTERS)
 
 
 def test_running_clients_move_to_the_new_site_and_the_failover_is_undone(sandbox: Sandbox) -> None:
