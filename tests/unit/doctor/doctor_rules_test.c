@@ -476,7 +476,7 @@ TEST(an_even_number_of_voters_is_found)
     CHECK(has_verdict("The cluster is healthy."));
 }
 
-static bool blames_firewall(uint32_t member_count, uint64_t parent_history)
+static bool suspects_firewall(uint32_t member_count, uint64_t parent_history)
 {
     struct doctor_findings findings = {0};
     make_sound();
@@ -489,11 +489,11 @@ static bool blames_firewall(uint32_t member_count, uint64_t parent_history)
     return strstr(findings.at[2].remedy, "firewall") != NULL;
 }
 
-TEST(the_firewall_is_not_blamed_for_a_server_that_a_failover_has_removed)
+TEST(the_firewall_is_not_suspected_for_a_server_that_a_failover_has_removed)
 {
-    CHECK(!blames_firewall(2, 7));
-    CHECK(blames_firewall(2, 0));
-    CHECK(blames_firewall(3, 7)); /* the endpoint may be another address of n3 */
+    CHECK(!suspects_firewall(2, 7));
+    CHECK(suspects_firewall(2, 0));
+    CHECK(suspects_firewall(3, 7)); /* the endpoint may be another address of n3 */
 }
 
 TEST_MAIN()
