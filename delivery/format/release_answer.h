@@ -13,9 +13,10 @@ enum release_answer {
     RELEASE_ANSWER_AFFECTED = 1 << 11,  /* the change alters its files */
     RELEASE_ANSWER_UNAFFECTED = 1 << 12, /* it does not */
     RELEASE_ANSWER_GONE = 1 << 13,       /* the process that was ready no longer takes part */
-    RELEASE_ANSWER_LEFT = 1 << 14,       /* it has signed off after a passed health run */
+    RELEASE_ANSWER_LEFT = 1 << 14,       /* it has signed off in a trial that had not failed */
     RELEASE_ANSWER_BACK = 1 << 15,       /* it has reverted, reloaded and run its health command */
     RELEASE_ANSWER_UNHEALTHY = 1 << 16,  /* with BACK: one of those has failed; see the reason */
+    RELEASE_ANSWER_SIGNED_OFF = 1 << 17, /* it has exited, and other releases ignore this report */
 };
 
 #endif

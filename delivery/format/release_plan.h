@@ -69,7 +69,7 @@ enum release_role {
     RELEASE_ROLE_UNAFFECTED,
     RELEASE_ROLE_DROPPED,   /* it went away while it was waiting */
     RELEASE_ROLE_WITHDRAWN, /* it went away after its admission, but before it switched */
-    RELEASE_ROLE_LEFT,      /* it signed off while it was healthy on the new version */
+    RELEASE_ROLE_LEFT,      /* it signed off on the new version, without having failed */
 };
 
 struct release_member {

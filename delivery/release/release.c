@@ -57,13 +57,19 @@ static bool is_expiring(const struct ca_consumer_info *info, uint64_t now_ns)
            sub_or_zero(now_ns, info->acked) / 1000000 > info->expire_s * UINT64_C(2000) / 3;
 }
 
+static bool is_about(const struct ca_consumer_info *info, const char *id)
+{
+    return id[0] != '\0' && info->detail != NULL && string_starts_with(info->detail, id);
+}
+
 static void take_answers(struct release_report *report, const struct ca_consumer_info *info,
                          const char *id)
 {
-    if (id[0] == '\0' || info->detail == NULL || !string_starts_with(info->detail, id))
+    if (!is_about(info, id))
         return;
     const char *rest = info->detail + strlen(id);
     report->answers = info->flags & ~(uint64_t)(RELEASE_ANSWER_CHECKING - 1);
+    report->answers &= ~(uint64_t)RELEASE_ANSWER_SIGNED_OFF;
     report->detail = rest[0] == ' ' ? rest + 1 : NULL;
     if ((report->answers & RELEASE_ANSWER_GONE) != 0)
         report->failure = info->failure;
@@ -92,6 +98,8 @@ enum ca_code release_read_answers(struct release *release, struct ca *ca, const 
     for (const struct ca_consumer_info *info = all->at; info < all->at + all->count; info++) {
         struct span name = SPAN_TEXT(info->name);
         if (info->prefix == NULL || strcmp(info->prefix, key) != 0 || !span_ends_with(name, suffix))
+            continue;
+        if ((info->flags & RELEASE_ANSWER_SIGNED_OFF) != 0 && !is_about(info, id))
             continue;
         struct release_report *report = &release->reports[release->report_count++];
         span_to_string(report->name, sizeof report->name, SPAN(name.data, name.size - suffix.size));

@@ -269,7 +269,10 @@ static bool abort_if_shrunk(const struct view *view, struct release_action *acti
                              "%" PRIu64 " of %" PRIu64
                              " machines have signed off on the new version",
                              tally->left, tally->total + tally->left);
-    else if ((tally->left > 0 && tally->total == 0) || has_lost_pattern(view))
+    else if (tally->left > 0 && tally->total == 0)
+        release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
+                             "every machine that had tried the change has signed off");
+    else if (has_lost_pattern(view))
         release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
                              "no machine of stage %u (%.*s) remains", plan->stage, (int)stage.size,
                              (const char *)stage.data);

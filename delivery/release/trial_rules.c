@@ -165,10 +165,11 @@ static enum trial_step next_when_built(struct trial_rules *rules, const struct t
     return rules->phase != TRIAL_CONFIRMED ? TRIAL_CONFIRM : TRIAL_SWITCH;
 }
 
+/* The change may be what stops the machine, so the publisher limits how many may leave. */
 static void note_stop(struct trial_rules *rules, const struct trial_facts *facts)
 {
     if (rules->failure == TRIAL_SILENT)
-        rules->part.has_left = facts->signs_off && rules->part.was_healthy;
+        rules->part.has_left = facts->signs_off;
     fail(rules, TRIAL_STOPPED);
 }
 
@@ -226,7 +227,6 @@ static void finish_health(struct trial_rules *rules, const struct trial_outcome 
         return;
     }
     rules->health_ms = outcome->end_ms;
-    rules->part.was_healthy = outcome->is_ok;
     if (!outcome->is_ok) {
         fail(rules, TRIAL_STEP_FAILED);
     } else if (outcome->begin_ms >= bake_end_ms(rules) && !rules->has_passed) {
@@ -313,6 +313,7 @@ static void finish_build(struct trial_rules *rules, const struct trial_outcome *
     rules->phase = rules->plan.is_member && !is_excused(rules) ? TRIAL_BUILT : TRIAL_RENDERED;
 }
 
+/* Only a stop signal interrupts the reload, and the next step then reverts. */
 static void finish_switch(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     rules->phase = TRIAL_TRYING;
@@ -321,7 +322,7 @@ static void finish_switch(struct trial_rules *rules, const struct trial_outcome 
     rules->part.has_switched = true;
     rules->must_connect = rules->plan.needs_connection;
     rules->promoted_id = rules->retry_ms = 0;
-    if (!outcome->is_ok)
+    if (!outcome->is_ok && !outcome->is_interrupted)
         fail(rules, TRIAL_STEP_FAILED);
 }
 

@@ -113,7 +113,7 @@ enum trial_phase {
 /* What a machine knows about its part in the release `joined`. */
 struct trial_part {
     bool is_asked; /* by any of its plans */
-    bool was_ready, has_switched, was_healthy, has_left, is_obstructed;
+    bool was_ready, has_switched, has_left, is_obstructed;
     uint64_t effect;    /* RELEASE_ANSWER_AFFECTED, RELEASE_ANSWER_UNAFFECTED or 0 */
     uint64_t back;      /* RELEASE_ANSWER_BACK and RELEASE_ANSWER_UNHEALTHY */
     uint64_t inherited; /* the answers of an earlier process */

@@ -491,7 +491,10 @@ enum trial_step trial_advance(struct trial *trial, const struct trial_facts *fac
 void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms)
 {
     bool has_failed = trial_rules_answer(&trial->rules) >= TRIAL_STEP_FAILED;
-    if (trial->watch != NULL)
-        (void)(signs_off && !has_failed ? ca_watch_sign_off : ca_watch_flush)(trial->watch,
-                                                                              wait_ms);
+    if (trial->watch == NULL)
+        return;
+    if (signs_off && has_failed)
+        set_flags(trial, trial->rules.joined.release,
+                  trial_rules_flags(&trial->rules) | RELEASE_ANSWER_SIGNED_OFF);
+    (void)(signs_off && !has_failed ? ca_watch_sign_off : ca_watch_flush)(trial->watch, wait_ms);
 }

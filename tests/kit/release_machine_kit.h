@@ -141,7 +141,7 @@ static inline void check_flags(const struct machine *machine)
                 !has_bit(release->tried, machine->number),
             "7: a machine denies that it has switched");
     require((report->flags & RELEASE_ANSWER_LEFT) == 0 || has_bit(release->left, machine->number),
-            "7: a machine has left without signing off in good health");
+            "7: a machine has left without signing off, or after a failure");
     require((report->flags & RELEASE_ANSWER_BACK) == 0 ||
                 (!machine->has_good && world.now_ms >= machine->process.settled_ms),
             "9: a machine is back before its revert and its health run");
@@ -411,7 +411,7 @@ static inline void revert(struct machine *machine)
         require(world.releases[trial->release].promoted_state == 0 ||
                     may_have_missed_promotion(machine),
                 "4: the promotion causes a second reload");
-    if (process->signs_off && trial->was_healthy)
+    if (process->signs_off && trial->release != 0 && !trial->is_unhealthy)
         world.releases[trial->release].left |= 1U << machine->number;
     machine->process.settled_ms = world.now_ms + HEALTH_INTERVAL_MS;
     go_live(machine, &machine->good);
@@ -546,7 +546,7 @@ static inline void sign_off(struct machine *machine)
 /* A reboot may also lose the disk, as that of a container does. */
 static inline void suffer(struct machine *machine)
 {
-    if (harm_on(machine) == HARM_SHUTDOWN && machine->process.trial.was_healthy)
+    if (harm_on(machine) == HARM_SHUTDOWN && (machine->process.trial.was_healthy || chance(20)))
         sign_off(machine);
     if (harm_on(machine) != HARM_REBOOT)
         return;
@@ -594,6 +594,10 @@ static inline void machine_turn(struct machine *machine)
         if (process->step.step != TRIAL_WAIT) {
             if (process->step.step == TRIAL_HEALTH && process->trial.release != 0)
                 process->trial.was_healthy = process->step.is_ok;
+            if (process->step.step == TRIAL_SWITCH && process->step.is_ok && process->is_stopping) {
+                process->step.is_ok = false;
+                process->step.is_interrupted = true;
+            }
             trial_rules_finish(&process->rules, &process->step);
             process->step.step = TRIAL_WAIT;
             answer(machine);

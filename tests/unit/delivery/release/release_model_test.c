@@ -366,6 +366,29 @@ TEST(a_member_may_sign_off_but_not_crash)
     }
 }
 
+TEST(a_member_may_sign_off_before_its_first_health_run_unless_it_is_the_only_one)
+{
+    for (int is_alone = 0; is_alone <= 1; is_alone++) {
+        begin(1, is_alone ? "edge.canary*,100%" : "100%", HARM_NONE);
+        while (!machines[CANARY].has_good)
+            run_round(100);
+        sign_off(&machines[CANARY]);
+        CHECK(run_to_end(&publishers[0]) == (is_alone ? RELEASE_IS_ABORTED : RELEASE_IS_PROMOTED));
+        CHECK(!is_alone || (head()->plan->cause == RELEASE_CAUSE_SHRUNK && count_tried() == 1));
+    }
+}
+
+TEST(signing_off_does_not_hide_a_failed_health_run)
+{
+    begin(1, "edge.canary*,100%", HARM_HEALTH);
+    machines[CANARY].health_ms = 2000;
+    while (!machines[CANARY].process.trial.is_unhealthy)
+        run_round(100);
+    sign_off(&machines[CANARY]);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED);
+    CHECK(head()->plan->cause == RELEASE_CAUSE_FAILED);
+}
+
 TEST(unhealthy_machines_take_part_only_on_request)
 {
     for (int includes = 0; includes <= 1; includes++) {
