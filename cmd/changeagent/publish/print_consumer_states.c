@@ -9,6 +9,7 @@
 #include "common/time_text.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { ROWS_MAX = 5 }; /* for each state */
 
@@ -77,12 +78,30 @@ static void print_consumers(const struct consumer_states *states, enum rollout_s
                 rollout_state_name(state));
 }
 
+static int compare_name(const void *name, const void *info)
+{
+    return span_compare(*(const struct span *)name,
+                        SPAN_TEXT(((const struct ca_consumer_info *)info)->name));
+}
+
+/* Returns true for a watcher such as edge.web1.certs, if edge.web1 is counted. */
+static bool belongs_to_counted(const struct consumer_states *states, const char *name)
+{
+    const struct ca_consumer_info *first = consumer_states_counted(states, 0);
+    const char *dot = strrchr(name, '.');
+    if (first == NULL || dot == NULL)
+        return false;
+    const struct span machine = SPAN(name, (size_t)(dot - name));
+    return bsearch(&machine, first, states->consumers.size / sizeof *first, sizeof *first,
+                   compare_name) != NULL;
+}
+
 static void print_others(const struct consumer_states *states, FILE *file)
 {
     const struct ca_consumer_info *info;
     size_t count = 0;
-    for (; (info = consumer_states_other(states, count)) != NULL; count++) {
-        if (count >= ROWS_MAX)
+    for (size_t slot = 0; (info = consumer_states_other(states, slot)) != NULL; slot++) {
+        if (belongs_to_counted(states, info->name) || count++ >= ROWS_MAX)
             continue;
         fprintf(file, "not counted: %s follows ", info->name);
         print_name(file, SPAN_TEXT(info->prefix));

@@ -56,13 +56,25 @@ static void print_pause(const struct prefix_command *command, const struct relea
 {
     const char *prefix = command->target->prefix;
     bool needs_approval = release_plan_awaits_approval(plan);
+    char time_left[RELEASE_DURATION_SIZE];
     if (command->rollout->consumers != NULL)
         print_stderr("release: warning: --wait-for had no effect, because the change is not "
                      "promoted yet; pass it again to the command that continues the release");
-    print_stderr("release: %s; within %" PRIu64 " s, run: changeagent release %s %s --id %s",
+    print_stderr("release: %s; within %s, run: changeagent release %s %s --id %s",
                  needs_approval ? "it waits for an approval" : "all stages have passed",
-                 release_plan_ttl_s(plan), needs_approval ? "approve" : "promote", prefix,
-                 plan->id);
+                 print_release_duration(release_plan_ttl_s(plan), time_left),
+                 needs_approval ? "approve" : "promote", prefix, plan->id);
+}
+
+/* These aborts can have a cause other than the change. */
+static void advise_on_lost_machines(const struct release_plan *plan)
+{
+    if (plan->cause == RELEASE_CAUSE_SHRUNK || plan->cause == RELEASE_CAUSE_SILENT)
+        print_stderr("release: if these machines went away for a reason other than the change, for "
+                     "example because they were replaced, publish it again");
+    if (plan->cause == RELEASE_CAUSE_FAILED && strstr(plan->reason, ": sync was stopped") != NULL)
+        print_stderr("release: a machine that is stopped during a release fails, unless its sync "
+                     "has --expire; --tolerate allows some machines to fail");
 }
 
 static int print_end(const struct prefix_command *command, const struct release_plan *plan,
@@ -78,6 +90,7 @@ static int print_end(const struct prefix_command *command, const struct release_
         print_promotion(plan, findings);
     else
         print_pause(command, plan);
+    advise_on_lost_machines(plan);
     if (plan->cause == RELEASE_CAUSE_TOO_FEW && !findings->has_refusal)
         print_stderr(
             "release: a machine takes part if it runs sync %s with --health and --consumer",
@@ -88,7 +101,7 @@ static int print_end(const struct prefix_command *command, const struct release_
     if (plan->cause == RELEASE_CAUSE_UNTESTED)
         print_stderr("release: repair the machines that are left out, upgrade sync on those with "
                      "an older version, or remove machines that no longer exist with changeagent "
-                     "consumer remove NAME.release");
+                     "consumer remove NAME");
     if (command->args->output != OUTPUT_TABLE)
         print_json_result(target, plan, findings);
     else if (plan->state == RELEASE_PROMOTED)

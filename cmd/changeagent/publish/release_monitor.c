@@ -134,6 +134,9 @@ static void note_reverts(struct release_notes *reverts, const struct release_pla
             release_notes_set(reverts, name, RELEASE_NOTE_UNHEALTHY, report->detail);
         else if (state == RELEASE_RETURN_PENDING)
             release_notes_set(reverts, name, RELEASE_NOTE_UNCONFIRMED, "no answer within --wait");
+        else if (report != NULL && (report->answers & RELEASE_ANSWER_LEFT) != 0)
+            release_notes_set(reverts, name, RELEASE_NOTE_UNCONFIRMED,
+                              "it has signed off, and sync reverts before it exits");
         else if (state == RELEASE_RETURN_UNKNOWN)
             release_notes_set(
                 reverts, name, RELEASE_NOTE_UNCONFIRMED,
@@ -182,13 +185,19 @@ static void print_stage(const struct release_plan *plan)
     uint32_t count = release_plan_parse_stages(plan->stages, stages);
     struct release_stage stage = stages[plan->stage - 1];
     uint64_t members = count_members(plan, 1);
-    bool adds_none = stage.kind != RELEASE_STAGE_APPROVE && count_members(plan, plan->stage) == 0;
-    print_stderr("release: stage %u of %u (%.*s): %" PRIu64 " %s%s, with a bake of %" PRIu64 " s%s",
+    char bake[RELEASE_DURATION_SIZE];
+    if (stage.kind == RELEASE_STAGE_APPROVE) {
+        print_stderr("release: stage %u of %u (approve): checking that the machines with the "
+                     "change are still healthy",
+                     plan->stage, count);
+        return;
+    }
+    print_stderr("release: stage %u of %u (%.*s): %" PRIu64 " %s%s, with a bake of %s%s",
                  plan->stage, count, (int)stage.text.size, (const char *)stage.text.data, members,
                  members == 1 ? "machine" : "machines",
                  release_plan_has_next_round(plan) ? " in rounds" : "",
-                 plan->is_hurried || stage.kind == RELEASE_STAGE_APPROVE ? 0 : plan->bake_s,
-                 adds_none ? "; this stage adds no machine" : "");
+                 print_release_duration(plan->is_hurried ? 0 : plan->bake_s, bake),
+                 count_members(plan, plan->stage) == 0 ? "; this stage adds no machine" : "");
 }
 
 /* A stage has at most ten such lines, however many rounds it has. */

@@ -21,7 +21,7 @@ static const struct {
     [RELEASE_NOTE_LEFT_OUT] = {"left_out", "is left out", "left out"},
     [RELEASE_NOTE_UNAFFECTED] = {"unaffected", NULL, "not affected by the change"},
     [RELEASE_NOTE_DROPPED] = {"dropped", "dropped out before it switched", "dropped out"},
-    [RELEASE_NOTE_LEFT] = {"left", "has signed off while it was healthy", "signed off"},
+    [RELEASE_NOTE_LEFT] = {"left", "has signed off, and neither passes nor fails", "signed off"},
     [RELEASE_NOTE_FAILED] = {"failed", "failed", "failed"},
     [RELEASE_NOTE_SILENT] = {"silent", "is silent", "silent"},
     [RELEASE_NOTE_HEALTHY] = {"healthy", NULL, NULL},

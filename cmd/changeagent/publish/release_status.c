@@ -47,14 +47,45 @@ static uint64_t expiry_left_s(const struct status *status)
     return sub_or_zero(release_plan_ttl_s(&status->record.plan), status->age_s);
 }
 
-static void print_summary(const struct release_record *record)
+/* Of the machines that have tried the change. */
+struct losses {
+    uint64_t lost, remaining;
+};
+
+/* While a release waits for a person, no publisher notices that its machines go away. */
+static struct losses count_losses(const struct status *status)
+{
+    const struct release *release = &status->release;
+    const struct release_plan *plan = &release->plan;
+    struct losses losses = {0};
+    if (!status->is_current || !status->record.is_open || !plan->has_passed)
+        return losses;
+    const struct release_report **reports =
+        release_rules_match(plan, release->reports, release->report_count);
+    for (size_t i = 0; i < plan->member_count; i++) {
+        enum release_standing standing =
+            release_rules_standing_of(plan, &plan->members[i], reports[i]);
+        bool is_trying = standing == RELEASE_MACHINE_TRYING || standing == RELEASE_MACHINE_PASSED;
+        losses.remaining += is_trying && reports[i] != NULL;
+        losses.lost += standing == RELEASE_MACHINE_LEFT || standing == RELEASE_MACHINE_FAILED ||
+                       (is_trying && reports[i] == NULL);
+    }
+    bytes_free((void *)reports);
+    return losses;
+}
+
+static void print_summary(const struct release_record *record, struct losses losses)
 {
     const struct release_plan *plan = &record->plan;
     struct release_stage stages[RELEASE_STAGES_MAX];
     char written[TIME_TEXT_SIZE];
     time_text(record->written_ns, written);
-    printf("release %s is %s since %.19sZ", plan->id, record->state, written);
-    if (record->is_open && release_plan_awaits_approval(plan))
+    printf("release %s is %s (updated %.19sZ)", plan->id, record->state, written);
+    if (losses.lost > 0 && losses.remaining == 0)
+        fputs("; it cannot continue, because every machine that had tried the change has gone or "
+              "failed; run release abort, and publish it again",
+              stdout);
+    else if (record->is_open && release_plan_awaits_approval(plan))
         printf("; it waits for release approve (%s)", plan->stages);
     else if (record->is_open && plan->has_passed)
         fputs("; all stages have passed, and it waits for release promote", stdout);
@@ -66,6 +97,10 @@ static void print_summary(const struct release_record *record)
         print_escaped(stdout, SPAN_TEXT(plan->reason));
     }
     putchar('\n');
+    if (losses.lost > 0 && losses.remaining > 0)
+        printf("warning: it may be aborted when it continues, because it has lost %" PRIu64
+               " of the %" PRIu64 " machines that had tried the change\n",
+               losses.lost, losses.lost + losses.remaining);
 }
 
 static void print_field(const char *name, const char *text)
@@ -108,7 +143,7 @@ static void print_machines(const struct release *release)
 static void print_table(const struct status *status)
 {
     const struct release_record *record = &status->record;
-    print_summary(record);
+    print_summary(record, count_losses(status));
     print_field("message", record->plan.message);
     print_field("writer", record->writer);
     if (record->is_open)

@@ -74,6 +74,8 @@ def test_rollout_of_a_prefix_follows_its_last_change(sandbox):
     report(shell.node, "edge.a", prefix="t/", position=change)
     report(shell.node, "db.1", prefix="u/", position=old)
     check(shell.run("rollout", "t/").startswith("1 of 1 has change 2\nnot counted: db.1"), "another change was chosen")
+    report(shell.node, "edge.a.certs", prefix="certs/", position=old)
+    check("certs" not in shell.run("rollout", "t/"), "another watcher of a machine that is counted is named")
     report(shell.node, "edge.b", prefix="t/", position=old, failure="check: bad", failed_at=change)
     shell.fails(1, "changeagent rollback t/ --to %s\n" % old, "rollout", "t/")
     shell.fails(3, "no change under v/", "rollout", "v/")
