@@ -9,6 +9,7 @@
 #include "common/json_out.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "delivery/format/release_plan.h"
 #include "delivery/rollout/consumer_list.h"
 #include "doctor/status_counter.h"
 #include "doctor/validator_state.h"
@@ -359,6 +360,9 @@ static void add_consumer(struct grid *table, const struct ca_consumer_page *page
         grid_remark(table, "cannot report: %s", consumer->failure);
     else if (consumer->is_starting)
         grid_remark(table, "starting");
+    else if (release_plan_is_watched(consumer->prefix) &&
+             (consumer->flags & RELEASE_ANSWER_SIGNED_OFF) != 0)
+        grid_remark(table, "signed off during a release; the name will expire");
     else if (consumer->failure != NULL && consumer->live > 0)
         grid_remark(table, "failed at %" PRIu64 ", with the files of %" PRIu64 ": %s",
                     consumer->failed_at, consumer->live, consumer->failure);
@@ -448,6 +452,28 @@ static int set_consumer(struct ca *ca, const struct args *args)
     return show_changed(ca, args);
 }
 
+/* Removes the names NAME.release of the machines that match, or releases would still call them.
+ * Returns CA_NOT_FOUND if there is none. */
+static enum ca_code remove_release_names(struct ca *ca, const char *pattern)
+{
+    SCOPED(consumer_list) list = {0};
+    char names[2 * RELEASE_NAME_SIZE - 1]; /* the longest pattern */
+    bool has_removed = false;
+    if (strlen(pattern) + sizeof RELEASE_CONSUMER_SUFFIX > sizeof names)
+        return CA_NOT_FOUND;
+    snprintf(names, sizeof names, "%s" RELEASE_CONSUMER_SUFFIX, pattern);
+    enum ca_code code = consumer_list_read(&list, ca, names, 0);
+    for (uint32_t i = 0; (code == CA_OK || code == CA_NOT_FOUND) && i < list.all.count; i++) {
+        if (!release_plan_is_watched(list.all.at[i].prefix))
+            continue;
+        code = ca_consumer_remove(ca, list.all.at[i].name, NULL);
+        has_removed |= code == CA_OK;
+    }
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return code;
+    return has_removed ? CA_OK : CA_NOT_FOUND;
+}
+
 /* A watcher reports again, but the position of a follower would be lost for good. */
 static int remove_matching(struct ca *ca, const struct args *args, const char *pattern)
 {
@@ -477,7 +503,10 @@ static int remove_matching(struct ca *ca, const struct args *args, const char *p
                      followers);
     if (code != CA_OK || denial.code != CA_OK)
         return args_fail(code != CA_OK ? ca_last_error(ca) : &denial);
-    if (list.all.count > 0)
+    code = remove_release_names(ca, pattern);
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return args_fail(ca_last_error(ca));
+    if (list.all.count > 0 || code == CA_OK)
         return show_consumers(ca, args, pattern);
     print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);
     return EXIT_NOT_FOUND;
@@ -488,8 +517,15 @@ static int remove_consumer(struct ca *ca, const struct args *args)
     if (strpbrk(args->words[1], "*?") != NULL)
         return remove_matching(ca, args, args->words[1]);
     warn_if_running(ca, args->words[1]);
-    if (ca_consumer_remove(ca, args->words[1], NULL) != CA_OK)
+    enum ca_code code = ca_consumer_remove(ca, args->words[1], NULL);
+    const struct ca_error error = *ca_last_error(ca);
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return args_fail(&error);
+    enum ca_code release_code = remove_release_names(ca, args->words[1]);
+    if (release_code != CA_OK && release_code != CA_NOT_FOUND)
         return args_fail(ca_last_error(ca));
+    if (code == CA_NOT_FOUND && release_code == CA_NOT_FOUND)
+        return args_fail(&error);
     return show_changed(ca, args);
 }
 

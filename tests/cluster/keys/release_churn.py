@@ -1,0 +1,81 @@
+"""Machines with --expire come and go, as in an autoscaling group."""
+import signal
+
+from kit.backups import backup, restore_in_place
+from kit.harness import Sandbox, check, wait_for
+from kit.stages import Fleet, Machine, staged, start_fleet, version
+
+V2, V3 = version("v2"), version("v3")
+
+
+def add(fleet: Fleet, name: str, expire: str = "1h") -> Machine:
+    machine = fleet.add(name).start("--expire", expire)
+    machine.check_reloads("v1")
+    wait_for("it to watch the plan", 60, lambda: name + ".release" in consumers(fleet))
+    return machine
+
+
+def consumers(fleet: Fleet) -> str:
+    return fleet.run("consumer", "list").stdout
+
+
+def test_a_machine_signs_off_before_its_first_health_check_and_is_then_forgotten(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    for step in "reload", "health":
+        leaving, name = fleet.add("edge." + step).start("--expire", "1h"), "before-" + step
+        wait_for("its first version", 60, lambda: leaving.noted("reload"))
+        (leaving.home / ("holds-%s-%s" % (step, name))).touch()
+        publisher = fleet.start_publisher(version(name), *staged(2))
+        leaving.wait_event("holds-" + step, name)
+        leaving.end(signal.SIGTERM)
+        said = fleet.finish(publisher, 0)
+        check(leaving.name + " has signed off" in said and "failed" not in said and "left out" not in said, said)
+    said = consumers(fleet)
+    check(said.count("signed off") == 2 and "failed" not in said, said)
+
+
+def test_an_approval_after_the_canary_was_replaced_says_what_to_do(sandbox: Sandbox) -> None:
+    fleet, flags = start_fleet(sandbox, ["edge.b"]), ["--stages", "*.canary,approve,100%", "--bake", "0s"]
+    for files, has_expired in (V2, False), (V3, True):
+        canary = add(fleet, "edge.%d.canary" % has_expired)
+        said = fleet.publish(files, *flags, "--expire", "8h", "--wait", "5s").stderr
+        check("within 8h," in said and "waits for release approve" in fleet.release("status").stdout, said)
+        canary.end(signal.SIGTERM)
+        if has_expired:
+            fleet.run("consumer", "remove", canary.name)
+        said = fleet.release("status").stdout
+        check("cannot continue" in said and "waits for" not in said, said)
+        said = fleet.release("approve", code=4).stderr
+        check("publish it again" in said and (has_expired or "had tried the change has signed off" in said), said)
+    fleet.check_published("v1")
+
+
+def test_consumer_remove_also_removes_the_name_for_releases(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, [])
+    for name in "edge.a", "edge.b", "edge.stays":
+        add(fleet, name).end(signal.SIGKILL)
+    fleet.run("consumer", "remove", "edge.a")
+    fleet.run("consumer", "remove", "edge.?")
+    fleet.run("consumer", "remove", "edge.a", code=3)
+    names = [line.split()[0] for line in consumers(fleet).splitlines()[1:]]
+    check(names == ["edge.stays", "edge.stays.release"], names)
+
+
+def test_a_machine_that_was_lost_before_a_restore_expires_after_it(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    lost = add(fleet, "edge.lost", "10s")
+    check(backup(fleet.node, sandbox.dir + "/backup")[0] == 0, "no backup")
+    lost.end(signal.SIGKILL)
+    wait_for("the name to expire", 30, lambda: "edge.lost" not in consumers(fleet), every=0.5)
+    restore_in_place(sandbox, fleet.node, sandbox.dir + "/backup")
+    check("edge.lost" in fleet.run("machines", code=None).stdout, "it had no time to report after the restore")
+    fleet.publish(version("restored"))
+    check("edge.lost" in fleet.run("machines", code=None).stdout, "it had no time to report after the change")
+
+    def is_forgotten() -> bool:
+        done = fleet.run("machines", code=None)
+        return done.returncode == 0 and "edge.canary" in done.stdout and "edge.lost" not in done.stdout
+    wait_for("the machine to expire", 30, is_forgotten, every=0.5)
+    fleet.publish(V2, *staged(1), "--wait-for", "edge.*")
+    check("edge.lost" not in fleet.publish(V3, *staged(1)).stderr, "a release names it")
+    fleet.run("consumer", "remove", "edge.lo*")
