@@ -237,7 +237,7 @@ def prepare(machine, services):
     # Both need /run/sshd, which systemd would remove when the first one exits.
     os.mkdir(machine.root + "/etc/systemd/system/ssh.service.d")
     write(machine.root + "/etc/systemd/system/ssh.service.d/keep.conf", "[Service]\nRuntimeDirectoryPreserve=yes\n")
-    machine.run(manual("chmod +x", "recipes.md"))
+    machine.run(manual("chmod +x"))
     for service in services:
         machine.run(service.prepare + "\n" + recipe(service.title, "sh"))
         if service.unit:

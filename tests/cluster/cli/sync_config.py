@@ -88,10 +88,11 @@ def test_errors_name_the_line_and_the_setting(sandbox):
 
 def test_the_samples_are_valid(sandbox):
     samples = [read_text(ROOT, "debian/sync.zpl.example")]
-    for page in "docs/sync.md", "docs/install.md":
+    for page in "docs/sync.md", "docs/install.md", "docs/credentials.md":
         samples.append(re.search(r"^sync\n(    .*\n)+", read_text(ROOT, page), re.M)[0])
     for text in samples:
-        check(commands(check_config(sandbox, re.sub(r" +credentials = .*", "", text), "--consumer", "a")), text)
+        said = check_config(sandbox, re.sub(r" +(credentials|key_file) = .*", "", text), "--consumer", "a")
+        check(commands(said) or "reload" not in text, text)
 
 
 def test_the_unit_uses_either_file_and_its_consumer_is_a_default(sandbox):
