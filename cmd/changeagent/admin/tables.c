@@ -474,6 +474,12 @@ static enum ca_code remove_release_names(struct ca *ca, const char *pattern)
     return has_removed ? CA_OK : CA_NOT_FOUND;
 }
 
+/* A script may remove NAME and then NAME.release, which the first command has already removed. */
+static bool is_release_name(const char *pattern)
+{
+    return span_ends_with(SPAN_TEXT(pattern), SPAN_TEXT(RELEASE_CONSUMER_SUFFIX));
+}
+
 /* A watcher reports again, but the position of a follower would be lost for good. */
 static int remove_matching(struct ca *ca, const struct args *args, const char *pattern)
 {
@@ -506,7 +512,7 @@ static int remove_matching(struct ca *ca, const struct args *args, const char *p
     code = remove_release_names(ca, pattern);
     if (code != CA_OK && code != CA_NOT_FOUND)
         return args_fail(ca_last_error(ca));
-    if (list.all.count > 0 || code == CA_OK)
+    if (list.all.count > 0 || code == CA_OK || is_release_name(pattern))
         return show_consumers(ca, args, pattern);
     print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);
     return EXIT_NOT_FOUND;
@@ -524,7 +530,7 @@ static int remove_consumer(struct ca *ca, const struct args *args)
     enum ca_code release_code = remove_release_names(ca, args->words[1]);
     if (release_code != CA_OK && release_code != CA_NOT_FOUND)
         return args_fail(ca_last_error(ca));
-    if (code == CA_NOT_FOUND && release_code == CA_NOT_FOUND)
+    if (code == CA_NOT_FOUND && release_code == CA_NOT_FOUND && !is_release_name(args->words[1]))
         return args_fail(&error);
     return show_changed(ca, args);
 }

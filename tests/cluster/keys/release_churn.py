@@ -57,6 +57,8 @@ def test_consumer_remove_also_removes_the_name_for_releases(sandbox: Sandbox) ->
     fleet.run("consumer", "remove", "edge.a")
     fleet.run("consumer", "remove", "edge.?")
     fleet.run("consumer", "remove", "edge.a", code=3)
+    for name in "edge.a.release", "edge.?.release":  # as scripts for earlier releases do
+        fleet.run("consumer", "remove", name)
     names = [line.split()[0] for line in consumers(fleet).splitlines()[1:]]
     check(names == ["edge.stays", "edge.stays.release"], names)
 
