@@ -115,9 +115,11 @@ def test_c_library_sends_a_large_put_once_on_the_slowest_links(sandbox: Sandbox)
     nodes = near_nodes(link, 3)
     for prefix, rtt_ms, kbit, loss in (("distant/", 1500, 2000, 0), ("narrow/", 50, 200, 0.01)):
         link.set(rtt_ms=rtt_ms, kbit=kbit, loss=loss)
-        before, source = link.counters(), random_tree(sandbox, 4, 500000)
+        before, overflow, source = link.counters(), link.overflow(), random_tree(sandbox, 4, 500000)
         execute(*link.command(CHANGEAGENT, "publish", source, prefix, "-e", endpoints_of(nodes)), code=0, timeout=300)
-        moved = (link.counters() - before).total
+        overflow = link.overflow() - overflow
+        moved = (link.counters() - before).total - overflow
+        sandbox.say("%s: %d bytes, and %d that TCP lost at the router" % (prefix, moved, overflow))
         check(moved <= OVERHEAD * 2000000, "%s: %d bytes for 2 MB" % (prefix, moved))
 
 
