@@ -91,12 +91,14 @@ def test_sync_tries_stale_nodes_one_after_the_other(sandbox: Sandbox) -> None:
         if node is not leader:
             node.kill()
     assert machine.process
-    counts, pids = [], [machine.process.pid]
+    counts, pids, begin = [], [machine.process.pid], time.monotonic()
     wait_for("it to try every node", 60, every=0.2,
              ask=lambda: counts.append(len(connections_of(pids))) or all(proxy.connections for proxy in proxies))
     time.sleep(5)
     machine.end(signal.SIGKILL)
-    check(max(counts) <= 8 and sum(proxy.connections for proxy in proxies) <= 18, counts)
+    again = (time.monotonic() - begin) // 10  # once it has tried them all, it tries one every 10 s
+    check(max(counts) <= 8, counts)
+    check(sum(proxy.connections for proxy in proxies) <= 17 + again, [proxy.connections for proxy in proxies])
 
 
 @long_only
@@ -135,12 +137,17 @@ class Trial:
         return str(state)
 
     def check_undisturbed(self, left: tool.Node, step: Callable[[], object] = lambda: None) -> None:
+        """The machine may come back, if another node is slow and the one that it left serves it again."""
+        assert self.machine.process
+        has_moved, port = False, port_of(left.places()["api"])
         for _ in range(SILENCE_S + 5):
             time.sleep(1)
             step()
             self.state()
+            ports = [each.port for each in connections_of([self.machine.process.pid])]
+            has_moved |= bool(ports) and port not in ports
         check(self.state() == "trying", self.state())
-        check(node_of(self.machine, self.nodes) is not left, "it has not moved")
+        check(has_moved or node_of(self.machine, self.nodes) is not left, "it has not moved")
 
 
 @long_only
@@ -157,8 +164,9 @@ def test_a_trial_continues_when_its_node_is_full(sandbox: Sandbox) -> None:
     node = trial.start()
     assert trial.machine.process
     trial.machine.process.send_signal(signal.SIGSTOP)
-    time.sleep(5.5)  # until its own long polls have ended
     polls = LongPolls(node.places()["api"])
+    time.sleep(5.5)  # until its own long polls have ended
+    check(polls.is_rejected(100), "the node is not full")
     trial.machine.process.send_signal(signal.SIGCONT)
     trial.check_undisturbed(node, polls.is_rejected)
 
