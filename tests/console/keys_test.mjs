@@ -151,7 +151,7 @@ export async function keys_that_differ_in_whitespace_look_different({ world, tab
   await world.write(...["a b", "a  b"].map(name => ({ key: `spaces/${name}`, data: 1 })));
   await tab.visit("keys", { search: "spaces/" });
   await tab.main.locator(".tree a").nth(1).waitFor();
-  assert.deepEqual(await tab.main.locator(".tree a").allInnerTexts(), ["spaces/a  b", "spaces/a b"]);
+  assert.deepEqual(await tab.main.locator(".tree a").allInnerTexts(), ['"spaces/a  b"', "spaces/a b"]);
 }
 
 export async function creating_and_deleting_are_conditional({ world, tab }) {
