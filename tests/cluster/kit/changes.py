@@ -4,16 +4,16 @@ import os
 
 import msgpack
 import zmq
-from kit.harness import ask, ask_until, check, context, put_map, run_tool
+from kit.harness import ask_until, check, context, put_map, run_tool
 
 
 def must_put(endpoint, body, **more):
     """Like put_map, for a put that must succeed. As a client does, it repeats a put whose outcome is unknown."""
     more = {"txid": os.urandom(16), **more}
     done = put_map(endpoint, body, **more)
-    for attempt in range(2, 7):
-        if (done or {}).get("error") == "E_OPEN":
-            done = ask(endpoint, "put", 10, body=msgpack.packb(body), **dict(more, born=done["born"], attempt=attempt))
+    if (done or {}).get("error") == "E_OPEN":
+        return ask_until(endpoint, "put", "put_done", body=msgpack.packb(body),
+                         **dict(more, born=done["born"], attempt=2))
     check(done is not None and done["verb"] == "put_done", "the put failed: %r" % done)
     return done
 
