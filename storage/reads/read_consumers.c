@@ -5,7 +5,6 @@
 #include "protocol/tables/consumer_expiry.h"
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_rejections.h"
-#include "storage/index/change_reader.h"
 
 enum { PAGE_BYTES = 1 << 20, ALIVE_ROWS = 4096 };
 
@@ -15,7 +14,6 @@ struct listing {
     const struct message_read_consumer_page *request;
     struct key_prefixes readable;
     struct consumer_expiry expiry;
-    uint64_t resumed_ts; /* of read_resumption_time(); 0: not read yet */
     struct bytes rows;
     struct message_consumer_page_read *reply;
 };
@@ -33,45 +31,13 @@ static bool is_owned(const struct consumer_row *row, struct span owner)
         consumer_set_is_rejection(row) ? consumer_rejections_client(row->name) : row->name, owner);
 }
 
-/* Returns the log time of the first change since the last restore, or of a later one if that is
- * trimmed. Returns the present time if there is none, or if it cannot be read. */
-static uint64_t read_resumption_time(const struct listing *listing)
-{
-    const struct apply_mark *at = &listing->service->writer->buffer.at;
-    SCOPED(bytes) records = {0};
-    struct change_reader reader = {.segments = listing->service->segments, .records = &records};
-    struct change_time time = {.ts = at->change_ts};
-    uint64_t id = max_u64(at->fork_id + 1, reader.segments->first_id);
-    if (at->last_id <= at->fork_id || at->is_expiry_paused ||
-        (id < at->last_id && change_reader_time(&reader, id, &time) != ERR_NONE))
-        return listing->expiry.ts;
-    return time.ts;
-}
-
-/* Apply keeps a name that has not reported since a restore, so the plain list shows it, and it can
- * be removed. A page that says who has a change omits it, so that no rollout waits for it forever.
- * The outage may have been long, so its time counts from the first change after the restore. */
-static bool has_expired(struct listing *listing, const struct consumer_row *row)
-{
-    struct consumer_expiry at = listing->expiry;
-    if (consumer_expiry_is_due(&at, row))
-        return true;
-    if (listing->request->change == 0 || row->expire_s == 0 || row->report_history == at.history)
-        return false;
-    if (listing->resumed_ts == 0)
-        listing->resumed_ts = read_resumption_time(listing);
-    struct consumer_row reprieved = *row;
-    reprieved.reprieved = max_u64(row->reprieved, listing->resumed_ts);
-    at.history = row->report_history;
-    return consumer_expiry_is_due(&at, &reprieved);
-}
-
-static bool is_listed(struct listing *listing, const struct consumer_row *row)
+static bool is_listed(const struct listing *listing, const struct consumer_row *row)
 {
     const struct message_read_consumer_page *request = listing->request;
     return span_compare(row->name, request->after) > 0 &&
            (is_owned(row, request->owner) || may_read_prefix(listing, row)) &&
-           consumer_listing_matches_row(request->pattern, row) && !has_expired(listing, row);
+           consumer_listing_matches_row(request->pattern, row) &&
+           !consumer_expiry_is_due(&listing->expiry, row);
 }
 
 /* After a restore, a consumer may be using changes that were lost, whatever its stored position is.

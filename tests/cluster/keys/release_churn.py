@@ -1,7 +1,6 @@
 """Machines with --expire come and go, as in an autoscaling group."""
 import signal
 
-from kit.backups import backup, restore_in_place
 from kit.harness import Sandbox, check, wait_for
 from kit.stages import Fleet, Machine, staged, start_fleet, version
 
@@ -61,23 +60,3 @@ def test_consumer_remove_also_removes_the_name_for_releases(sandbox: Sandbox) ->
         fleet.run("consumer", "remove", name)
     names = [line.split()[0] for line in consumers(fleet).splitlines()[1:]]
     check(names == ["edge.stays", "edge.stays.release"], names)
-
-
-def test_a_machine_that_was_lost_before_a_restore_expires_after_it(sandbox: Sandbox) -> None:
-    fleet = start_fleet(sandbox, ["edge.canary"])
-    lost = add(fleet, "edge.lost", "10s")
-    check(backup(fleet.node, sandbox.dir + "/backup")[0] == 0, "no backup")
-    lost.end(signal.SIGKILL)
-    wait_for("the name to expire", 30, lambda: "edge.lost" not in consumers(fleet), every=0.5)
-    restore_in_place(sandbox, fleet.node, sandbox.dir + "/backup")
-    check("edge.lost" in fleet.run("machines", code=None).stdout, "it had no time to report after the restore")
-    fleet.publish(version("restored"))
-    check("edge.lost" in fleet.run("machines", code=None).stdout, "it had no time to report after the change")
-
-    def is_forgotten() -> bool:
-        done = fleet.run("machines", code=None)
-        return done.returncode == 0 and "edge.canary" in done.stdout and "edge.lost" not in done.stdout
-    wait_for("the machine to expire", 30, is_forgotten, every=0.5)
-    fleet.publish(V2, *staged(1), "--wait-for", "edge.*")
-    check("edge.lost" not in fleet.publish(V3, *staged(1)).stderr, "a release names it")
-    fleet.run("consumer", "remove", "edge.lo*")
