@@ -47,7 +47,7 @@ static void close_reports(struct release *release)
     consumer_list_close(&release->consumers);
     bytes_free(release->reports);
     release->reports = NULL;
-    release->report_count = 0;
+    release->report_count = release->signed_off_count = 0;
 }
 
 /* A name that expires is renewed three times as often, so this one is about to vanish. */
@@ -99,8 +99,10 @@ enum ca_code release_read_answers(struct release *release, struct ca *ca, const 
         struct span name = SPAN_TEXT(info->name);
         if (info->prefix == NULL || strcmp(info->prefix, key) != 0 || !span_ends_with(name, suffix))
             continue;
-        if ((info->flags & RELEASE_ANSWER_SIGNED_OFF) != 0 && !is_about(info, id))
+        if ((info->flags & RELEASE_ANSWER_SIGNED_OFF) != 0 && !is_about(info, id)) {
+            release->signed_off_count++;
             continue;
+        }
         struct release_report *report = &release->reports[release->report_count++];
         span_to_string(report->name, sizeof report->name, SPAN(name.data, name.size - suffix.size));
         report->state = change != 0 ? consumer_states_of(&states, info) : ROLLOUT_BEHIND;

@@ -18,6 +18,7 @@ struct release {
     /* From release_read_reports, in the order of the consumers' names. */
     struct release_report *reports;
     size_t report_count;
+    size_t signed_off_count;        /* during another release; they have no report */
     struct consumer_list consumers; /* owns their failures */
 };
 

@@ -124,6 +124,7 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
     *facts = (struct release_facts){.now_ms = now_ms,
                                     .reports = seen->reports,
                                     .report_count = seen->report_count,
+                                    .signed_off_count = seen->signed_off_count,
                                     .reports_change = run->change,
                                     .history = seen->history,
                                     .plan = seen->has_plan ? &seen->plan : NULL,

@@ -25,6 +25,7 @@ struct release_facts {
     uint64_t now_ms;
     const struct release_report *reports; /* of all machines that are known */
     size_t report_count;
+    size_t signed_off_count; /* during another release; they have no report */
     uint64_t reports_change; /* the change for which their states were determined */
     uint64_t history;
     /* The stored one; NULL if there is none, or it is not valid. Unless it is this run's last

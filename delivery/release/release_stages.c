@@ -187,10 +187,11 @@ static void call(struct release_run *run, const struct view *view, struct releas
 
 /* ---- the survey ------------------------------------------------------------------------------ */
 
-/* Without any trial, only the word of every known machine allows a promotion. */
+/* Without any trial, only the word of every known machine allows a promotion. That includes one
+ * that signed off during an earlier trial, which may have been of the same change. */
 static bool abort_if_untested(const struct view *view, struct release_action *action)
 {
-    uint64_t unknown = 0;
+    uint64_t unknown = view->facts->signed_off_count;
     for (size_t i = 0; i < view->facts->report_count; i++) {
         const struct release_report *report = &view->facts->reports[i];
         unknown +=

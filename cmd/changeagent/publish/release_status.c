@@ -66,9 +66,10 @@ static struct losses count_losses(const struct status *status)
         enum release_standing standing =
             release_rules_standing_of(plan, &plan->members[i], reports[i]);
         bool is_trying = standing == RELEASE_MACHINE_TRYING || standing == RELEASE_MACHINE_PASSED;
-        losses.remaining += is_trying && reports[i] != NULL;
+        bool is_gone = reports[i] == NULL || reports[i]->is_silent;
+        losses.remaining += is_trying && !is_gone;
         losses.lost += standing == RELEASE_MACHINE_LEFT || standing == RELEASE_MACHINE_FAILED ||
-                       (is_trying && reports[i] == NULL);
+                       (is_trying && is_gone);
     }
     bytes_free((void *)reports);
     return losses;

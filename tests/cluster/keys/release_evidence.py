@@ -44,6 +44,23 @@ def test_a_change_that_does_not_affect_the_canary_is_tried_where_it_does(sandbox
     fleet.check_published("v1", "r1", "r4", "r5")
 
 
+def test_a_retry_does_not_promote_a_change_that_has_shut_down_its_only_machine(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, [])
+    fleet.publish(regions("r1", fra=V1, syd=V1))
+    for name in "edge.fra-a", "edge.syd-canary":
+        fleet.add(name).start("--render", RENDER, "--expire", "1h").check_reloads("v1")
+    wait_known(fleet)
+    canary, files = fleet.machines[1], regions("r2", fra=V1, syd=V2)
+    (canary.home / "holds-health-v2").touch()
+    publisher = fleet.start_publisher(files, "--stages", "*-canary,100%", "--expect", "2", "--bake", "0s")
+    canary.wait_event("holds-health", "v2")
+    canary.end(signal.SIGTERM)
+    fleet.finish(publisher, 4)
+    said = fleet.publish(files, "--stages", "1,100%", "--bake", "0s", code=4).stderr
+    check("no machine has tried the change" in said, said)
+    fleet.check_published("v1", "r1")
+
+
 def test_the_call_waits_for_a_slow_health_command(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     slow = fleet.add("edge.slow")
