@@ -56,7 +56,7 @@ class Nginx(Web):
     rejected = {"a syntax error": ("version.conf", "return", "retrun", "retrun")}
     harmful = {"an error page": ("nginx.conf", "200 ok", "500", "500"),
                "workers that exit": ("nginx.conf", "events", "worker_rlimit_nofile 2; events", "timed out")}
-    silent = {"a port in use": ("nginx.conf", "listen 80;", "listen 80; listen %d;" % TAKEN_PORT, "old workers")}
+    silent = {"a port in use": ("nginx.conf", "listen 80;", "listen 80; listen %d;" % TAKEN_PORT, "no new workers")}
 
     def files(self, version):
         return {"nginx.conf": "user www-data; pid /run/nginx.pid; error_log /var/log/nginx/error.log; events {}\n"
@@ -70,7 +70,7 @@ class HAProxy(Web):
     rejected = {"a syntax error": ("haproxy.cfg", "mode http", "mood http", "mood")}
     harmful = {"an error page": ("haproxy.cfg", "200 content-type text/plain string ok", "503", "503"),
                "the end of the process": ("haproxy.cfg", "/var/lib/haproxy", "/var/lib/missing", "connect")}
-    silent = {"a port in use": ("haproxy.cfg", ":8081", ":8081,:%d" % TAKEN_PORT, "old workers")}
+    silent = {"a port in use": ("haproxy.cfg", ":8081", ":8081,:%d" % TAKEN_PORT, "no new workers")}
 
     def files(self, version):
         return {"haproxy.cfg": "global\n chroot /var/lib/haproxy\n user haproxy\n maxconn 100\n"
