@@ -56,7 +56,7 @@ def test_a_retry_does_not_promote_a_change_that_has_shut_down_its_only_machine(s
     canary.wait_event("holds-health", "v2")
     canary.end(signal.SIGTERM)
     fleet.finish(publisher, 4)
-    said = fleet.publish(files, "--stages", "1,100%", "--bake", "0s", code=4).stderr
+    said = fleet.publish(files, "--stages", "1,100%", "--bake", "0s", code=3).stderr
     check("no machine has tried the change" in said, said)
     fleet.check_published("v1", "r1")
 
