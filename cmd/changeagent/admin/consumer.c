@@ -1,0 +1,233 @@
+/* consumer.c - the verb consumer. */
+#include "client/program/print_text.h"
+#include "cmd/changeagent/admin/print_rows.h"
+#include "cmd/changeagent/grid.h"
+#include "cmd/changeagent/point.h"
+#include "cmd/changeagent/verbs.h"
+#include "common/json_out.h"
+#include "common/text.h"
+#include "common/time_parse.h"
+#include "delivery/format/release_plan.h"
+#include "delivery/rollout/consumer_list.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+static void write_consumer(struct json_out *json, const void *list, uint32_t row)
+{
+    const struct ca_consumer_page *page = list;
+    const struct ca_consumer_info *consumer = &page->at[row];
+    json_out_begin(json, NULL, '{');
+    json_out_string(json, "name", consumer->name);
+    json_out_number(json, "position", consumer->position);
+    json_out_number(json, "lag", sub_or_zero(page->last_id, consumer->position));
+    json_out_time(json, "acked", "acked_time", consumer->acked);
+    json_out_number(json, "hold_s", consumer->hold_s);
+    if (consumer->prefix != NULL)
+        json_out_string(json, "prefix", consumer->prefix);
+    if (consumer->failure != NULL) {
+        json_out_string(json, "failure", consumer->failure);
+        json_out_number(json, "failed_at", consumer->failed_at);
+    }
+    consumer_list_write_details(json, consumer);
+    json_out_end(json, '}');
+}
+
+/* The last column is empty unless the consumer is a watcher. */
+static void add_consumer(struct grid *table, const struct ca_consumer_page *page,
+                         const struct ca_consumer_info *consumer)
+{
+    grid_text(table, consumer->name);
+    grid_number(table, consumer->position);
+    grid_number(table, sub_or_zero(page->last_id, consumer->position));
+    grid_time(table, consumer->acked);
+    if (consumer->hold_s > 0)
+        grid_time(table, consumer->acked + consumer->hold_s * 1000000000);
+    else
+        grid_text(table, "-");
+    if (consumer->prefix != NULL)
+        grid_name(table, SPAN_TEXT(consumer->prefix[0] != '\0' ? consumer->prefix : "(all keys)"));
+    if (consumer->is_rejected && consumer->failure != NULL)
+        grid_remark(table, "cannot report: %s", consumer->failure);
+    else if (consumer->is_starting)
+        grid_remark(table, "starting");
+    else if (release_plan_is_watched(consumer->prefix) &&
+             (consumer->flags & RELEASE_ANSWER_SIGNED_OFF) != 0)
+        grid_remark(table, "signed off during a release; the name will expire");
+    else if (consumer->failure != NULL && consumer->live > 0)
+        grid_remark(table, "failed at %" PRIu64 ", with the files of %" PRIu64 ": %s",
+                    consumer->failed_at, consumer->live, consumer->failure);
+    else if (consumer->failure != NULL)
+        grid_remark(table, "failed at %" PRIu64 ": %s", consumer->failed_at, consumer->failure);
+    else
+        grid_end_row(table);
+}
+
+static void print_consumers(const struct ca_consumer_page *page)
+{
+    bool has_watchers = false;
+    for (uint32_t i = 0; i < page->count; i++)
+        has_watchers |= page->at[i].prefix != NULL;
+    struct grid table = {.alignment = "lrr"};
+    grid_heading(&table, has_watchers ? "name\tposition\tlag\tseen\theld until\tprefix"
+                                      : "name\tposition\tlag\tseen\theld until");
+    for (uint32_t i = 0; i < page->count; i++)
+        add_consumer(&table, page, &page->at[i]);
+    grid_flush(&table);
+}
+
+static int show_list(const struct consumer_list *list, const struct args *args)
+{
+    if (args->output == OUTPUT_TABLE)
+        print_consumers(&list->all);
+    else
+        print_rows(&list->all, list->all.count, write_consumer, args->output, "consumers",
+                   &list->all.first_id, &list->all.last_id);
+    return EXIT_OK;
+}
+
+static int show_consumers(struct ca *ca, const struct args *args, const char *pattern)
+{
+    SCOPED(consumer_list) list = {0};
+    if (consumer_list_read(&list, ca, pattern, 0) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return show_list(&list, args);
+}
+
+/* Shows all consumers, or in a large fleet only the one that has changed. */
+static int show_changed(struct ca *ca, const struct args *args)
+{
+    SCOPED(consumer_list) list = {.enough = 10000};
+    if (consumer_list_read(&list, ca, NULL, 0) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list.all.count > list.enough ? show_consumers(ca, args, args->words[1])
+                                        : show_list(&list, args);
+}
+
+static int list_consumers(struct ca *ca, const struct args *args)
+{
+    return show_consumers(ca, args, args->word_count > 1 ? args->words[1] : NULL);
+}
+
+/* A follower reads its position only when it starts. */
+static void warn_if_running(struct ca *ca, const char *name)
+{
+    enum { RECENT_S = 30 };
+    SCOPED(consumer_list) list = {0};
+    if (consumer_list_read(&list, ca, name, 0) != CA_OK || list.all.count == 0)
+        return;
+    uint64_t recent = ca_log_time(ca) - RECENT_S * UINT64_C(1000000000);
+    if (strcmp(list.all.at[0].name, name) == 0 && list.all.at[0].acked > recent)
+        print_stderr("warning: %s has stored its position within the last %d s; if it is still "
+                     "running, it overwrites this change, so stop it first",
+                     name, RECENT_S);
+}
+
+static int set_consumer(struct ca *ca, const struct args *args)
+{
+    uint64_t hold_s = CA_UNCHANGED, position = CA_UNCHANGED;
+    if (args->position == NULL && args->for_time == NULL)
+        return args_usage(args, "--position or --for is missing");
+    if (args->for_time != NULL && strcmp(args->for_time, "0") == 0)
+        hold_s = 0;
+    else if (args->for_time != NULL && !duration_parse(args->for_time, &hold_s))
+        return args_usage(args, "--for takes whole seconds, such as 90s, 1h or 2d, not '%s'",
+                          args->for_time);
+    int exit = point_find_id(ca, args, "--position", args->position, &position);
+    if (exit != EXIT_OK)
+        return exit;
+    if (args->position != NULL)
+        warn_if_running(ca, args->words[1]);
+    if (ca_consumer_set(ca, args->words[1], position, hold_s, NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return show_changed(ca, args);
+}
+
+/* Removes the names NAME.release of the machines that match, or releases would still call them.
+ * Returns CA_NOT_FOUND if there is none. */
+static enum ca_code remove_release_names(struct ca *ca, const char *pattern)
+{
+    SCOPED(consumer_list) list = {0};
+    char names[2 * RELEASE_NAME_SIZE - 1]; /* the longest pattern */
+    bool has_removed = false;
+    if (strlen(pattern) + sizeof RELEASE_CONSUMER_SUFFIX > sizeof names)
+        return CA_NOT_FOUND;
+    snprintf(names, sizeof names, "%s" RELEASE_CONSUMER_SUFFIX, pattern);
+    enum ca_code code = consumer_list_read(&list, ca, names, 0);
+    for (uint32_t i = 0; (code == CA_OK || code == CA_NOT_FOUND) && i < list.all.count; i++) {
+        if (!release_plan_is_watched(list.all.at[i].prefix))
+            continue;
+        code = ca_consumer_remove(ca, list.all.at[i].name, NULL);
+        has_removed |= code == CA_OK;
+    }
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return code;
+    return has_removed ? CA_OK : CA_NOT_FOUND;
+}
+
+/* A script may remove NAME and then NAME.release, which the first command has already removed. */
+static bool is_release_name(const char *pattern)
+{
+    return span_ends_with(SPAN_TEXT(pattern), SPAN_TEXT(RELEASE_CONSUMER_SUFFIX));
+}
+
+/* A watcher reports again, but the position of a follower would be lost for good. */
+static int remove_matching(struct ca *ca, const struct args *args, const char *pattern)
+{
+    SCOPED(consumer_list) list = {0};
+    uint32_t removed = 0, followers = 0;
+    struct ca_error denial = {0}; /* a client also sees watchers that it does not own */
+    enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
+    for (uint32_t i = 0; code == CA_OK && i < list.all.count; i++) {
+        followers += list.all.at[i].prefix == NULL;
+        if (list.all.at[i].prefix == NULL)
+            continue;
+        code = ca_consumer_remove(ca, list.all.at[i].name, NULL);
+        removed += code == CA_OK;
+        bool is_denied =
+            code != CA_OK && strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) == 0;
+        if (is_denied)
+            denial = *ca_last_error(ca);
+        code = code == CA_NOT_FOUND || is_denied ? CA_OK : code;
+    }
+    if (removed > 0)
+        print_stderr("removed %u of %u consumers; if one of them is still running, rollouts ignore "
+                     "it until it reports again",
+                     removed, list.all.count);
+    if (followers > 0)
+        print_stderr("kept %u of the consumers, because their stored positions would be lost; to "
+                     "remove one, give its exact name",
+                     followers);
+    if (code != CA_OK || denial.code != CA_OK)
+        return args_fail(code != CA_OK ? ca_last_error(ca) : &denial);
+    code = remove_release_names(ca, pattern);
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return args_fail(ca_last_error(ca));
+    if (list.all.count > 0 || code == CA_OK || is_release_name(pattern))
+        return show_consumers(ca, args, pattern);
+    print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);
+    return EXIT_NOT_FOUND;
+}
+
+static int remove_consumer(struct ca *ca, const struct args *args)
+{
+    if (strpbrk(args->words[1], "*?") != NULL)
+        return remove_matching(ca, args, args->words[1]);
+    warn_if_running(ca, args->words[1]);
+    enum ca_code code = ca_consumer_remove(ca, args->words[1], NULL);
+    const struct ca_error error = *ca_last_error(ca);
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return args_fail(&error);
+    enum ca_code release_code = remove_release_names(ca, args->words[1]);
+    if (release_code != CA_OK && release_code != CA_NOT_FOUND)
+        return args_fail(ca_last_error(ca));
+    if (code == CA_NOT_FOUND && release_code == CA_NOT_FOUND && !is_release_name(args->words[1]))
+        return args_fail(&error);
+    return show_changed(ca, args);
+}
+
+int verb_consumer(const struct args *args)
+{
+    return args_run_table(args, list_consumers, set_consumer, remove_consumer);
+}
