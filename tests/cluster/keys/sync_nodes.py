@@ -94,7 +94,7 @@ def test_sync_tries_stale_nodes_one_after_the_other(sandbox: Sandbox) -> None:
     counts, pids, begin = [], [machine.process.pid], time.monotonic()
     wait_for("it to try every node", 60, every=0.2,
              ask=lambda: counts.append(len(connections_of(pids))) or all(proxy.connections for proxy in proxies))
-    time.sleep(5)
+    time.sleep(5)  # to see that further attempts stay away, for which there is no event
     machine.end(signal.SIGKILL)
     again = (time.monotonic() - begin) // 10  # once it has tried them all, it tries one every 10 s
     check(max(counts) <= 8, counts)
@@ -165,8 +165,7 @@ def test_a_trial_continues_when_its_node_is_full(sandbox: Sandbox) -> None:
     assert trial.machine.process
     trial.machine.process.send_signal(signal.SIGSTOP)
     polls = LongPolls(node.places()["api"])
-    time.sleep(5.5)  # until its own long polls have ended
-    check(polls.is_rejected(100), "the node is not full")
+    wait_for("the long polls of sync to end", 20, polls.has_all, every=0.1)
     trial.machine.process.send_signal(signal.SIGCONT)
     trial.check_undisturbed(node, polls.is_rejected)
 

@@ -9,6 +9,8 @@ import zmq
 from kit.commands import execute
 from kit.harness import check, context
 
+LONG_POLLS_MAX = 65536  # of a node
+
 
 class Connection(NamedTuple):
     own_port: int
@@ -36,6 +38,7 @@ class LongPolls:
     def __init__(self, endpoint: str) -> None:
         self.socket = context.socket(zmq.DEALER)
         self.socket.linger = 0
+        self.held = 0  # the long polls that have no reply yet
         self.socket.connect(endpoint)
         while not self.is_rejected(2000):
             pass
@@ -45,6 +48,7 @@ class LongPolls:
         poll = msgpack.packb({"verb": "list", "req": 1, "now": True, "tags": ["unused"], "block_ms": 60000})
         for body in [poll] * count + [msgpack.packb({"verb": "hello"})]:
             self.socket.send_multipart([b"", body])
+        self.held += count
         errors = set()
         while True:
             check(self.socket.poll(60000), "the node does not reply")
@@ -53,6 +57,11 @@ class LongPolls:
                 check(errors <= {None, "E_BUSY", "E_TIMEOUT"}, errors)
                 return "E_BUSY" in errors
             errors.add(reply.get("error"))
+            self.held -= 1
+
+    def has_all(self) -> bool:
+        """Takes those that other clients have given up. Returns True if no other client has one."""
+        return self.is_rejected(100) and self.held == LONG_POLLS_MAX
 
     def close(self) -> None:
         self.socket.close()
