@@ -242,11 +242,27 @@ def test_disks_that_hang_end_a_write_at_its_deadline(sandbox):
     check(not dump(leader), "it was written")
 
 
-def ask_until_settled(node, name):
-    """What became of a write that is aborted, unless it is done."""
-    return wait_for("the end of a write", 20, lambda: (lambda said: said if said and (
-        said["verb"] == "outcome_is" or said["outcome"] == "final") else None)(
-            ask(node.places()["api"], "outcome", 5, abort=True, **name)))
+def settle(node, names):
+    """Aborts each of these numbered writes unless it is done. Returns the numbers of those that are done."""
+    done, unsettled = [], dict(names)
+
+    def ask_all():
+        with context.socket(zmq.DEALER) as socket:  # a new one, so that no late reply is counted
+            socket.linger = 0
+            socket.connect(node.places()["api"])
+            for number, name in unsettled.items():
+                socket.send(msgpack.packb(dict(name, verb="outcome", abort=True, req=number + 1)))
+            for _ in range(len(unsettled)):
+                if not socket.poll(5000):
+                    break
+                said = msgpack.unpackb(socket.recv())
+                if said["verb"] == "outcome_is":
+                    done.append(said["req"] - 1)
+                if said["verb"] == "outcome_is" or said["outcome"] == "final":
+                    del unsettled[said["req"] - 1]
+        return not unsettled
+    wait_for("the end of %d writes" % len(names), 60, ask_all)
+    return done
 
 
 def test_of_writes_without_a_reply_the_outcome_agrees_with_the_log(sandbox):
@@ -271,15 +287,14 @@ def test_of_writes_without_a_reply_the_outcome_agrees_with_the_log(sandbox):
                 socket.recv_multipart()
     for socket in sockets:
         socket.close(linger=0)
-    done, ended = [], 0
-    for number, name in enumerate(names):
-        said = ask_until_settled(cluster.nodes[number % 3], name)
-        done += [str(number)] if said["verb"] == "outcome_is" else []
-        ended += said["verb"] != "outcome_is"
+    done, numbered = [], list(enumerate(names))
+    for first in range(0, count, 1500):
+        for turn, node in enumerate(cluster.nodes):
+            done += map(str, settle(node, numbered[first + turn:first + 1500:3]))
     for node in cluster.nodes:
         rows = wait_for("all of them", 10, lambda node=node: (lambda r: r if len(r) >= len(done) else None)(dump(node)))
         check(sorted(row["data"] for row in rows) == sorted(done), "the log of %s disagrees" % node.name)
-    sandbox.say("%d done, %d never" % (len(done), ended))
+    sandbox.say("%d done, %d never" % (len(done), count - len(done)))
 
 
 def test_money_between_accounts_is_neither_lost_nor_made(sandbox):
