@@ -3,7 +3,7 @@ import os
 
 from kit.commands import CHANGEAGENT, execute
 from kit.files import read_text, write_file, write_files
-from kit.harness import check, tool
+from kit.harness import check, tool, wait_for
 from kit.keys import node_and_model
 from kit.nodes import wait_level
 from kit.sync import Target, put_files
@@ -35,8 +35,12 @@ def test_stages_are_concatenated(sandbox):
     target = Target(sandbox, node, "live").start("--consumer", "edge.1", "--health", "true")
     target.wait_files({"a": b"1"})
     write_files(sandbox.dir + "/site", {"a": "2"})
-    said = run("publish", "site", "app/", "--stages", "edge.canary-*", "--stages", "100%", "--bake", "0",
-               "--wait", "2s", code=None)
+
+    def publish_when_ready():
+        said = run("publish", "site", "app/", "--stages", "edge.canary-*", "--stages", "100%", "--bake", "0",
+                   "--wait", "2s", code=None)
+        return "too few machines are ready" not in said and said
+    said = wait_for("the machine to answer in time", 60, publish_when_ready)
     check("edge.canary-*" in said and run("get", "app/a", "--raw") == "1", said)
 
 

@@ -37,13 +37,14 @@ def test_an_approval_after_the_canary_was_replaced_says_what_to_do(sandbox: Sand
     fleet, flags = start_fleet(sandbox, ["edge.b"]), ["--stages", "*.canary,approve,100%", "--bake", "0s"]
     for files, has_expired in (V2, False), (V3, True):
         canary = add(fleet, "edge.%d.canary" % has_expired)
-        said = fleet.publish(files, *flags, "--expire", "8h", "--wait", "5s").stderr
+        said = fleet.publish(files, *flags, "--expire", "8h").stderr
         check("within 8h," in said and "waits for release approve" in fleet.release("status").stdout, said)
         canary.end(signal.SIGTERM)
         if has_expired:
             fleet.run("consumer", "remove", canary.name)
         said = fleet.release("status").stdout
         check("cannot continue" in said and "waits for" not in said, said)
+        fleet.shorten_wait(5)
         said = fleet.release("approve", code=4).stderr
         check("publish it again" in said and (has_expired or "had tried the change has signed off" in said), said)
     fleet.check_published("v1")

@@ -153,9 +153,10 @@ def test_an_earlier_publisher_gets_around_neither_an_approval_nor_rounds(sandbox
         machine = fleet.add(name)
         machine.program = earlier
         machine.start().check_reloads("v1")
-    flags = ["--expect", "3", "--bake", "0s", "--wait", "5s"]
+    flags = ["--expect", "3", "--bake", "0s"]
     for action in "resume", "promote":
         fleet.publish(version(action), "--stages", "*.canary,approve,100%", *flags)
+        fleet.shorten_wait(5)
         fleet.program = earlier
         fleet.publish(version(action), "--stages", "100%", code=10)
         said = fleet.release(action, code=4).stderr

@@ -3,6 +3,8 @@ import json
 import signal
 from typing import Any
 
+from kit.consumers import consumer_rows
+from kit.gate import Gate
 from kit.harness import Sandbox, check, wait_for
 from kit.stages import Fleet, staged, start_fleet, version
 
@@ -80,11 +82,16 @@ def test_a_correction_is_staged_on_many_unhealthy_machines(sandbox: Sandbox) -> 
     for machine in fleet.machines:
         (machine.home / "fails-health-v1").touch()
     flags = ["--stages", "1,100%", "--bake", "0s", "--expect", "13"]
-    done = fleet.publish(V2, *flags, "--wait", "5s", "-o", "json", code=3)
-    check("--include-unhealthy" in done.stderr and "with --health" not in done.stderr, done.stderr)
-    check(done.stderr.count(" is left out: health") == 10 and "3 more machines left out: health" in done.stderr,
-          done.stderr)
-    check([row["state"] for row in result_of(done.stdout)["machines"]] == ["left_out"] * 13, done.stdout)
+    gate = Gate(fleet.endpoint, lambda: fleet.value(fleet.plan_key))  # so that the call ends after the last answer
+    publisher = fleet.start_publisher(V2, *flags, "--wait", "1s", "-o", "json", gate=gate)
+    wait_for("all answers", 60, every=0.1, ask=lambda: 13 == sum(
+        row.get("failure", "").startswith("health") for row in consumer_rows(fleet.node, pattern="*.release")))
+    gate.open()
+    said = fleet.finish(publisher, 3)
+    gate.close()
+    check("--include-unhealthy" in said and "with --health" not in said, said)
+    check(said.count(" is left out: health") == 10 and "3 more machines left out: health" in said, said)
+    check([row["state"] for row in result_of(said)["machines"]] == ["left_out"] * 13, said)
     fleet.publish(version("bad", "fails-health"), *flags, "--include-unhealthy", code=1)
     check(len(tried(fleet, "bad")) == 1, "%s have tried it" % tried(fleet, "bad"))
     fleet.publish(V2, *flags, "--include-unhealthy")
@@ -111,6 +118,7 @@ def test_the_result_names_tolerated_failures_and_the_state_after_a_revert(sandbo
     (broken.home / "fails-health-v3").touch()
     (canary.home / "holds-health-v3").touch()
     publisher = fleet.start_publisher(V3, *flags, "--tolerate", "34%")
+    canary.wait_event("holds-health", "v3")  # until then, the status may show the failure of the last release
     wait_for("the failure", 60, lambda: '"state": "failed"' in fleet.release("status", "-o", "json").stdout)
     (canary.home / "holds-health-v3").unlink()
     check("have failed, and now get this version: edge.b\n" in fleet.finish(publisher, 0), "no warning")

@@ -6,8 +6,9 @@ import subprocess
 from collections import Counter
 
 from kit.commands import CHANGEAGENT
+from kit.consumers import consumer_rows
 from kit.gateway import Gateway, call
-from kit.harness import Sandbox, check, long_only
+from kit.harness import Sandbox, check, long_only, wait_for
 from kit.keys import trim
 from kit.releases import LEVEL7, older_programs
 from kit.scripted_machines import ScriptedMachines
@@ -51,7 +52,9 @@ def test_a_large_release_is_approved_and_replaces_machines_that_go_away(sandbox:
 
     fleet.add("edge.late").start().check_reloads("v1")
     scripts.leavers = set(NAMES[::10])
-    said = fleet.finish(scripts.serve(start_release(fleet, "approve")), 0)
+    approver = start_release(fleet, "approve")  # its call cannot end before the scripts answer
+    wait_for("the new machine to answer", 60, lambda: consumer_rows(fleet.node, pattern="edge.late.release"))
+    said = fleet.finish(scripts.serve(approver), 0)
     check("500 machines have not tried" in said and len(scripts.members) == 4500, said)
     for machine in fleet.machines:
         machine.check_reloads("v1", "v2")
@@ -108,11 +111,13 @@ def test_earlier_programs_can_only_abort_a_large_release(sandbox: Sandbox) -> No
     old = fleet.add("old.a")
     old.program = earlier
     old.start().check_reloads("v1")
+    wait_for("it to watch the plan", 60, lambda: consumer_rows(fleet.node, pattern="old.a.release"))
     for action, code in ("promote", 4), ("abort", 0):
         fleet.program = CHANGEAGENT
-        publisher = fleet.start_publisher(V2, *flags("edge.*"), "--no-promote", "--wait", "4s")
+        publisher = fleet.start_publisher(V2, *flags("edge.*"), "--no-promote")
         said = fleet.finish(scripts.serve(publisher), 0)
         check("old.a is left out: its sync is too old" in said, said)
+        fleet.shorten_wait(4)
         fleet.program = earlier
         fleet.publish(version("v3"), "--stages", "1", code=10)
         fleet.release(action, code=code)

@@ -17,8 +17,8 @@ def listed(fleet: Fleet, *flags: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in fleet.release("list", "-o", "json", *flags).stdout.splitlines()]
 
 
-def hold(fleet: Fleet, name: str, *flags: str) -> str:
-    return fleet.publish(version(name), *staged(1), "--no-promote", *flags).stdout.splitlines()[-1]
+def hold(fleet: Fleet, name: str) -> str:
+    return fleet.publish(version(name), *staged(1), "--no-promote").stdout.splitlines()[-1]
 
 
 def test_a_policy_stages_a_publish_that_has_no_flags(sandbox: Sandbox) -> None:
@@ -112,7 +112,8 @@ def test_the_list_has_each_result_and_survives_a_restore_and_a_trim(sandbox: San
     check(listed(fleet) == [], "a prefix without releases")
     fleet.publish(version("v2"), *staged(1), "--message", "good")
     fleet.publish(version("bad", "fails-health"), *staged(1), code=1)
-    hold(fleet, "v3", "--expire", "3s")
+    done = fleet.publish(version("v3"), *staged(1), "--no-promote", "--expire", "3s", code=None)
+    check(done.returncode == 0 or "has expired" in done.stderr, done)  # a slow stage does not pass in time
     wait_for("the expiry", 60, lambda: fleet.value(fleet.plan_key) is None)
     hold(fleet, "v4")
     command(fleet.node, "node", "backup", saved)
@@ -142,8 +143,9 @@ def test_an_earlier_publisher_cannot_pass_an_approval(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     for name, action in ("v2", "resume"), ("v3", "promote"):
         fleet.program = CHANGEAGENT
-        done = fleet.publish(version(name), "--stages", "1,approve", "--bake", "0s", "--wait", "5s", "--wait-for", "*")
+        done = fleet.publish(version(name), "--stages", "1,approve", "--bake", "0s", "--wait-for", "*")
         check("--wait-for had no effect" in done.stderr, done.stderr)
+        fleet.shorten_wait(5)
         fleet.program = os.path.join(older_programs(LEVEL7), "changeagent")
         check("needs a newer changeagent" in fleet.release(action, code=4).stderr, "it does not say why")
         fleet.machines[0].wait_live(version("v1"))

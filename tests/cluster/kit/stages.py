@@ -5,6 +5,7 @@ reports. A version has its name in its first and its last file, so a part of a v
 """
 import json
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -162,6 +163,11 @@ class Fleet:
 
     def document(self, key: str) -> dict[str, Any]:
         return dict(json.loads(self.value(key) or "{}"))
+
+    def shorten_wait(self, seconds: int) -> None:
+        """Changes --wait in the open plan, so that only the command that must time out has a short one."""
+        plan = re.sub(r'"wait_s": \d+', '"wait_s": %d' % seconds, json.dumps(self.document(self.plan_key)))
+        self.run("put", plan, "--key", self.plan_key)
 
     def log(self, key: str) -> list[bytes]:
         """All values of the key that are still in the log."""
