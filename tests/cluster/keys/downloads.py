@@ -12,6 +12,7 @@ from kit.credentials import Pipeline, expect_denied, expect_done, patient_node, 
 from kit.harness import ask, ask_until, check, log_of, status, wait_for
 from kit.keys import Watcher, expect, node_and_model
 from kit.nodes import Paused
+from kit.stalls import excused_if, repeated_if_disturbed
 
 DEFLATE = {"encodings": ["other", "deflate"], "decoded_max": 6 << 20}
 
@@ -203,6 +204,7 @@ def test_unread_small_replies_of_one_client_leave_room_for_the_large_value_of_an
     check(reply.get("change", {}).get("data") == value, "%.200r" % reply)
 
 
+@repeated_if_disturbed
 def test_storage_drops_no_reply_while_the_api_falls_behind(sandbox):
     _, node, model = node_and_model(sandbox)
     random_values(node, model, "large/", 4)
@@ -214,10 +216,13 @@ def test_storage_drops_no_reply_while_the_api_falls_behind(sandbox):
         dealer.connect(node.places()["api"])
         dealer.send(msgpack.packb({"verb": "batch", "requests": [msgpack.packb(request) for request in requests]}))
         check(dealer.poll(30000), "there is no first reply")
+        begin = time.monotonic()
         with Paused([api]):
             time.sleep(0.7)  # storage gives up a process that is silent for a second
+        paused_s = time.monotonic() - begin
         check(expect(node, "get", key="small")["change"]["data"] == b"a", "the small value differs")
-    check("link_full" not in log_of(node), "storage has dropped a reply")
+    with excused_if(lambda: paused_s > 0.8):
+        check("link_full" not in log_of(node), "storage has dropped a reply")
 
 
 def test_a_fleet_on_one_link_gets_a_file_once(sandbox):

@@ -8,9 +8,10 @@ from kit.commands import CHANGEAGENT, command, execute
 from kit.consumers import consumer_rows, report
 from kit.files import write_file
 from kit.gateway import Gateway, ids_of
-from kit.harness import check, wait_for
+from kit.harness import check, wait_for, wait_leader
 from kit.keys import expect
 from kit.nodes import one_node, wait_level
+from kit.stalls import excused_if, repeated_if_disturbed
 
 
 def shifted(sandbox, ahead):
@@ -29,15 +30,17 @@ def reject_a_change(node):
     return str(change)
 
 
+@repeated_if_disturbed
 def test_a_follower_with_a_fast_clock_hides_no_machine(sandbox):
     leader, follower, _ = nodes = cluster_with_clocks(sandbox)
     lead(nodes, leader)
     wait_level(leader, 7)
     set_clock(follower, HOUR)
-    change = reject_a_change(leader)
-    check(len(consumer_rows(follower)) == 2, "the follower hides a name that has not expired")
-    done = run_shifted(sandbox, follower, 0, "rollout", change)
-    check(done.returncode == 1 and "edge.bad" in done.stdout, repr(done))
+    with excused_if(lambda: wait_leader(nodes, 60) is not leader):  # as the leader, it would set the time of the log
+        change = reject_a_change(leader)
+        check(len(consumer_rows(follower)) == 2, "the follower hides a name that has not expired")
+        done = run_shifted(sandbox, follower, 0, "rollout", change)
+        check(done.returncode == 1 and "edge.bad" in done.stdout, repr(done))
 
 
 def test_a_command_with_a_wrong_clock_uses_the_time_of_the_cluster(sandbox):

@@ -7,17 +7,23 @@ from kit.disks import sealed_files
 from kit.harness import ask, check, log_of, wait_for, wait_leader
 from kit.keys import expect
 from kit.nodes import one_node
+from kit.stalls import Disturbed, repeated_if_disturbed
+
+
+def drafts(node):
+    return glob.glob(os.path.join(node.data, "log", "*.index.tmp"))
 
 
 def check_reads_during_draft(node, event):
-    def drafts():
-        return glob.glob(os.path.join(node.data, "log", "*.index.tmp"))
-    wait_for("the draft of an index", 60, drafts, every=0.005)
+    """A stalled test can miss the draft. A node whose reads wait for the index fails every attempt."""
+    wait_for("the draft of an index", 60, lambda: drafts(node) or event in log_of(node), every=0.005)
     expect(node, "get", key="small")
-    check(drafts(), "a read waited until the index was written")
+    if not drafts(node):
+        raise Disturbed("no read was answered while the index was written")
     wait_for(event, 60, lambda: event in log_of(node), every=0.1)
 
 
+@repeated_if_disturbed
 def test_reads_continue_while_an_index_is_written_and_rebuilt(sandbox):
     node = one_node(sandbox)
     write(node, {"key": "small", "data": "x"})
@@ -26,6 +32,8 @@ def test_reads_continue_while_an_index_is_written_and_rebuilt(sandbox):
                       for change in range(1024)))
     for _ in range(17):
         write(node, *[{"data": bytes(1000000)}] * 4)
+        if drafts(node):
+            break
     check_reads_during_draft(node, "segment_sealed")
 
     index = sealed_files(node)[0] + ".index"

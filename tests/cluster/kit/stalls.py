@@ -1,0 +1,38 @@
+"""Repeats a test whose premise a stall has broken, where the product rightly gives up after a fixed time."""
+import contextlib
+import functools
+from collections.abc import Callable, Iterator
+
+from kit.harness import Failed, Sandbox
+
+ATTEMPTS = 3
+
+
+class Disturbed(Failed):
+    """A failure that a stall of the machine can explain."""
+
+
+@contextlib.contextmanager
+def excused_if(has_stalled: Callable[[], object]) -> Iterator[None]:
+    """A failure in the block becomes Disturbed if there is evidence of a stall."""
+    try:
+        yield
+    except Failed as failed:
+        if has_stalled():
+            raise Disturbed(str(failed)) from failed
+        raise
+
+
+def repeated_if_disturbed(test: Callable[[Sandbox], None]) -> Callable[[Sandbox], None]:
+    """The test still fails unless one attempt passes completely. Each attempt must start its own cluster."""
+    @functools.wraps(test)
+    def repeat(sandbox: Sandbox) -> None:
+        for _ in range(ATTEMPTS - 1):
+            try:
+                return test(sandbox)
+            except Disturbed as disturbed:
+                sandbox.say("repeating the test after a stall: %s" % disturbed)
+                for cluster in sandbox.clusters:
+                    cluster.kill_all()
+        return test(sandbox)
+    return repeat
