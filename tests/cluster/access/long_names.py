@@ -9,7 +9,7 @@ from kit.credentials import Node, Patient, expect_denied, expect_done, sign, sta
 from kit.files import write_file
 from kit.harness import ROOT, check, tool, wait_for, wait_leader
 from kit.node_library import NODE_LIBRARY, need_library
-from kit.nodes import feature_level, restart_node
+from kit.nodes import feature_level, restart_node, wait_level
 from kit.releases import LEVEL7, older_programs, run_older
 
 LONGEST = "edge." + "h" * 95
@@ -127,6 +127,7 @@ def test_a_long_name_waits_for_the_upgrade_of_all_nodes(sandbox):
     for node in nodes:
         upgrade(node)
         at = "--endpoints", node.keyed.api
+        run("get", "--key", "web/long", "--linearizable", *at)  # waits until this node has applied it
         for key, name in ("web/long", LONGEST), ("web/short", "short"):
             said = run("history", key, *at)
             check(name in said.split(), said)
@@ -147,7 +148,7 @@ def test_authorities_and_short_names_pass_between_releases(sandbox):
         "node": {"credentials": os.path.abspath("ca/%s.cred" % node.name)},
         "api": {"keyed_listen": api, "keyed_stream": "tcp://127.0.0.1:%d" % tool.free_ports(1)[0]}})
     node.start()
-    wait_leader([node])
+    wait_level(wait_leader([node]), 7)
     os.environ.update(CHANGEAGENT_ENDPOINTS=api, CHANGEAGENT_CREDENTIALS="ca/operator.cred")
     run("put", "1", "--key", "web/a")
     check("reporting as old.edge" in sync("old", "edge.old"), "HOST.edge does not work")

@@ -65,9 +65,9 @@ class Fleet:
         for path in "certs/%s.cred" % NAME, "host.key.cred":
             wait_for(path, 60, lambda path=path: os.path.exists(path) and read_text(path) == wanted, every=0.1)
 
-    def connects(self):
+    def connects(self, timeout="60s"):
         return execute(CHANGEAGENT, "get", "--key", "certs/%s.cred" % NAME, "--key-file", "host.key", "--credentials",
-                       "certs/%s.cred" % NAME, "--timeout", "3000").returncode == 0
+                       "certs/%s.cred" % NAME, "--timeout", timeout).returncode == 0
 
 
 def check_warnings(said, *expected):
@@ -114,6 +114,6 @@ def test_steps_that_are_published_too_early_are_warned_of(sandbox):
     check_warnings(said, LOCKED_OUT)
     check("a server still presents" in said, said)
     fleet.wait_accepted("ca2")
-    check(not fleet.connects(), "the warning was wrong")
+    check(not fleet.connects("3s"), "the warning was wrong")
     fleet.restart_server("ca2")
     check(fleet.connects(), "the new files of the server do not let the machine in again")

@@ -8,6 +8,7 @@ from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.consumers import report
 from kit.files import write_files
 from kit.harness import check, status, wait_for, wait_leader
+from kit.keys import expect
 from kit.members import make_node
 from kit.nodes import cluster_and_leader, wait_level
 from kit.releases import LEVEL, LEVEL7, older_programs, start_with
@@ -60,7 +61,7 @@ def check_dead_members(fleet, cluster, replica):
     for node in cluster.nodes:
         if node is not fleet.node:
             node.kill()
-    wait_for("the loss of the leader", 60, lambda: not status(fleet.node)["leader"])
+    wait_for("the loss of the leader", 60, lambda: (status(fleet.node) or {}).get("leader") == "")
     found = states(fleet, None)
     check((found["edge.live"], found["edge.dead"]) == ("ok", "unknown"), repr(found))
 
@@ -150,7 +151,7 @@ def test_versions_are_known_after_a_trim_and_a_restore(sandbox):
     fleet.publish(version("v2"), "--stages", "1", "--bake", "0s", "--message", "second", "--wait-for", "edge.a")
     last = machine(fleet, "edge.a")["version"]
     check(machine(fleet, "edge.old")["version"] == 2 < last, repr(listing(fleet)))
-    trim_with_noise(fleet.node, status(fleet.node)["last_id"])
+    trim_with_noise(fleet.node, expect(fleet.node, "head")["id"])
 
     def check_views():
         found = wait_state(fleet, "edge.a", "ok")

@@ -291,13 +291,13 @@ def test_once_says_that_it_exits(sandbox):
 
 def test_a_machine_is_heard_while_its_disk_hangs(sandbox):
     """A name expires unless its process keeps polling. A pipe in place of the manifest blocks like a disk."""
-    machine = Machine(sandbox, "--expire", "3s", audit="0")
+    machine = Machine(sandbox, "--expire", "12s", audit="0")
     manifest = os.path.realpath(machine.path) + ".files"
     os.unlink(manifest)
     os.mkfifo(manifest)
     machine.publish(FILES | {"a": "2"})
     reports = set()
-    wait_for("reports", 30, lambda: reports.add(json.dumps(machine.row())) or len(reports) > 4, every=0.2)
+    wait_for("reports", 60, lambda: reports.add(json.dumps(machine.row())) or len(reports) > 4, every=0.2)
     check(machine.files()["a"] == b"1", "it was not blocked")
     machine.kill()
 

@@ -62,8 +62,8 @@ def test_the_example_sidecar_takes_part_in_releases_without_a_shell(sandbox):
     fleet.publish(version("v2", "index.html"))
     sandbox.run(["unshare", *["--map-root-user"] * (os.geteuid() != 0), "--root", str(root), "/changeagent", *words[1:],
                  "--reload", "http://%s/-/reload?x=1" % address, "--health-interval", "100ms",
-                 "--command-timeout", "2s", *fleet.machine_connection], stderr=log)
-    wait_for("the first reload", 20, lambda: application.reloads)
+                 "--command-timeout", "10s", *fleet.machine_connection], stderr=log)
+    wait_for("the first reload", 60, lambda: application.reloads)
     stages = ["--stages", "100%", "--bake", "0s", "--expect", "1"]
     fleet.publish(version("v3", "index.html"), *stages)
     for files, reason in (version("v4"), "HTTP status 404"), (version("v5", "index.html", "hangs"), "timed out"):

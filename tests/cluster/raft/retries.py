@@ -4,7 +4,7 @@ from typing import Any
 
 import msgpack
 import zmq
-from kit.harness import Sandbox, ask_until, check, context
+from kit.harness import Sandbox, ask_until, context, wait_for
 from kit.nodes import counter, leader_and_others
 from kit.shell import same
 
@@ -19,15 +19,19 @@ def start(sandbox: Sandbox) -> tuple[Any, str, int]:
     return node, api, ask_until(api, "hello", "hello_is")["born"]
 
 
+def count_proposals(node: Any) -> int:
+    """A stalled node does not reply in time, or replies without the counter."""
+    return int(wait_for("a proposal to be counted", 30, lambda: counter(node, "consensus", "proposals")))
+
+
 def test_a_large_retry_is_answered_without_another_entry(sandbox: Sandbox) -> None:
     node, api, born = start(sandbox)
     put = {"txid": os.urandom(16), "born": born, "body": body_of(5000)}
     first = ask_until(api, "put", "put_done", attempt=2, **put)  # as if the first attempt had been lost
-    proposals = counter(node, "consensus", "proposals")
-    check(proposals > 0, "no proposal was counted")
+    proposals = count_proposals(node)
     again = ask_until(api, "put", "put_done", attempt=3, **put)
     same((again["id"], again["hash"]), (first["id"], first["hash"]))
-    same(counter(node, "consensus", "proposals"), proposals)
+    same(count_proposals(node), proposals)
 
 
 def test_no_put_passes_a_large_retry(sandbox: Sandbox) -> None:

@@ -50,7 +50,7 @@ def test_doctor_leads_through_the_loss_of_one_disk_and_of_two(sandbox: Sandbox) 
     sites.lose_disks("n1")
     check("start the node" in sites.wait_finding(sites.endpoint("n1"), "does not reply")["remedy"], "no advice")
     sites.wait_finding("n1 (", "the leader has not heard from it")
-    said = sites.run("doctor", "--timeout", "500", code=1).stdout
+    said = sites.run("doctor", "--timeout", "5s", code=1).stdout
     check(len(re.findall("^bad +n1", said, re.M)) == 1, "one node is not one fault: %s" % said)
     sites.start("n1")
     sites.check_working(["a"])

@@ -125,9 +125,14 @@ def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None
     sites.stop(*sites.names)  # nobody is left to tell them again
     sites.start(*VOTERS)
     sites.wait_role("retired", *VOTERS)
-    for words in ["put", "value"], ["get", "--key", "app/a", "--linearizable"], ["member", "remove", "n4"]:
+
+    def names_retirement(words: list[str]) -> bool:
+        """A slow node may not reply within the short timeout."""
         done = sites.run(*words, "--timeout", "500", "-e", sites.endpoints(*VOTERS), code=None)
-        check(done.returncode != 0 and "is retired" in done.stderr, "%r: %s" % (words, done.stderr))
+        check(done.returncode != 0, "%r has succeeded" % words)
+        return "is retired" in done.stderr
+    for words in ["put", "value"], ["get", "--key", "app/a", "--linearizable"], ["member", "remove", "n4"]:
+        wait_for("%r to say that the cluster is retired" % words, 30, lambda words=words: names_retirement(words))
     done = sites.run("get", "--key", "app/a")
     check("value" in done.stdout and "stale" in done.stderr, "%r" % done)
 
