@@ -7,19 +7,15 @@ TEST(a_file_is_read_as_far_as_the_budget_allows)
 {
     struct kit kit = kit_make();
     kit_shell("head -c 12M /dev/urandom > %s%s", kit.dir, "/a-wal");
-    int fd = open_and_evict(kit_path(&kit, "a-wal"));
-    bool is_evicted = cached_bytes(fd) == 0;
+    cache_evict(kit_path(&kit, "a-wal"));
     uint64_t budget = MiB(2);
     read_ahead_file(kit_path(&kit, "a"), "-wal", &budget);
-    wait_until_cached(fd, MiB(2));
-    CHECK(budget == 0 && (!is_evicted || cached_bytes(fd) == MiB(2)));
+    CHECK(budget == 0 && cached_bytes(CACHE_READ_AHEAD) == MiB(2));
 
     budget = MiB(20);
     read_ahead_file(kit_path(&kit, "missing"), "", &budget);
     read_ahead_file(kit_path(&kit, "a"), "-wal", &budget);
-    wait_until_cached(fd, MiB(12));
-    CHECK(budget == MiB(8));
-    close(fd);
+    CHECK(budget == MiB(8) && cached_bytes(CACHE_READ_AHEAD) == MiB(12));
     kit_drop(&kit);
 }
 

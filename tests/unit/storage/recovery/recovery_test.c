@@ -238,10 +238,9 @@ TEST(a_start_reads_the_wal_of_the_state_ahead)
 {
     struct kit kit = furnished(3);
     kit_shell("head -c 1M /dev/urandom > %s%s", kit.dir, "/state.db-wal");
-    int fd = open_and_evict(kit_path(&kit, "state.db-wal"));
+    cache_evict(kit_path(&kit, "state.db-wal"));
     expect_vote(&kit, true, 3);
-    wait_until_cached(fd, MiB(1));
-    close(fd);
+    CHECK(cached_bytes(CACHE_READ_AHEAD) == MiB(1));
     kit_drop(&kit);
 }
 

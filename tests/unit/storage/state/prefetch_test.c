@@ -31,6 +31,26 @@ static void create_state(const char *path)
     CHECK(store_commit(&state.store) == ERR_NONE && store_empty_wal(&state.store) == ERR_NONE);
 }
 
+static enum err read_part(const void *first_cold, struct state *state, uint32_t number)
+{
+    if (number >= *(const uint32_t *)first_cold)
+        wait_as_for_a_disk();
+    return ERR_NONE;
+}
+
+static bool is_needed_if_cold_from(uint32_t first_cold)
+{
+    return prefetch_is_needed(NULL, &(struct prefetch_parts){KEYS, read_part, &first_cold});
+}
+
+TEST(a_prefetch_is_needed_only_if_many_reads_wait)
+{
+    CHECK(is_needed_if_cold_from(0));
+    CHECK(is_needed_if_cold_from(KEYS / 2));
+    CHECK(!is_needed_if_cold_from(KEYS - KEYS / 16));
+    CHECK(!is_needed_if_cold_from(KEYS));
+}
+
 TEST(the_pages_of_all_keys_are_cached_afterwards)
 {
     struct kit kit = kit_make();
@@ -40,17 +60,18 @@ TEST(the_pages_of_all_keys_are_cached_afterwards)
     create_state(kit_path(&kit, "state.db"));
     CHECK(state_open(&state, kit_path(&kit, "state.db")) == ERR_NONE);
     struct prefetch_parts keys = prefetch_parts_of_keys(&names);
-    int fd = open_and_evict(state.store.path);
-    if (cached_bytes(fd) < KEYS / 2 * KiB(4))
-        CHECK(prefetch_is_needed(&state, &keys));
+    cache_evict(state.store.path);
+    CHECK(prefetch_is_needed(&state, &keys));
     prefetch_run(&state, &keys);
-    CHECK(cached_bytes(fd) >= KEYS * KiB(4));
-    CHECK(!prefetch_is_needed(&state, &keys));
+    CHECK(cached_bytes(CACHE_READ) >= KEYS * KiB(4));
+    size_t prefetched = cached_bytes(CACHE_READ);
+    for (uint32_t i = 0; i < keys.count; i++)
+        CHECK(keys.read(keys.owner, &state, i) == ERR_NONE);
+    CHECK(cached_bytes(CACHE_READ) == prefetched);
     CHECK(state_begin(&state) == ERR_NONE);
     CHECK(state_commit(&state, &(struct apply_mark){.index = 1}, 1) == ERR_NONE);
     CHECK(store_empty_wal(&state.store) == ERR_NONE); /* no reader is left */
     state_close(&state);
-    close(fd);
     kit_drop(&kit);
 }
 
@@ -78,13 +99,12 @@ TEST(a_start_reads_all_outcomes_before_it_loads_the_first)
     struct kit kit = kit_make();
     SCOPED(state) state = {0};
     create_outcomes_with_damaged_first_pack(kit_path(&kit, "state.db"));
-    int fd = open_and_evict(kit_path(&kit, "state.db"));
+    cache_evict(kit_path(&kit, "state.db"));
     apply_open(&apply, key);
     CHECK(state_load_from(kit.dir, &state, &apply) == ERR_CORRUPT);
-    CHECK(cached_bytes(fd) >= (size_t)OUTCOMES * OUTCOME_BYTES);
+    CHECK(cached_bytes(CACHE_READ) >= (size_t)OUTCOMES * OUTCOME_BYTES);
     apply_close(&apply);
     state_close(&state);
-    close(fd);
     kit_drop(&kit);
 }
 
