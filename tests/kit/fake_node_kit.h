@@ -9,8 +9,21 @@
 #include "tests/kit/fake_reads_kit.h"
 #include "tests/kit/fake_stream_kit.h"
 #include "tests/kit/fake_writes_kit.h"
+#include "tests/kit/steady_clock_kit.h"
 
 #include <stdlib.h>
+#include <sys/epoll.h>
+
+/* In place of that of libc. The library sleeps here, and the clock must keep running meanwhile. */
+int epoll_wait(int epoll, struct epoll_event *events, int count, int timeout_ms)
+{
+    if (steady_own_limit_ms == NULL || timeout_ms <= 0)
+        return epoll_pwait(epoll, events, count, timeout_ms, NULL);
+    steady_clock_read((uint64_t)timeout_ms);
+    int ready = epoll_pwait(epoll, events, count, timeout_ms, NULL);
+    steady_clock_read(0);
+    return ready;
+}
 
 static inline void reply_hello(struct fake *fake, struct message *reply)
 {
@@ -96,6 +109,7 @@ static inline bool handle_request(struct fake *fake)
 static inline void *run_fake(void *self)
 {
     struct fake *fake = self;
+    steady_clock_join();
     while (!atomic_load(&fake->stop)) {
         zmq_pollitem_t items[] = {{fake->requests, 0, ZMQ_POLLIN, 0},
                                   {fake->stream, 0, ZMQ_POLLIN, 0}};
@@ -108,6 +122,7 @@ static inline void *run_fake(void *self)
         send_all_progress(fake);
         pthread_mutex_unlock(&fake->log->lock);
     }
+    steady_clock_leave();
     zmq_close(fake->requests);
     zmq_close(fake->stream);
     return NULL;

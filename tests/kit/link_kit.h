@@ -5,6 +5,7 @@
 #include "protocol/net/link.h"
 
 #include "common/clock.h"
+#include "tests/kit/steady_clock_kit.h"
 #include "tests/kit/test.h"
 
 #include <errno.h>

@@ -1,9 +1,10 @@
-/* ready_kit.h - waits for a thread of storage to open: one that cannot never says that it is ready.
- */
+/* ready_kit.h - waits for a thread of storage to open, or to exit. */
 #ifndef TESTS_KIT_READY_KIT_H
 #define TESTS_KIT_READY_KIT_H
 
 #include "common/clock.h"
+#include "common/worker.h"
+#include "tests/kit/steady_clock_kit.h"
 
 #include <semaphore.h>
 #include <stdio.h>
@@ -12,6 +13,7 @@
 
 enum { READY_US = 30000000 };
 
+/* A thread that cannot open never says that it is ready. */
 static inline void kit_await_ready(sem_t *ready)
 {
     uint64_t until_us = clock_now_us() + READY_US;
@@ -21,6 +23,15 @@ static inline void kit_await_ready(sem_t *ready)
         fprintf(stderr, "waited in vain for a room to open\n");
         abort();
     }
+}
+
+/* Returns the exit code. The clock keeps running, because the thread may wait for a timer. */
+static inline int kit_await_end(struct worker *worker)
+{
+    steady_clock_leave();
+    int code = worker_join(worker);
+    steady_clock_join();
+    return code;
 }
 
 #endif

@@ -200,6 +200,15 @@ static inline void kit_turn(struct kit_threads *threads)
         }                                                               \
     } while (0)
 
+/* A slow disk can hold up a thread for longer than a link tolerates. The other direction needs no
+ * help, because the clock stands still while the test is held up. */
+static inline void kit_ignore_silence(void *owner)
+{
+    struct kit_threads *threads = owner;
+    threads->to_apply.neighbours[0].heard_ms = threads->loop.now_ms;
+    threads->to_state.neighbours[0].heard_ms = threads->loop.now_ms;
+}
+
 static inline void kit_start(struct kit_threads *threads)
 {
     static link_handler *const apply_handlers[MESSAGE_TYPE_MAX] = {
@@ -237,6 +246,7 @@ static inline void kit_start(struct kit_threads *threads)
     link_connect(&threads->to_apply, &threads->loop, path, &apply_options, threads);
     assert(service_path(&threads->base, LINK_FILE_STATE, path) == ERR_NONE);
     link_connect(&threads->to_state, &threads->loop, path, &state_options, threads);
+    loop_set_flush(&threads->loop, kit_ignore_silence, threads);
     threads->running = true;
     KIT_WAIT(threads, link_is_up(&threads->to_apply, 0) && link_is_up(&threads->to_state, 0));
     struct message watch = {.type = MESSAGE_WATCH};
@@ -249,7 +259,7 @@ static inline int kit_end(struct queue *queue, struct worker *worker)
     struct work_item *item = bytes_zeroed(1, sizeof *item);
     item->kind = WORK_STOP;
     queue_push_now(queue, item, 1);
-    return worker_join(worker);
+    return kit_await_end(worker);
 }
 
 /* Both threads have ended: tells recovery's findings for the next start. */
@@ -378,10 +388,10 @@ static inline const struct message_page *kit_read(struct kit_threads *threads,
         ask.read.tags.at[ask.read.tags.count++] = SPAN_TEXT(tag);
     /* On a busy machine, a page can end early because its 250 ms have passed. */
     for (int attempt = 0; attempt < 20; attempt++) {
-        uint64_t before = threads->pages, begin_ms = clock_now_ms();
+        uint64_t before = threads->pages, begin_us = clock_now_us();
         assert(link_send(&threads->to_state, 0, &ask) == ERR_NONE);
         KIT_WAIT(threads, threads->pages > before);
-        if (clock_now_ms() - begin_ms < 250)
+        if (clock_now_us() - begin_us < 250000)
             break;
     }
     threads->page.page.rows = bytes_span(&threads->page_rows);

@@ -2,6 +2,7 @@
 #ifndef TESTS_KIT_WEB_SERVER_KIT_H
 #define TESTS_KIT_WEB_SERVER_KIT_H
 
+#include "tests/kit/steady_clock_kit.h"
 #include "tests/kit/test.h"
 
 #include <arpa/inet.h>
@@ -72,14 +73,18 @@ static inline void answer_request(struct web_server *server, int fd)
         snprintf(head, sizeof head, "HTTP/1.1 200 OK\r\nContent-Length: %zu\r\n\r\n", left);
     send_text(fd, head, strlen(head));
     send_text(fd, server->body + from, cut > 0 && (size_t)cut < left ? (size_t)cut : left);
-    if (atomic_load(&server->stalls) > 0 && atomic_fetch_sub(&server->stalls, 1) > 0)
+    if (atomic_load(&server->stalls) > 0 && atomic_fetch_sub(&server->stalls, 1) > 0) {
+        steady_clock_leave();
         (void)recv(fd, request, sizeof request, 0); /* until the client has had enough */
+        steady_clock_join();
+    }
 }
 
 static inline void *run_web_server(void *self)
 {
     struct web_server *server = self;
     struct pollfd ready = {.fd = server->listener, .events = POLLIN};
+    steady_clock_join();
     while (!atomic_load(&server->stop)) {
         if (poll(&ready, 1, 10) <= 0)
             continue;
@@ -87,6 +92,7 @@ static inline void *run_web_server(void *self)
         answer_request(server, fd);
         close(fd);
     }
+    steady_clock_leave();
     return NULL;
 }
 

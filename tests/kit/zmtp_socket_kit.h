@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "protocol/zmtp/zmtp_frame.h"
+#include "tests/kit/steady_clock_kit.h"
 #include "tests/kit/test.h"
 
 #include <sodium.h>

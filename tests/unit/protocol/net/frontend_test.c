@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "protocol/wire.h"
+#include "tests/kit/steady_clock_kit.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>
@@ -242,6 +243,28 @@ static bool is_following(struct fixture *fixture, void *socket, uint32_t ms)
     return heard;
 }
 
+/* Publishes events with this body for a while. Earlier events may still be on their way. */
+static bool hears_new_events(struct fixture *fixture, void *socket, int body)
+{
+    uint8_t sent = (uint8_t)body, received;
+    for (uint64_t end_ms = clock_now_ms() + 300; clock_now_ms() < end_ms;) {
+        frontend_publish(&fixture->frontend, SPAN("a", 1), SPAN(&sent, 1));
+        loop_turn(&fixture->loop, 5);
+        while (zmq_recv(socket, &received, 1, ZMQ_DONTWAIT) == 1)
+            if (received == sent)
+                return true;
+    }
+    return false;
+}
+
+static void *watch_disconnects(struct fixture *fixture, void *socket, int number)
+{
+    char endpoint[32];
+    snprintf(endpoint, sizeof endpoint, "inproc://monitor-%d", number);
+    CHECK(zmq_socket_monitor(socket, endpoint, ZMQ_EVENT_DISCONNECTED) == 0);
+    return call(ZMQ_PAIR, endpoint, fixture, NULL);
+}
+
 TEST(who_may_not_follow_any_more_is_cut_off)
 {
     struct fixture *fixture = fixture_open();
@@ -255,14 +278,17 @@ TEST(who_may_not_follow_any_more_is_cut_off)
         frontend_check_keys(&fixture->frontend);
         CHECK(is_following(fixture, removed, 5000)); /* nothing has changed */
         struct keys known = fixture->known;
+        uint64_t disconnected_ms = fixture->frontend.disconnected_ms;
+        void *monitor = watch_disconnects(fixture, removed, round);
         fixture->known = fixture->unknown;
         frontend_check_keys(&fixture->frontend);
         uint64_t until_ms = clock_now_ms() + 1100;
         while (round > 0 && clock_now_ms() < until_ms)
             loop_turn(&fixture->loop, 5);
-        while (hears(fixture, removed, 20))
-            continue;
-        CHECK(!is_following(fixture, removed, 300));
+        CHECK(fixture->frontend.disconnected_ms > disconnected_ms);
+        CHECK(hears(fixture, monitor, 20000)); /* libzmq disconnects in the background */
+        CHECK(zmq_socket_monitor(removed, NULL, 0) == 0 && zmq_close(monitor) == 0);
+        CHECK(!hears_new_events(fixture, removed, 'A' + round));
         CHECK(is_following(fixture, other, 5000) && is_following(fixture, plain, 5000));
         fixture->known = known;
         /* libzmq closes a refused connection only when the time for its handshake, 5 s, is over. */

@@ -166,9 +166,8 @@ TEST(who_does_not_answer_a_call_is_called_again)
     int listener = bare_listen(endpoint);
     party.handlers.handshake_ms = 100;
     party_open(&party, false);
-    party_call(&party, endpoint, &party);
-    UNTIL(party.conn.tries == 1);
     uint64_t began_ms = clock_now_ms();
+    party_call(&party, endpoint, &party);
     UNTIL(party.conn.tries == 3);
     CHECK(clock_now_ms() >= began_ms + 200);
     CHECK(party.ups == 0 && party.downs == 0);

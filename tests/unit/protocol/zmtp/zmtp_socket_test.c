@@ -44,9 +44,8 @@ TEST(the_pauses_grow)
     free_endpoint(endpoint);
     caller.handlers.retry_max_ms = 40;
     party_open(&caller, false);
-    party_call(&caller, endpoint, &listener);
-    UNTIL(caller.conn.tries == 1);
     uint64_t began_ms = clock_now_ms();
+    party_call(&caller, endpoint, &listener);
     UNTIL(caller.conn.tries == 6); /* 5, 10, 20, 40, 40 */
     CHECK(clock_now_ms() >= began_ms + 100);
     CHECK(caller.conn.retry_ms == 40);

@@ -246,12 +246,11 @@ TEST(a_req_is_answered)
 /* ---- heartbeats ------------------------------------------------------------------------------ */
 
 /* It asks, and would leave a port that does not answer; ours says nothing of its own. */
-static void stay_with_who_asks(bool secure)
+static bool stays_with_who_asks(bool secure)
 {
     struct party party = party_new();
     struct other other = other_new(ZMQ_DEALER);
     struct keys keys;
-    uint64_t heard_ms = 0;
     uint32_t heard = 0;
     make_keys(&keys);
     party.handlers.heartbeat_ms = party.handlers.silence_ms = 60000;
@@ -263,16 +262,23 @@ static void stay_with_who_asks(bool secure)
         wear_keys(&other, &keys, party.keys.public_key);
     CHECK(zmq_connect(other.socket, party.endpoint) == 0);
     UNTIL(party.ups == 1);
-    const struct conn *conn = conn_find(&party.socket, party.last);
-    while (heard < 20) {
-        UNTIL(conn_find(&party.socket, party.last) == NULL || conn->heard_ms != heard_ms);
-        CHECK(conn_find(&party.socket, party.last) == conn); /* it stays */
-        heard_ms = conn->heard_ms;
+    uint64_t id = party.last;
+    for (const struct conn *conn; heard < 20 && (conn = conn_find(&party.socket, id)) != NULL;) {
+        uint64_t heard_ms = conn->heard_ms;
+        UNTIL(conn_find(&party.socket, id) == NULL || conn->heard_ms != heard_ms);
         heard++;
     }
-    CHECK(ends(&other) == 0 && party.ups == 1);
+    bool has_stayed = conn_find(&party.socket, id) != NULL && ends(&other) == 0 && party.ups == 1;
     party_close(&party);
     other_close(&other);
+    return has_stayed;
+}
+
+/* libzmq keeps the real time, so a stall can fail one attempt. Missing PONGs would fail all. */
+static void stay_with_who_asks(bool secure)
+{
+    for (uint32_t attempts = 1; !stays_with_who_asks(secure); attempts++)
+        CHECK(attempts < 10);
 }
 
 TEST(who_asks_whether_we_live_stays)

@@ -12,7 +12,8 @@
 
 #include <sys/stat.h>
 
-enum { FOUND_MS = 10000 }; /* a pass takes about a second */
+/* A pass takes about a second, but a slice that the machine delays is followed by a long pause. */
+enum { FOUND_MS = SCRUB_PASS_PAUSE_MS * 3 / 4 };
 
 static bool flip_beside(const char *path, const char *suffix, const char *text)
 {
@@ -126,7 +127,7 @@ TEST(a_file_without_a_header_is_given_as_a_whole)
 static void wait_for_the_end(struct kit_threads *threads)
 {
     kit_turn(threads); /* what was said last leaves */
-    CHECK(worker_join(&threads->state_thread) == EXIT_STORAGE);
+    CHECK(kit_await_end(&threads->state_thread) == EXIT_STORAGE);
     CHECK(kit_end(&threads->queues.apply, &threads->apply_thread) == 0);
     kit_shut(threads);
 }
@@ -256,15 +257,23 @@ static void expect_made_anew(struct kit_threads *threads, struct log_kit *kit, c
     CHECK(can_read(threads, 1234));
 }
 
+/* Storage expects to be the only writer of its files, and would exit if it met a lock. */
+static int wait_for_locks(sqlite3 *db, const char **error, const void *api)
+{
+    return sqlite3_busy_timeout(db, 60000);
+}
+
 TEST(a_damaged_state_is_made_anew_by_the_next_start)
 {
     struct kit_threads threads;
     struct log_kit kit;
     char path[160];
+    CHECK(sqlite3_auto_extension((void (*)(void))wait_for_locks) == SQLITE_OK);
     open_filled_node(&threads, &kit);
     snprintf(path, sizeof path, "%s/state.db", threads.directory);
     KIT_WAIT(&threads, threads.durable == kit.last);
     spoil_state(path); /* while it is in use */
+    sqlite3_reset_auto_extension();
     wait_for_the_end(&threads);
     expect_made_anew(&threads, &kit, path);
     kit_stop(&threads);

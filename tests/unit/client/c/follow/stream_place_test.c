@@ -3,8 +3,6 @@
 
 #include "tests/kit/client_kit.h"
 
-#include <poll.h>
-
 enum { CHANGES = 5 };
 
 static struct stage *stage;
@@ -85,7 +83,7 @@ TEST(a_slow_program_stores_its_position_within_a_page)
     struct ca_follow *follow = consume(0);
     CHECK(next_is(follow, 1));
     for (uint64_t id = 2; id <= 3; id++) {
-        (void)poll(NULL, 0, 1050); /* the work on a change */
+        steady_clock_sleep(1050); /* the work on a change */
         CHECK(next_is(follow, id));
         CHECK(stage->nodes[0].consumers.count == 1);
         CHECK(stage->nodes[0].consumers.at[0].position == id - 1);
@@ -99,9 +97,9 @@ TEST(a_change_waits_only_once_for_a_position_that_cannot_be_stored)
     struct ca_follow *follow = consume(0);
     CHECK(next_is(follow, 1));
     atomic_store(&stage->nodes[0].refuse, ERR_NO_LEADER);
-    (void)poll(NULL, 0, 1050); /* a program that looks for a change about once a second */
+    steady_clock_sleep(1050); /* a program that looks for a change about once a second */
     CHECK(ca_follow_next(follow, 0, &row) == CA_AGAIN);
-    (void)poll(NULL, 0, 1050);
+    steady_clock_sleep(1050);
     CHECK(ca_follow_next(follow, 0, &row) == CA_OK && row->id == 2);
     atomic_store(&stage->nodes[0].refuse, 0);
     ca_follow_close(follow);
