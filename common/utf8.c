@@ -23,6 +23,8 @@ size_t utf8_first_size(struct span text)
 
 bool utf8_is_valid(struct span text)
 {
+    if (text.size == 0) /* its data may be NULL, to which C allows no offset */
+        return true;
     const uint8_t *at = text.data, *end = at + text.size;
     while (at < end) {
         if (end - at >= 8 && (load_u64(at) & 0x8080808080808080u) == 0) {
