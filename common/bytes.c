@@ -41,7 +41,7 @@ void bytes_drop(struct bytes *bytes, size_t *sent)
 
 uint8_t *bytes_reserve(struct bytes *bytes, size_t more)
 {
-    if (bytes->capacity - bytes->size < more) {
+    if (bytes->capacity - bytes->size < more || bytes->data == NULL) {
         size_t capacity =
             bytes->capacity * 2 > bytes->size + more ? bytes->capacity * 2 : bytes->size + more;
         if (capacity < 256)

@@ -46,6 +46,12 @@ TEST(each_byte_that_waits_is_moved_once)
     }
 }
 
+TEST(reserving_nothing_does_not_look_like_a_failure)
+{
+    SCOPED(bytes) bytes = {.soft = true};
+    CHECK(bytes_reserve(&bytes, 0) != NULL && !bytes.failed && bytes.size == 0);
+}
+
 TEST(little_room_is_kept)
 {
     SCOPED(bytes) bytes = {0};
