@@ -54,7 +54,7 @@ static void add_consumer(struct grid *table, const struct ca_consumer_page *page
         grid_remark(table, "starting");
     else if (release_plan_is_watched(consumer->prefix) &&
              (consumer->flags & RELEASE_ANSWER_SIGNED_OFF) != 0)
-        grid_remark(table, "signed off during a release; the name will expire");
+        grid_remark(table, "signed off during a release");
     else if (consumer->failure != NULL && consumer->live > 0)
         grid_remark(table, "failed at %" PRIu64 ", with the files of %" PRIu64 ": %s",
                     consumer->failed_at, consumer->live, consumer->failure);

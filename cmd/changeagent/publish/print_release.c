@@ -101,7 +101,8 @@ static int print_end(const struct prefix_command *command, const struct release_
     if (plan->cause == RELEASE_CAUSE_UNTESTED)
         print_stderr("release: repair the machines that are left out, upgrade sync on those with "
                      "an older version, or remove machines that no longer exist with changeagent "
-                     "consumer remove NAME");
+                     "consumer remove NAME; changeagent consumer list also shows those that have "
+                     "signed off");
     if (command->args->output != OUTPUT_TABLE)
         print_json_result(target, plan, findings);
     else if (plan->state == RELEASE_PROMOTED)
