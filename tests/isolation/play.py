@@ -31,6 +31,12 @@ PAGE_S = 0.2  # a gateway ends a page after this time, and a node a little later
 CONTROLS = ("list", "scan", "consumers", "rules", "validators", "checkpoints", "holders", "clients")
 
 
+def wait_for_message(stream, what, is_wanted):
+    deadline = time.monotonic() + PATIENCE_S
+    while len(frames := stream.recv_multipart()) != 2 or not is_wanted(msgpack.unpackb(frames[1])):
+        check(time.monotonic() < deadline, "the operator's stream does not show " + what)
+
+
 class Play:
     def __init__(self, seed):
         self.seed, self.chance = seed, random.Random(seed)
@@ -293,12 +299,14 @@ class Play:
 
     def check_live_stream(self, streams):
         """When the operator has received B's last change, A has received whatever was sent to it."""
+        controls = [world.subscribe("operator") for world in self.worlds]
+        for own, control in zip(streams, controls):
+            own.poll(0)  # after a reconnection, a socket repeats its subscriptions only when it is used
+            wait_for_message(control, "the subscription", lambda _: True)
         self.neighbors_write()
         received = []
-        for world, (own, operator) in zip(self.worlds, streams):
-            while (frames := operator.recv_multipart())[1:] == [] or \
-                    msgpack.unpackb(frames[1]).get("id") != world.last_id:
-                pass
+        for world, own, control in zip(self.worlds, streams, controls):
+            wait_for_message(control, "B's change", lambda message, world=world: message.get("id") == world.last_id)
             received.append([])
             while own.poll(0):
                 received[-1] += [msgpack.unpackb(frame) for frame in own.recv_multipart()[1:]]
@@ -309,7 +317,7 @@ class Play:
         self.worlds = [World(sandbox, credentials, name) for name in ("left", "right")]
         self.neighbors = [Neighbor(world, self.chance.getrandbits(64)) for world in self.worlds]
         self.accesses = [[kind(world) for world in self.worlds] for kind in (Certificate, Token, TenantGateway)]
-        streams = [(world.subscribe("south"), world.subscribe("operator")) for world in self.worlds]
+        streams = [world.subscribe("south") for world in self.worlds]
         self.play_round(Neighbor.change_tables)
         for world in self.worlds if self.seed % 2 == 1 else ():
             world.fill_segment()  # so that the trim also deletes the index
