@@ -164,7 +164,7 @@ class Story:
             check(kind == "silent" or answers[0] - good - {"v3 ok"}, "the fault did no harm: %s" % answers)
             check("reverted and healthy: " + self.canary in said, "publish does not report the revert:\n" + said)
         blamed = dict(re.findall(r"release: (\S+) failed: (.*)", said))
-        check(list(blamed) == [self.canary] and fault[3] in blamed[self.canary],
+        check(list(blamed) == [self.canary] and re.search(fault[3], blamed[self.canary]),
               "publish does not blame the canary for %r:\n%s" % (fault[3], said))
 
     def a_rollback_takes_effect(self, version):

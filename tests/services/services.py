@@ -31,8 +31,8 @@ class Service:
     """`files(version)` is a good configuration, with which `ask` returns "VERSION ok". The "ok" comes from a part that
     is the same in all versions.
 
-    A fault is (file, old text, new text, words that publish must print). The check finds those of `rejected`. Users
-    notice those of `harmful`. With those of `silent`, `systemctl reload` succeeds although the service does not
+    A fault is (file, old text, new text, a pattern that publish must print). The check finds those of `rejected`.
+    Users notice those of `harmful`. With those of `silent`, `systemctl reload` succeeds although the service does not
     accept the version."""
     title = name = unit = None
     prepare = ""  # what the test's machines need besides the recipe
@@ -69,7 +69,9 @@ class HAProxy(Web):
     title, name, unit, port = "HAProxy", "haproxy", "haproxy", 8081
     rejected = {"a syntax error": ("haproxy.cfg", "mode http", "mood http", "mood")}
     harmful = {"an error page": ("haproxy.cfg", "200 content-type text/plain string ok", "503", "503"),
-               "the end of the process": ("haproxy.cfg", "/var/lib/haproxy", "/var/lib/missing", "connect")}
+               # The health command fails if reload-workers has seen one of systemd's short-lived restarts.
+               "the end of the process": ("haproxy.cfg", "/var/lib/haproxy", "/var/lib/missing",
+                                          "no new workers|connect")}
     silent = {"a port in use": ("haproxy.cfg", ":8081", ":8081,:%d" % TAKEN_PORT, "no new workers")}
 
     def files(self, version):
@@ -203,7 +205,7 @@ class Sudo(Service):
     title, name, pause_s = "sudo", "sudo", 1
     prepare = "useradd -m bob; for n in 1 2 3 4; do echo VERSION=v$n >/etc/sudo-v$n; done"
     rejected = {"a syntax error": ("admins", "NOPASSWD:", "NOPASSWD", "syntax error"),
-                "a file that sudo would skip": ("more.conf", "", "bob ALL = ALL\n", "skips more.conf")}
+                "a file that sudo would skip": ("more.conf", "", "bob ALL = ALL\n", r"skips more\.conf")}
     harmful = {"a lockout": ("admins", "NOPASSWD:", "", "password"),
                "a fatal error in each call": ("admins", "User_", "Defaults log_output, iolog_dir=/proc/none\nUser_",
                                               "/proc/none")}
