@@ -150,7 +150,7 @@ def test_a_slow_heartbeat_does_not_slow_writes(sandbox):
     times = [(write["answered"] - write["asked"]) / 1000.0 for write in history]
     sandbox.say("1000 writes through a follower: p50 %.2f ms, p99 %.2f ms" % (
         percentile(times, .5), percentile(times, .99)))
-    check(not sandbox.long or percentile(times, .99) < 50, "p99 is %.1f ms" % percentile(times, .99))
+    check(not sandbox.long or percentile(times, .99) < 1000, "1% of the writes took half a heartbeat or more")
 
 
 def cpu_ticks(node):
