@@ -8,7 +8,7 @@ from kit.clocks import HOUR, cluster_with_clocks, set_clock
 from kit.commands import CHANGEAGENT, command, execute
 from kit.consul import Consul
 from kit.credentials import Key
-from kit.disks import Filler, flip, node_on_small_disk, sealed_files
+from kit.disks import Filler, flip_in_first_put, node_on_small_disk, sealed_files
 from kit.gateway import Gateway
 from kit.harness import (Failed, Sandbox, check, long_only, put_map, put_until_done, run_tool, tool, wait_for,
                          wait_leader)
@@ -197,7 +197,7 @@ def test_the_doctor_finds_what_takes_long_to_plant(sandbox):
     other = restored(sandbox, sandbox.clusters[0], backup)
     must_find(apis([node, other]), [("cluster", "2 different histories")])
     path = sealed_files(node)[0]
-    flip(path, os.path.getsize(path) // 2 + 1234)
+    flip_in_first_put(path)
     run_tool(node, "list", "--all", "--headers-only")  # an idle node would need minutes to get there by itself
     must_find(apis([node]), [("n1", "found corrupt data on its disk")], seconds=60)
 

@@ -27,6 +27,11 @@ def flip(path, offset):
         file.write(bytes([byte ^ 4]))
 
 
+def flip_in_first_put(path):
+    """For a segment that put_large() has filled. A later entry may be a retry, which no query reads."""
+    flip(path, 2001234)
+
+
 def wait_mended(node, path, seconds=30):
     wait_for("%s of %s to be mended" % (os.path.basename(path), node.name), seconds,
              lambda: os.path.exists(path + ".damaged") and

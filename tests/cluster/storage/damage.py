@@ -1,7 +1,7 @@
 """One bit of what is stored is another: found, never shown, mended from the others."""
 import os
 
-from kit.disks import flip, sealed_files, wait_mended
+from kit.disks import flip, flip_in_first_put, sealed_files, wait_mended
 from kit.harness import ask, ask_until, check, log_of, put_map, put_until_done, status, wait_for, wait_leader
 from kit.retention import put_large
 
@@ -29,7 +29,7 @@ def test_a_damaged_sealed_file_is_mended_from_the_others(sandbox):
     followers = [node for node in cluster.nodes if node is not leader]
     for node in [leader] + sandbox.times([], followers):
         path = sealed_files(node)[0]
-        flip(path, os.path.getsize(path) // 2 + 1234)
+        flip_in_first_put(path)
         seen = read_all(node)  # while it is damaged: by name, or right
         check(seen in (good, "E_CORRUPT"), "%s showed something else" % node.name)
         wait_mended(node, path)
