@@ -1,10 +1,11 @@
 """A year without faults and with a constant amount of live data, in which a node must not grow."""
+import glob
 import os
 import re
 
 import checks
 from kit.files import read_bytes, text_of
-from kit.harness import check
+from kit.harness import check, wait_for
 from model import Change
 from world import Node
 from year import Plan, Year
@@ -31,6 +32,14 @@ def state_bytes(node: Node) -> int:
     return size
 
 
+def wait_idle(node: Node) -> None:
+    """Storage removes forgotten rows only with spare processor time, of which a real week has enough."""
+    def is_idle() -> bool:
+        return not any(") R " in text_of(path) for path in glob.glob(threads))
+    threads = "/proc/%d/task/*/stat" % node.processes()["storage"]["pid"]
+    wait_for("storage to finish its background work", 600, lambda: all(is_idle() for _ in range(3)), every=0.1)
+
+
 def live_one_week(year: Year) -> None:
     """Replaces 2000 keys with others, each with two new tags."""
     year.world.pass_days(7)
@@ -49,6 +58,7 @@ def play(year: Year) -> None:
     node, sizes = year.world.nodes[0], {}
     for _ in range(52):
         live_one_week(year)
+        wait_idle(node)
         memory = memory_bytes(node)
         for name, size in {"state.db": state_bytes(node), "memory": sum(memory.values()), **memory}.items():
             sizes.setdefault(name, []).append(size)
