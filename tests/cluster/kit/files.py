@@ -7,7 +7,7 @@ def text_of(path):
     try:
         with open(path, errors="replace") as file:
             return file.read()
-    except FileNotFoundError:
+    except (FileNotFoundError, ProcessLookupError):  # the latter for a file in /proc
         return ""
 
 
