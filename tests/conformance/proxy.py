@@ -10,7 +10,8 @@ A fault is a map with what it meets and what it does:
   prefix  only requests for this prefix of keys
   topic   only topics of the stream that begin with this
   do      drop; delay (ms); duplicate (after ms); garble (no msgpack any more); set (fields, and ms); refuse (fields
-          of `failed`, without asking the node); cut (the connections of that node end); kill (the node)
+          of `failed`, without asking the node); cut (the connections of that node end); kill (the node); hold (until
+          the first request of the next write has reached any proxy)
 
 Requests, replies and the stream pass as whole messages. To cut a connection inside of one, Relay passes bytes."""
 import heapq
@@ -25,6 +26,7 @@ import msgpack
 import zmq
 
 context = zmq.Context()
+HELD_POLL_MS = 10
 
 
 VERB = re.compile(rb"(?:[\x80-\x8f]|\xde..)\xa4verb[\xa0-\xbf]", re.S)
@@ -74,6 +76,9 @@ class Faults:
         with self._lock:
             return [(node, fields) for verb_sent, node, fields in self.requests if verb_sent == verb]
 
+    def count_writes(self):
+        return len({put["txid"] for _, put in self.sent("put")})
+
 
 class Proxy:
     """Before one node: a ROUTER and an XPUB for the clients, a DEALER and an XSUB to the node."""
@@ -83,6 +88,7 @@ class Proxy:
         self.api, self.stream = ("tcp://127.0.0.1:%d" % port for port in ports)
         self._node_api, self._node_stream = node_api, node_stream
         self._late, self._order = [], itertools.count()
+        self._held = []  # (number of writes so far, where, frames)
         self._knows_batch = False  # then the requests of a batch pass singly, and each meets its own faults
         self.start()
 
@@ -134,13 +140,15 @@ class Proxy:
         self._open()
         while True:
             wait = max(0, self._late[0][0] - time.monotonic()) * 1000 if self._late else None
-            ready = dict(self._poller.poll(wait))
+            ready = dict(self._poller.poll(HELD_POLL_MS if self._held else wait))
             if self._end in ready:
                 break
+            self._deliver_held()
             while self._late and self._late[0][0] <= time.monotonic():
                 self._deliver(*heapq.heappop(self._late)[2:])
             if not self._pass_all(ready):
                 self._late.clear()
+                self._held.clear()
                 self._close()
                 self._open()
         self._close()
@@ -168,6 +176,10 @@ class Proxy:
 
     def _deliver_late(self, where, frames, ms):
         heapq.heappush(self._late, (time.monotonic() + ms / 1000, next(self._order), where, frames))
+
+    def _deliver_held(self):
+        while self._held and self._held[0][0] != self.faults.count_writes():
+            self._deliver(*self._held.pop(0)[1:])
 
     def _pass(self, source, where):
         return self._pass_message(source.recv_multipart(), where)
@@ -202,6 +214,8 @@ class Proxy:
             self._deliver_late(where, frames, rule.get("ms", 0))
         if what == "duplicate":
             self._deliver(where, frames)
+        elif what == "hold":
+            self._held.append((self.faults.count_writes(), where, frames))
         elif what == "garble":
             self._deliver(where, frames[:-1] + [b"\xc1" + frames[-1][:9]])
         elif what == "refuse":
