@@ -205,10 +205,13 @@ TEST(who_cannot_be_reached_is_named_with_the_reason)
     struct ca_head head;
     struct ca *ca;
     CHECK(ca_open(endpoints, 2, &options, &ca) == CA_OK);
-    CHECK(ca_head(ca, &head) == CA_TIMEOUT);
-    const struct ca_error *error = ca_last_error(ca);
-    CHECK(strstr(error->detail, "tcp://127.0.0.1:1: Connection refused") != NULL);
-    CHECK(strstr(error->detail, "tcp://no..host:7600: unknown host") != NULL);
+    bool has_both = false;
+    for (int attempt = 0; !has_both; attempt++) { /* the lookup runs in another thread */
+        CHECK(attempt < 100 && ca_head(ca, &head) == CA_TIMEOUT);
+        const char *detail = ca_last_error(ca)->detail;
+        has_both = strstr(detail, "tcp://127.0.0.1:1: Connection refused") != NULL &&
+                   strstr(detail, "tcp://no..host:7600: unknown host") != NULL;
+    }
     ca_close(ca);
 }
 
