@@ -303,8 +303,8 @@ TEST(a_stranger_is_not_let_in_and_does_not_fill_the_log)
     before = begin_log(&log);
     for (uint32_t slot = 0; slot < PEER_LINK_PEERS_MAX; slot++) /* so that it goes faster */
         set_peer(&unknown, slot, &there);
-    for (uint32_t count = 0; count <= 205; count++) /* an emulated processor needs minutes */
-        UNTIL(&unknown, &there, there.link.zap.refused > count);
+    for (uint32_t count = 0; count <= 205; count++) /* so long that `here` must keep answering */
+        UNTIL(&unknown, &there, (loop_turn(&here.loop, 0), there.link.zap.refused > count));
     uint32_t lines = end_log(log, before, "connection_refused");
     CHECK(lines == (there.link.zap.refused + 99) / 100);
     for (uint32_t slot = 0; slot < PEER_LINK_PEERS_MAX; slot++)
