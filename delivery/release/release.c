@@ -71,7 +71,11 @@ static void take_answers(struct release_report *report, const struct ca_consumer
     report->answers = info->flags & ~(uint64_t)(RELEASE_ANSWER_CHECKING - 1);
     report->answers &= ~(uint64_t)RELEASE_ANSWER_SIGNED_OFF;
     report->detail = rest[0] == ' ' ? rest + 1 : NULL;
-    if ((report->answers & RELEASE_ANSWER_GONE) != 0)
+    /* A failed trial is final, even if the machine has stopped and cannot answer a later plan. */
+    if ((report->answers & RELEASE_ANSWER_SWITCHING) != 0 && info->failure != NULL &&
+        !info->is_rejected)
+        report->state = ROLLOUT_FAILED;
+    if ((report->answers & RELEASE_ANSWER_GONE) != 0 || report->state == ROLLOUT_FAILED)
         report->failure = info->failure;
 }
 

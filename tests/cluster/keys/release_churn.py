@@ -50,6 +50,21 @@ def test_an_approval_after_the_canary_was_replaced_says_what_to_do(sandbox: Sand
     fleet.check_published("v1")
 
 
+def test_an_approval_reports_a_canary_that_has_failed_and_stopped_meanwhile(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.b"])
+    for name, number in ("v2", signal.SIGTERM), ("v3", signal.SIGKILL):
+        canary = add(fleet, "edge.%s.canary" % name)
+        fleet.publish(version(name), "--stages", canary.name + ",approve,100%", "--bake", "0s")
+        (canary.home / ("fails-health-" + name)).touch()
+        wait_for("the failure to be stored", 60, lambda: "cannot continue" in fleet.release("status").stdout)
+        canary.end(number)
+        fleet.shorten_wait(5)
+        said = fleet.release("approve", code=1).stderr
+        check("%s: health: the health of %s has failed" % (canary.name, name) in said, said)
+        fleet.run("consumer", "remove", canary.name)
+    fleet.check_published("v1")
+
+
 def test_consumer_remove_also_removes_the_name_for_releases(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, [])
     for name in "edge.a", "edge.b", "edge.stays":
