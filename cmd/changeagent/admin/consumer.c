@@ -216,15 +216,17 @@ static int remove_consumer(struct ca *ca, const struct args *args)
         return remove_matching(ca, args, args->words[1]);
     warn_if_running(ca, args->words[1]);
     enum ca_code code = ca_consumer_remove(ca, args->words[1], NULL);
-    const struct ca_error error = *ca_last_error(ca);
     if (code != CA_OK && code != CA_NOT_FOUND)
-        return args_fail(&error);
+        return args_fail(ca_last_error(ca));
     enum ca_code release_code = remove_release_names(ca, args->words[1]);
     if (release_code != CA_OK && release_code != CA_NOT_FOUND)
         return args_fail(ca_last_error(ca));
-    if (code == CA_NOT_FOUND && release_code == CA_NOT_FOUND && !is_release_name(args->words[1]))
-        return args_fail(&error);
-    return show_changed(ca, args);
+    if (code == CA_OK || release_code == CA_OK || is_release_name(args->words[1]))
+        return show_changed(ca, args);
+    /* A node does not tell a client with limited permissions what was not found. */
+    print_stderr("%s: %s: no consumer has this name; `consumer list` shows them",
+                 ca_code_name(CA_NOT_FOUND), err_name(ERR_NOT_FOUND));
+    return EXIT_NOT_FOUND;
 }
 
 int verb_consumer(const struct args *args)

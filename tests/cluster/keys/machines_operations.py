@@ -52,6 +52,8 @@ def test_a_name_with_dots_gives_no_rights_over_its_neighbors(sandbox):
     run("edge.ab", "sync", "db/", sandbox.dir + "/db", "--once", "--consumer", "edge.ab", code=0)
     check("edge.ab" not in run("edge.a", "machines", code=0).stdout, "it sees its neighbor")
     run("edge.a", "consumer", "remove", "edge.ab", code=1)
+    said = run("edge.a", "consumer", "remove", "edge.a.absent", code=3).stderr
+    check("no consumer has this name" in said, said)
     run("edge.a", "sync", "web/", sandbox.dir + "/web", "--once", "--consumer", "edge.ab", code=None)
     rows = json.loads(run("operator", "machines", "-o", "json", code=None).stdout)["machines"]
     check([(row["prefix"], row["state"]) for row in rows if row["name"] == "edge.ab"] == [("db/", "ok")], rows)
