@@ -159,7 +159,8 @@ static void filter_failed(struct reply_filter *filter, const struct reader *read
                           struct message *reply)
 {
     struct span *checkpoint = &reply->failed.checkpoint;
-    if (span_is(reply->failed.error, err_name(ERR_NOT_FOUND)))
+    /* The detail would show whether a change is hidden, but none is hidden in a permitted key. */
+    if (!reader->by_key && span_is(reply->failed.error, err_name(ERR_NOT_FOUND)))
         set_not_found(reply, reply->failed.born);
     if (checkpoint->size == 0)
         return;

@@ -138,8 +138,8 @@ static const struct table_error errors[] = {
     {ERR_LIMIT, "there are 1024 consumers already, or 64 whose names are the same up to the first "
                 "dot, the maximum; `consumer list` shows which has been silent longest"},
     {ERR_DENIED,
-     "a client may use only the consumer named like its certificate and those that begin "
-     "with that name and a dot (NAME.more); only an operator may set a hold (hold_s, --for)"},
+     "either this sets a hold (hold_s, --for), which only an operator may do, or the consumer's "
+     "name is neither that of the certificate nor that name with a dot and more (NAME.more)"},
     {ERR_AHEAD, "position: no change has this id yet"},
     {ERR_TRUNCATED, "position: the changes after it were trimmed; start from a checkpoint, or move "
                     "the position to first_id - 1"},

@@ -39,6 +39,7 @@ def check_reads(node):
     check(web.ask("estimate", prefix="flags/", exact=True)["count"] == 3, "the estimate is wrong")
     expect_denied(web.ask("estimate"))
     expect_denied(web.ask("get", id=1))
+    check("the key does not exist" in web.ask("get", key="flags/absent")["detail"], "a missing key is not explained")
     check(not web.ask("hello").get("stream"), "the live stream is offered")
 
     for client in (tags, both):
