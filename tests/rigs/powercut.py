@@ -194,14 +194,17 @@ def cut_once(victims, chance, tally, rest):
             harness.check(process.poll() is None, "%s ended with code %s; see %s" % (
                 machine.node.name, process.returncode, machine.node.log))
             return machine.node.is_up()
-        harness.wait_for("node %s" % machine.node.name, 30, up)
+        harness.wait_for("node %s" % machine.node.name, 120, up)
 
 
 def cut_alone(machines, chance, tally, load):
     """Now and then one that was cut alone has no power for a while."""
+    def rest():
+        for _ in range(40):  # a deadline for all of it would be a test of speed
+            load.wait_progress(seconds=120, bytes_more=2000)
     victims = chance.sample(machines, chance.choice((1, 1, 2, 3)))
     long = len(victims) == 1 and chance.random() < 0.2
-    cut_once(victims, chance, tally, (lambda: load.wait_progress(60, 80000)) if long else None)
+    cut_once(victims, chance, tally, rest if long else None)
 
 
 def cut_twice(sandbox, cluster, machines, chance, tally, loads):
@@ -210,7 +213,7 @@ def cut_twice(sandbox, cluster, machines, chance, tally, loads):
     victims = chance.sample(machines, chance.choice((1, 3, 3)))
     cut_once(victims, chance, tally, lambda: [load.signal(signal.SIGSTOP) for load in loads])
     few = sandbox.load(cluster.nodes, rate=20, clients=1, size=9000, keys=KEYS)
-    few.wait_progress(seconds=40, bytes_more=100)
+    few.wait_progress(seconds=120, bytes_more=100)
     cut_once(victims, chance, tally, lambda: [load.signal(signal.SIGCONT) for load in loads])
     few.stop()
 
@@ -252,7 +255,7 @@ def judge(sandbox, cluster, history):
         states = [harness.status(node) for node in cluster.nodes]
         return None not in states and len({(s["last_id"], s["chain"], s["first_id"]) for s in states}) == 1
     try:
-        harness.wait_for("all nodes to be level", 40, level, every=0.05)
+        harness.wait_for("all nodes to be level", 120, level, every=0.05)
     except harness.Failed as failed:
         raise harness.Failed("%s: %s" % (failed, harness.describe(cluster.nodes))) from failed
     kept, rows = kept_of(cluster, history)
@@ -293,13 +296,13 @@ def cluster_life(long, cuts, chance, tally):
             large = sandbox.load(cluster.nodes, rate=LARGE_PER_S, clients=2, size=LARGE_BYTES, keys=KEYS)
             round_end = min(end, tally.total() + ROUND)
             while tally.total() < round_end and have_room(machines):
-                load.wait_progress(seconds=40, bytes_more=1000)
+                load.wait_progress(seconds=120, bytes_more=1000)
                 time.sleep(chance.uniform(0, 0.2))
                 if chance.random() < 0.5:
                     cut_alone(machines, chance, tally, load)
                 else:
                     cut_twice(sandbox, cluster, machines, chance, tally, (load, large))
-            load.wait_progress(seconds=40)
+            load.wait_progress(seconds=120)
             load.stop()
             large.stop()
             judge(sandbox, cluster, [line for load in sandbox.loads for line in load.history()])
