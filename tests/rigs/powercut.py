@@ -201,7 +201,8 @@ def cut_alone(machines, chance, tally, load):
     """Now and then one that was cut alone has no power for a while."""
     def rest():
         for _ in range(40):  # a deadline for all of it would be a test of speed
-            load.wait_progress(seconds=120, bytes_more=2000)
+            if have_room(machines):
+                load.wait_progress(seconds=120, bytes_more=2000)
     victims = chance.sample(machines, chance.choice((1, 1, 2, 3)))
     long = len(victims) == 1 and chance.random() < 0.2
     cut_once(victims, chance, tally, rest if long else None)
