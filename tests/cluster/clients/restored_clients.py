@@ -1,28 +1,64 @@
 """A client of each library that was connected before a restore."""
 import os
 
-from kit.backups import launch, wait_history
+from kit.backups import launch, restore_in_place, wait_history
 from kit.changes import write_many
-from kit.harness import ROOT, check, load_module, run_tool
+from kit.files import text_of
+from kit.harness import ROOT, check, load_module, run_tool, wait_for
 from kit.members import make_node
 from kit.nodes import one_node
 
 
-def test_reads_do_not_wait_for_changes_that_a_restore_has_discarded(sandbox):
+def open_clients(sandbox, *nodes):
+    """Returns a client of each library that has written the key k."""
     conformance = load_module("conformance", os.path.join(ROOT, "tests", "conformance", "run"))
-    node = one_node(sandbox)
-    other = make_node(sandbox.clusters[0], "r1")
+    drivers = {language: conformance.Driver(language) for language in ("c", "python", "node")}
+    sandbox.processes += [driver.process for driver in drivers.values()]
+    for driver in drivers.values():
+        driver.call("open", endpoints=[node.places()["api"] for node in nodes], timeout_ms=10000)
+        check(driver.call("put", key="k", data="00")["result"] == "ok", "a put")
+    return drivers
+
+
+def back_up_and_continue(sandbox, node):
+    """Returns the backup, and the last id in it."""
     kept = write_many(node, 10, "a", key="k")
     saved = os.path.join(sandbox.dir, "backup")
     check(run_tool(node, "node", "backup", saved)[0] == 0, "a backup")
     write_many(node, 10, "a", key="k")
-    drivers = {language: conformance.Driver(language) for language in ("c", "python", "node")}
-    sandbox.processes += [driver.process for driver in drivers.values()]
-    for driver in drivers.values():
-        driver.call("open", endpoints=[node.places()["api"], other.places()["api"]], timeout_ms=10000)
-        check(driver.call("put", key="k", data="00")["result"] == "ok", "a put")
+    return saved, kept
+
+
+def test_reads_do_not_wait_for_changes_that_a_restore_has_discarded(sandbox):
+    node = one_node(sandbox)
+    other = make_node(sandbox.clusters[0], "r1")
+    saved, kept = back_up_and_continue(sandbox, node)
+    drivers = open_clients(sandbox, node, other)
     node.kill()
     launch(sandbox, other, "--restore", saved)
     wait_history(other)
     replies = {language: driver.call("get", key="k") for language, driver in drivers.items()}
     check(all([row["id"] for row in reply.get("rows", [])] == [kept] for reply in replies.values()), "%r" % replies)
+
+
+def has_connection(process):
+    """Whether it has an established TCP connection."""
+    folder = "/proc/%d/fd" % process.pid
+    sockets = {os.path.basename(os.path.realpath(os.path.join(folder, name))) for name in os.listdir(folder)}
+    rows = [line.split() for name in ("tcp", "tcp6") for line in text_of("/proc/net/" + name).splitlines()]
+    return any(row[3] == "01" and "socket:[%s]" % row[9] in sockets for row in rows)
+
+
+def test_an_idle_follower_notices_a_restore_at_the_same_endpoint(sandbox):
+    """libzmq connects again by itself, so a program that was idle sees no lost connection."""
+    node = one_node(sandbox)
+    saved, _ = back_up_and_continue(sandbox, node)
+    drivers = open_clients(sandbox, node)
+    for driver in drivers.values():
+        driver.call("follow", prefix="k")
+        check(len(driver.call("take", count=23, ms=20000)["rows"]) == 23, "the whole log")
+    restore_in_place(sandbox, node, saved)
+    wait_for("Python to connect again", 60, lambda: has_connection(drivers["python"].process))
+    check(run_tool(node, "head")[0] == 0, "the head")  # its handshake begins after that of Python
+    replies = {language: driver.call("take", count=1, ms=25000) for language, driver in drivers.items()}
+    check(all(reply.get("name") == "E_HISTORY" for reply in replies.values()), "%r" % replies)
