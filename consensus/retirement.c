@@ -24,7 +24,8 @@ static void dismiss(struct retirement *retirement, uint64_t successor)
 void retirement_set_self(struct retirement *retirement, uint64_t history, uint64_t incarnation)
 {
     if (retirement->record.history != history || retirement->record.incarnation != incarnation)
-        *retirement = (struct retirement){.record = {history, incarnation}};
+        *retirement =
+            (struct retirement){.record = {.history = history, .incarnation = incarnation}};
 }
 
 enum retirement_verdict retirement_on_notice(struct retirement *retirement,
