@@ -9,13 +9,18 @@
 #include "protocol/message.h"
 #include "storage/index/segment_set.h"
 
+/* The unit tests raise this limit for an emulated processor. */
+#ifndef QUERY_TIME_MS
+#define QUERY_TIME_MS 250
+#endif
+
 enum {
     QUERY_LIMIT_PRESET = 100,
     QUERY_LIMIT_MAX = 10000,
     QUERY_BYTES_MAX = 4 << 20,
     QUERY_READ_MAX = 8 << 20, /* bytes of the log read for one page, and one record more */
     /* Other processes take a second of silence for the end of this one. */
-    QUERY_TIME_US = 250000,
+    QUERY_TIME_US = QUERY_TIME_MS * 1000,
 };
 
 /* What a query needs from state.db, which is above this folder. */

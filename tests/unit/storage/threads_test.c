@@ -97,20 +97,6 @@ TEST(entries_that_replace_those_of_an_earlier_start_are_applied_once)
     kit_threads_close(&threads);
 }
 
-/* On a slow processor, the time limit of a query splits the changes into several pages. */
-static uint64_t count_changes(struct kit_threads *threads, const char *tag)
-{
-    struct message_read read = {.limit = 10000, .bytes = MiB(4)};
-    for (uint64_t count = 0;;) {
-        const struct message_page *page = kit_read(threads, read, tag);
-        CHECK(page->error.size == 0 && (page->at_end || page->is_late));
-        count += page->count;
-        if (page->at_end)
-            return count;
-        read.since = page->next_id;
-    }
-}
-
 TEST(segments_are_sealed_and_restarts_lose_nothing)
 {
     struct kit_threads threads;
@@ -130,9 +116,12 @@ TEST(segments_are_sealed_and_restarts_lose_nothing)
     KIT_WAIT(&threads, access(index, F_OK) == 0);
     KIT_WAIT(&threads, threads.durable >= 9000);
     for (int round = 0; round < 2; round++) {
-        CHECK(count_changes(&threads, "t3") == 1200);
         const struct message_page *page =
-            kit_read(&threads, (struct message_read){.since = 5999, .exact = true}, NULL);
+            kit_read(&threads, (struct message_read){.limit = 10000, .bytes = MiB(4)}, "t3");
+        CHECK(page->error.size == 0);
+        CHECK(page->count == 1200);
+        CHECK(page->at_end);
+        page = kit_read(&threads, (struct message_read){.since = 5999, .exact = true}, NULL);
         CHECK(page->count == 1);
         page = kit_read(&threads, (struct message_read){.before = 3, .limit = 10}, NULL);
         CHECK(page->count == 2);
