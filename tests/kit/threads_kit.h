@@ -9,7 +9,6 @@
 #include "protocol/net/link.h"
 #include "tests/kit/ready_kit.h"
 #include "storage/state_thread.h"
-#include "storage/index/query.h"
 #include "storage/log/segment.h"
 #include "storage/state/state.h"
 #include "storage/context.h"
@@ -387,12 +386,12 @@ static inline const struct message_page *kit_read(struct kit_threads *threads,
     ask.read = read;
     if (tag != NULL)
         ask.read.tags.at[ask.read.tags.count++] = SPAN_TEXT(tag);
-    /* On a busy machine, a page can end early because its time limit has passed. */
+    /* On a busy machine, a page can end early because its 250 ms have passed. */
     for (int attempt = 0; attempt < 20; attempt++) {
         uint64_t before = threads->pages, begin_us = clock_now_us();
         assert(link_send(&threads->to_state, 0, &ask) == ERR_NONE);
         KIT_WAIT(threads, threads->pages > before);
-        if (clock_now_us() - begin_us < QUERY_TIME_US)
+        if (clock_now_us() - begin_us < 250000)
             break;
     }
     threads->page.page.rows = bytes_span(&threads->page_rows);
