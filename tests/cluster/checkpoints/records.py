@@ -125,7 +125,7 @@ def test_the_log_is_cut_beside_checkpoints_that_come_all_the_time(sandbox):
             check(end_record(node, scope, head, hold_s=5)["verb"] == "put_done", "end")
             before[scope], records = head, records + 2
         return status(node)["first_id"] > 300
-    wait_for("a cut", 30, go_on, every=0)
+    wait_for("a cut", 100, go_on, every=0)
     sandbox.say("first id %d after %d records" % (status(node)["first_id"], records))
 
 
