@@ -111,9 +111,7 @@ def test_named_consumers_survive_the_rate_of_their_key(sandbox):
 
 def test_a_node_consumer_survives_the_rate_of_its_key(sandbox):
     node, settings = keyed_node(sandbox)
-    shop = tenant(node, "shop", "control_entries_s=1")
-    pipeline, place = Pipeline(node, shop), {"name": "shop", "position": 0, "history": shop.ask("hello")["history"]}
-    pipeline.exchange([pipeline.put(place, consumer=True) for _ in range(10)])
+    tenant(node, "shop", "control_entries_s=1")
     run_functions(sandbox, "clients/node_followers.mjs", "outlastsTheRateOfPositions", **settings)
     check(counters(node)["limited_control_entries_s"] > 0, "the rate was not reached")
 

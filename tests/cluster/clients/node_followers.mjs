@@ -183,11 +183,11 @@ async function quietTenantAdvances() {
 /** The key may store one position a second, so some of these requests time out. */
 async function outlastsTheRateOfPositions() {
   const tenant = new Client(settings.api, { credentials: settings.tenant, timeout: 1000 }), [id] = await write(client, "shop/a", 1);
-  const names = ["shop.a", "shop.b", "shop.c", "shop.d"];
+  const names = [..."abcdefghijkl"].map((letter) => `shop.${letter}`); // more than a burst, however late this program starts
   const followers = names.map((consumer) => tenant.follow({ tags: ["shop/*"], consumer, since: 0 }));
   assert.deepEqual(await Promise.all(followers.map(nextId)), names.map(() => id));
   const waiting = followers.map((follower) => follower.next());
-  for (const name of names) await waitFor(`the position of ${name}`, () => storedPosition(name) === id);
+  for (const name of names) await waitFor(`the position of ${name}`, () => storedPosition(name) === id, 60000);
   await Promise.all([...followers.map((follower) => follower.close()), ...waiting]);
   await tenant.close();
 }
