@@ -4,6 +4,7 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -110,9 +111,11 @@ def uwsgi(sandbox: Sandbox, api: str, *flags: str, replaces_hook: str = "") -> I
 
 def test_python_mirror_under_uwsgi(sandbox: Sandbox) -> None:
     server = Server(sandbox)
+    cases = [(["--master"], ""), (["--master"], "yes"), ([], ""), (["--lazy-apps"], "")]
+    if sys.version_info < (3, 13):  # with a newer Python, this option crashes the workers of any application
+        cases.append((["--master", "--py-call-osafterfork"], ""))
     with changeagent.Client(server.api) as client:
-        for flags, replaces_hook in ((["--master"], ""), (["--master"], "yes"), ([], ""), (["--lazy-apps"], ""),
-                                     (["--master", "--py-call-osafterfork"], "")):
+        for flags, replaces_hook in cases:
             client.put("old", key="f/a")
             with uwsgi(sandbox, server.api, "--enable-threads", *flags, replaces_hook=replaces_hook) as wait_answers:
                 wait_answers("old None")

@@ -132,7 +132,7 @@ def test_gateway_shows_machines_that_are_unaffected_have_left_or_are_back(sandbo
     node, gateway = node_and_gateway(sandbox)
     wait_level(node, 9)
     put_keys(gateway, {"web/a": 1})
-    flags = {"stays": [], "leaves": ["--expire", "10m"], "other": ["--render", 'echo same >"$CHANGEAGENT_OUT/conf"']}
+    flags = {"stays": [], "leaves": ["--expire", "10m"], "other": ["--render", 'echo same >"$CHANGEAGENT_DIR/conf"']}
     syncs = {name: sandbox.run([CHANGEAGENT, "sync", "web/", name, "--consumer", name, "--health", "true", *more,
                                 "--health-interval", "1s", "--endpoints", endpoints_of([node])],
                                cwd=sandbox.dir, stderr=os.path.join(sandbox.dir, name + ".log"))
