@@ -237,7 +237,7 @@ def test_who_speaks_no_zmtp_is_told_once(sandbox):
         throw_bytes(address_of(node.places()[port]))
         silent.append(socket.create_connection(address_of(node.places()[port]), 5))
     for port in ("asks", "stream", "peers"):
-        wait_told(node, "strangers_refused", "port=%s " % port, most=1)
+        wait_told(node, "strangers_refused", "port=%s " % port, most=4)  # one more whenever their number has doubled
     for one in silent:  # who never says anything is shown out
         one.settimeout(5)
         while one.recv(1000):

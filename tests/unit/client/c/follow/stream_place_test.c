@@ -64,13 +64,15 @@ TEST(a_consumer_goes_on_behind_the_last_change_that_is_done)
 TEST(places_are_sent_at_most_once_a_second)
 {
     const struct ca_row *row;
+    uint64_t begin_ms = clock_now_ms();
     struct ca_follow *follow = consume(0);
     for (uint64_t id = 1; id <= CHANGES; id++)
         CHECK(next_is(follow, id));
     for (int i = 0; i < 50; i++)
         if (put_text(stage->ca, "x", NULL, NULL) == CA_OK)
             CHECK(next_is(follow, CHANGES + 1 + (uint64_t)i));
-    CHECK(atomic_load(&stage->nodes[0].places_seen) <= 2);
+    uint64_t sent = atomic_load(&stage->nodes[0].places_seen);
+    CHECK(sent <= 2 + (clock_now_ms() - begin_ms) / 1000);
     for (int i = 0; i < 100 && place() < CHANGES + 50; i++)
         CHECK(ca_follow_next(follow, 50, &row) == CA_AGAIN); /* it comes by itself */
     CHECK(place() == CHANGES + 50);
