@@ -1,4 +1,4 @@
-"""The DEALER socket to one node, and what its failed handshakes mean."""
+"""The DEALER socket to one node, when it has connected again, and what its failed handshakes mean."""
 from __future__ import annotations
 
 import operator
@@ -13,7 +13,7 @@ from ._credentials import Keys
 
 # As plain numbers: the operators of enums take longer than sending a message.
 NOBLOCK, POLLIN, POLLOUT = int(zmq.NOBLOCK), int(zmq.POLLIN), int(zmq.POLLOUT)
-SUCCEEDED = int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
+CONNECTED, SUCCEEDED = int(zmq.EVENT_CONNECTED), int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
 FAILED = int(zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
              | zmq.EVENT_HANDSHAKE_FAILED_AUTH)
 
@@ -76,20 +76,19 @@ class Connection:
         self._context, self._events, self.target, self.failures = context, events, target, failures
         self.awake = True  # its events must be read: a descriptor says so, or something was sent
         self.down_ms = 0   # since when it is known to be down; 0 if it is not
-        self._monitor: Optional[zmq.Socket[bytes]] = None
+        self._is_new = False
         self._probe: Optional[zmq.Socket[bytes]] = None
         self._fds: List[int] = []
         dealer = self.dealer = context.open(zmq.DEALER)
         try:
             dealer.immediate = True  # it is writable while it has a connection, and only then
             dealer.sndhwm = dealer.rcvhwm = 0
-            if keys is not None:
-                self._monitor = context.monitor(dealer, FAILED | SUCCEEDED)
+            self._monitor = context.monitor(dealer, CONNECTED if keys is None else CONNECTED | FAILED | SUCCEEDED)
             target.connect(dealer, keys)
         except zmq.ZMQError:
             context.close_socket(dealer)
             raise
-        self._fds = [fd_of(socket) for socket in (dealer, self._monitor) if socket is not None]
+        self._fds = [fd_of(dealer), fd_of(self._monitor)]
         for fd in self._fds:
             events.watch(fd, self._ready)
 
@@ -99,21 +98,37 @@ class Connection:
 
     def needs_other_key(self) -> bool:
         """Reads the results of handshakes. True after 4, 8, 16 … failures."""
-        if not self.awake or self._monitor is None:
+        if not self.awake:
             return False
-        before, event = self.failures, 0
+        before = self.failures
         if self._probe is not None and self._is_greeted(self._probe):
             self.failures += 1
             self._close_probe()
+        self._read_monitor()
+        return self.failures > before and self.failures >= 4 and self.failures & (self.failures - 1) == 0
+
+    def has_connected(self) -> bool:
+        """Whether libzmq has made a connection since the last call. It also does so while the program is idle, so the
+        socket may never be seen without one. Call this after reading the events of the socket: libzmq reports a
+        connection before the socket becomes writable."""
+        self._read_monitor()
+        is_new, self._is_new = self._is_new, False
+        return is_new
+
+    def _read_monitor(self) -> None:
+        handshake = 0
         while events_of(self._monitor) & POLLIN:
             event = int.from_bytes(self._monitor.recv_multipart(NOBLOCK)[0][:2], sys.byteorder)
+            if event == CONNECTED:
+                self._is_new = True
+                continue
+            handshake = event
             if event == SUCCEEDED:
                 self.failures = 0
-        if event:
+        if handshake:
             self._close_probe()
-            if event != SUCCEEDED:
+            if handshake != SUCCEEDED:
                 self._open_probe()
-        return self.failures > before and self.failures >= 4 and self.failures & (self.failures - 1) == 0
 
     def _open_probe(self) -> None:
         try:

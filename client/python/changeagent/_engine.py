@@ -394,7 +394,7 @@ class Engine:
         if 0 < (failed.get("rejected_at") or 0) <= request.began:
             self._pass_rejection(request, failed["rejected_at"])
             return
-        if failed.get("error") in ("E_BEHIND", "E_AHEAD"):  # or the log was restored, which a hello reveals
+        if failed.get("error") == "E_BEHIND":  # or the log was restored, which a hello reveals
             self._needs_born = True
         request.refusal = failed
         is_worth = is_worth_retry(request, failed, len(self.nodes), self.seen) or self._can_renew(request, failed)

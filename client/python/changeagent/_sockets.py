@@ -257,6 +257,8 @@ class Sockets:
             for body in connection.receive():
                 self.engine.receive(slot, body, now)
             events = events_of(connection.dealer)
+        if connection.has_connected():
+            self.engine.lost(slot, now)  # the node may have been restored or replaced since the previous connection
         connection.awake = False
         up = self.engine.nodes[slot].up = bool(events & POLLOUT)
         if up == bool(connection.down_ms):

@@ -69,7 +69,7 @@ def test_python_client_closes_after_thousands_of_failed_handshakes(sandbox):
                                 secret_key=secret):
             try:
                 for count in range(2100):
-                    listener.settimeout(None if count < 1900 else 0.3)  # libzmq stops when the monitor is full
+                    listener.settimeout(None if count < 900 else 0.3)  # libzmq stops when the monitor is full
                     listener.accept()[0].close()
             except socket.timeout:
                 pass

@@ -1,4 +1,5 @@
 """A client of each library that was connected before a restore."""
+import json
 import os
 
 from kit.backups import launch, restore_in_place, wait_history
@@ -62,3 +63,16 @@ def test_an_idle_follower_notices_a_restore_at_the_same_endpoint(sandbox):
     check(run_tool(node, "head")[0] == 0, "the head")  # its handshake begins after that of Python
     replies = {language: driver.call("take", count=1, ms=25000) for language, driver in drivers.items()}
     check(all(reply.get("name") == "E_HISTORY" for reply in replies.values()), "%r" % replies)
+
+
+def test_an_idle_client_notices_a_restore_to_a_log_that_has_grown_since(sandbox):
+    """No request fails, so only the new connection shows that the history may be another one."""
+    node = one_node(sandbox)
+    saved, _ = back_up_and_continue(sandbox, node)
+    drivers = open_clients(sandbox, node)
+    restore_in_place(sandbox, node, saved)
+    write_many(node, 20, "a", key="k")
+    wait_for("Python to connect again", 60, lambda: has_connection(drivers["python"].process))
+    expected = json.loads(run_tool(node, "get", "k", "-o", "json")[1])["cursor"]
+    cursors = {name: drivers[name].call("get", key="k")["rows"][0]["cursor"] for name in ("python", "node")}
+    check(set(cursors.values()) == {expected}, "%r instead of %s" % (cursors, expected))
