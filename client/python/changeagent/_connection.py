@@ -118,8 +118,9 @@ class Connection:
     def _read_monitor(self) -> None:
         handshake = 0
         while events_of(self._monitor) & POLLIN:
-            event = int.from_bytes(self._monitor.recv_multipart(NOBLOCK)[0][:2], sys.byteorder)
-            if event == CONNECTED:
+            frames = self._monitor.recv_multipart(NOBLOCK)
+            event = int.from_bytes(frames[0][:2], sys.byteorder)
+            if event == CONNECTED or len(frames) == 1:  # KeyboardInterrupt may have taken the frame with the event
                 self._is_new = True
                 continue
             handshake = event

@@ -76,6 +76,29 @@ def test_python_client_closes_after_thousands_of_failed_handshakes(sandbox):
         """, "", seconds=20)
 
 
+def test_python_client_takes_half_an_event_for_no_failed_handshake(sandbox):
+    """Without keys, nothing would read the probe, and its descriptor would keep the client busy."""
+    run_program("""
+        import zmq
+        receive, open_socket, kinds = zmq.Socket.recv_multipart, zmq.Context.socket, []
+
+        def interrupt_once(self, flags):
+            zmq.Socket.recv_multipart = receive
+            self.recv(flags)
+            raise KeyboardInterrupt
+
+        zmq.Socket.recv_multipart = interrupt_once
+        zmq.Context.socket = lambda self, kind: kinds.append(kind) or open_socket(self, kind)
+        with changeagent.Client(api) as client:
+            try:
+                client.head()
+                sys.exit("it was not interrupted")
+            except KeyboardInterrupt:
+                client.head()
+        assert zmq.DEALER in kinds and zmq.STREAM not in kinds, kinds
+        """, Server(sandbox).api)
+
+
 def test_python_client_reads_credentials_from_the_environment(sandbox):
     node = Node(sandbox)
     os.environ.update(CHANGEAGENT_CREDENTIALS=node.authority.file("operator"), CHANGEAGENT_ENDPOINTS=node.api)
