@@ -53,7 +53,7 @@ def move_once(sandbox: Sandbox, actions: list[str], files: int, size: int, **set
                                  stdout=subprocess.PIPE).communicate()[0]
             moved = max(link.counters() - before)
             check(output.split() == [b"%d" % size], "%s %s printed %r" % (name, action, output))
-            if moved <= 1.4 * size:  # this includes headers and what TCP repeats
+            if moved <= 1.5 * size:  # headers and what TCP repeats after a full queue add up to 41 %
                 return ""
         return "%s %s moved %d bytes for %d" % (name, action, moved, size)
 
