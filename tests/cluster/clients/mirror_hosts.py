@@ -109,6 +109,17 @@ def uwsgi(sandbox: Sandbox, api: str, *flags: str, replaces_hook: str = "") -> I
         os.killpg(process.pid, signal.SIGKILL)
 
 
+def check_uwsgi_with_defaults(sandbox: Sandbox, server: Server) -> None:
+    """The uWSGI of Debian 13 enables threads by default, and that of Debian 12 does not."""
+    log = os.path.join(sandbox.dir, "uwsgi.log")
+    with uwsgi(sandbox, server.api, "--master") as wait_answers, changeagent.Client(server.api) as client:
+        wait_answers("new")
+        has_threads = "threads support is disabled" not in text_of(log)
+        client.put("newer", key="f/a")
+        wait_answers("newer None" if has_threads else "--enable-threads")
+    check(("is not updated: uWSGI" in text_of(log)) != has_threads, "the warning is wrong or missing")
+
+
 def test_python_mirror_under_uwsgi(sandbox: Sandbox) -> None:
     server = Server(sandbox)
     cases = [(["--master"], ""), (["--master"], "yes"), ([], ""), (["--lazy-apps"], "")]
@@ -121,9 +132,7 @@ def test_python_mirror_under_uwsgi(sandbox: Sandbox) -> None:
                 wait_answers("old None")
                 client.put("new", key="f/a")
                 wait_answers("new None")
-    with uwsgi(sandbox, server.api, "--master") as wait_answers:
-        wait_answers("--enable-threads")
-    check("is not updated: uWSGI" in text_of(os.path.join(sandbox.dir, "uwsgi.log")), "there is no warning")
+    check_uwsgi_with_defaults(sandbox, server)
 
 
 def test_python_mirror_in_a_child_works_or_says_why_not(sandbox: Sandbox) -> None:
