@@ -207,8 +207,10 @@ class Harm:
     def finish(self, publisher: subprocess.Popen[bytes], name: str, limit: int) -> None:
         """Repairs the machines once the release has ended, and counts those that ever loaded it."""
         def is_repaired() -> bool:
+            """A `sync` that is stopping also reloads v1, but only one that stays runs the health command afterwards."""
             self.restart_stopped()
-            return publisher.poll() is not None and all(each.noted("reload")[-1] == "v1" for each in fleet.machines)
+            has_exited, last = publisher.poll() is not None, {who: rest for who, *rest in fleet.events()}
+            return has_exited and all(event == ["healthy", "v1"] for event in last.values())
         fleet = self.fleet
         wait_for("the release to end", 600, lambda: self.has_ended(publisher), every=0.05)
         allow_health(fleet.machines, name)
