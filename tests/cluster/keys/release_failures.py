@@ -98,6 +98,7 @@ def test_a_change_that_cuts_the_canary_off_is_reverted(sandbox: Sandbox) -> None
 def test_a_release_leaves_out_machines_that_are_new_offline_or_unhealthy(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary", "edge.b", "edge.offline", "edge.unhealthy"])
     canary, second, offline, unhealthy = fleet.machines
+    offline.wait_event("healthy", "v1")  # a sync that is killed during its reload repeats it
     offline.end(signal.SIGKILL)
     (unhealthy.home / "fails-health-v1").touch()
     (hold := canary.home / "holds-health-v2").touch()

@@ -92,7 +92,9 @@ def check_holding_back(sandbox, sqlite):
     restarted.start()
     for target in (running, restarted, at_claim, cold):
         target.wait_files(new)
-    check(sqlite or text_of(running.log).count("switched") == text_of(cold.log).count("switched") == 2, "switches")
+    for target in () if sqlite else (running, cold):
+        target.wait_log("switched", 2)
+        check(text_of(target.log).count("switched") == 2, text_of(target.log))
     wait_for("the last report", 60, lambda: report_of(node).get("position") == last)
 
 
