@@ -76,6 +76,8 @@ void change_query_resume(struct params *params, struct span cursor)
 struct change_query {
     struct ca_query query;
     const char *tags[3][TEXTS_MAX]; /* any, all, none */
+    struct cursor cursor;
+    bool is_by_id; /* the node gets only the id of `cursor`, and cannot check its history */
 };
 
 static void fill(struct change_query *query, const struct http_request *request)
@@ -119,6 +121,27 @@ static void set_before(struct ca_query *query, uint64_t id)
     query->until_time = id > 1 ? query->until_time : 1; /* nothing is older than that */
 }
 
+/* `text` is a cursor that a node has returned. */
+static enum ca_code check_same_log(const struct cursor *cursor, const char *text,
+                                   struct ca_error *error)
+{
+    struct cursor present;
+    if (cursor_parse(SPAN_TEXT(text), &present) != ERR_NONE ||
+        memcmp(present.cluster, cursor->cluster, sizeof cursor->cluster) != 0 ||
+        present.history != cursor->history)
+        return refuse(error, ERR_HISTORY, err_sentence(ERR_HISTORY));
+    return CA_OK;
+}
+
+static enum ca_code check_head(const struct cursor *cursor, struct ca *ca, struct ca_error *error)
+{
+    struct ca_head head;
+    if (ca_head(ca, &head) == CA_OK)
+        return check_same_log(cursor, head.cursor, error);
+    *error = *ca_last_error(ca);
+    return error->code;
+}
+
 /* Replaces a cursor without a hash, which tokens with terms get, by its id. The cluster and history
  * in it must be those of the log: E_HISTORY. A hash that such a token sends is ignored, because
  * the reply would confirm a guess of the changes that it covers. */
@@ -127,30 +150,45 @@ static enum ca_code resolve(struct change_query *query, const struct rights *rig
 {
     struct ca_query *out = &query->query;
     const char *text = out->before != NULL ? out->before : out->cursor;
-    struct cursor cursor, present;
-    struct ca_head head;
+    struct cursor *cursor = &query->cursor;
     if (text == NULL)
         return CA_OK;
-    if (cursor_parse(SPAN_TEXT(text), &cursor) != ERR_NONE)
+    if (cursor_parse(SPAN_TEXT(text), cursor) != ERR_NONE)
         return refuse(
             error, ERR_BAD_REQUEST,
             "cursor, before, Last-Event-ID: not a cursor; send the cursor of a page or an event");
-    if (cursor.id == 0 || (!span_is_zero(SPAN(cursor.hash, HASH_SIZE)) && rights_read_all(rights)))
+    if (cursor->id == 0 ||
+        (!span_is_zero(SPAN(cursor->hash, HASH_SIZE)) && rights_read_all(rights)))
         return CA_OK;
-    if (ca_head(ca, &head) != CA_OK) {
+    if (check_head(cursor, ca, error) != CA_OK)
+        return error->code;
+    if (out->before != NULL)
+        set_before(out, cursor->id);
+    else
+        out->since = cursor->id;
+    out->cursor = NULL;
+    query->is_by_id = true;
+    return CA_OK;
+}
+
+/* The cluster may have been restored since `resolve`, so the reply may be about another log. */
+static enum ca_code read_page(const struct change_query *query, const struct ca_key_filter *keys,
+                              struct ca *ca, struct ca_page **page, struct ca_error *error)
+{
+    struct ca_page_info info;
+    if (ca_list_keys(ca, &query->query, keys, page) != CA_OK) {
         *error = *ca_last_error(ca);
+        if (query->is_by_id &&
+            (error->code == CA_TRUNCATED || strcmp(error->name, err_name(ERR_AHEAD)) == 0))
+            (void)check_head(&query->cursor, ca, error);
         return error->code;
     }
-    if (cursor_parse(SPAN_TEXT(head.cursor), &present) != ERR_NONE ||
-        memcmp(present.cluster, cursor.cluster, sizeof cursor.cluster) != 0 ||
-        present.history != cursor.history)
-        return refuse(error, ERR_HISTORY, err_sentence(ERR_HISTORY));
-    if (out->before != NULL)
-        set_before(out, cursor.id);
-    else
-        out->since = cursor.id;
-    out->cursor = NULL;
-    return CA_OK;
+    ca_page_info(*page, &info);
+    if (!query->is_by_id || check_same_log(&query->cursor, info.next, error) == CA_OK)
+        return CA_OK;
+    ca_page_close(*page);
+    *page = NULL;
+    return error->code;
 }
 
 /* Changes the query so that it may succeed after E_TRUNCATED. Returns false if the request asks for
@@ -194,7 +232,7 @@ enum ca_code change_query_read(const struct http_request *request, struct reader
 {
     const struct ca_key_filter keys = {(const char *)request->params.text[PARAM_KEY].data,
                                        (const char *)request->params.text[PARAM_PREFIX].data};
-    struct change_query query;
+    struct change_query query = {0};
     struct ca *ca = reader_handle(reader);
     *error = (struct ca_error){.code = CA_NOMEM};
     fill(&query, request);
@@ -202,12 +240,10 @@ enum ca_code change_query_read(const struct http_request *request, struct reader
     query.query.bytes = size.bytes;
     if (ca == NULL || resolve(&query, request->rights, ca, error) != CA_OK)
         return error->code;
-    while (ca_list_keys(ca, &query.query, &keys, page) != CA_OK) {
-        *error = *ca_last_error(ca);
+    while (read_page(&query, &keys, ca, page, error) != CA_OK)
         if (error->code != CA_TRUNCATED ||
             !avoid_trimmed(&query.query, &request->params, error->first_id))
             return error->code;
-    }
     bool was_rewritten = params_has(&request->params, PARAM_BEFORE) && query.query.before == NULL;
     return was_rewritten ? check_progress(&query.query, page, error) : CA_OK;
 }

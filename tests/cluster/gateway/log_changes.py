@@ -1,8 +1,9 @@
 """Consumers of a gateway that keeps running while the log is trimmed or restored."""
 import os
 
-from kit.backups import backup, restore_in_place
+from kit.backups import backup, cursor_of, restore_in_place, restored
 from kit.changes import write
+from kit.gate import Gate
 from kit.gateway import (READ_THREADS, Gateway, Stream, body_of, ids_of, ids_until_live, new_token, send, token_flags,
                          wait_consumers)
 from kit.harness import check, wait_for
@@ -64,3 +65,35 @@ def test_gateway_goes_on_after_a_restore(sandbox):
     written = gateway.json("POST", "/changes", '{"tags":["shop/eu"]}', dict(admin, **{"Idempotency-Key": "k"}))["_id"]
     wait_for("the changes of the restored log", 10, lambda: fresh.ids == [kept, written])
     wait_for("the status page", 10, lambda: ids_of(gateway.json("GET", "/status", None, admin)) == [written, kept])
+
+
+class Failover(Gate):
+    """Leads to `old` until the first request for changes, which the client must then repeat at `new`."""
+
+    def __init__(self, old, new):
+        self.next_target = "127.0.0.1", int(new.places()["api"].rpartition(":")[2])
+        super().__init__(old.places()["api"], lambda: False)
+
+    def admits(self):
+        if b"list" not in self.pending or self.target == self.next_target:
+            return True
+        self.target = self.next_target
+        return False
+
+
+def test_gateway_notices_a_restore_while_it_reads_from_a_cursor_without_a_hash(sandbox):
+    cluster = sandbox.cluster(1)
+    old, directory = cluster.nodes[0], os.path.join(sandbox.dir, "backup")
+    write(old, OWN)
+    code, words = backup(old, directory)
+    check(code == 0, words)
+    lost = write(old, *[OWN] * 5)
+    cursor = cursor_of(old, lost - 1).rpartition(".")[0] + "." + "0" * 64
+    new = restored(sandbox, cluster, directory)
+    for length in "shorter", "longer":
+        for name in "cursor", "before":
+            gateway = Gateway(sandbox, [], api=(failover := Failover(old, new)).endpoint, name=length + name)
+            status, _, body = gateway.ask("GET", "/changes?%s=%s" % (name, cursor))
+            check(failover.target == failover.next_target, "the request did not reach the restored node")
+            check(status == 410 and b"E_HISTORY" in body, "%s in a %s log: %d %r" % (name, length, status, body))
+        write(new, *[OWN] * 10)
