@@ -22,13 +22,22 @@ static void stream_fail(struct ca_follow *follow, enum ca_code code, enum err er
     client_describe_error(&follow->error, err, NULL);
 }
 
+/* A node has accepted the history of the first cursor. Later reads send only the id, so the
+ * position must keep that history. */
+static void leave_start(struct ca_follow *follow)
+{
+    if (!position_accepts_page(&follow->position, SPAN_TEXT(follow->position.start)))
+        stream_fail(follow, CA_REFUSED, ERR_HISTORY);
+    follow->position.start[0] = 0;
+}
+
 /* A node that lags refuses, with E_AHEAD, the position that another node has shown to us. */
 static bool may_catch_up(struct ca_follow *follow, const struct ca_error *error, uint64_t now)
 {
     if (strcmp(error->name, err_name(ERR_AHEAD)) != 0)
         return false;
     if (follow->position.history[0] != 0) /* it has compared that first */
-        follow->position.start[0] = 0;
+        leave_start(follow);
     if (follow->ahead_due_ms == 0)
         follow->ahead_due_ms = now + follow->ca->options.timeout_ms;
     return now < follow->ahead_due_ms;
@@ -39,7 +48,7 @@ static bool may_catch_up(struct ca_follow *follow, const struct ca_error *error,
 static void on_truncated(struct ca_follow *follow, const struct ca_error *error)
 {
     follow->truncated = *error;
-    follow->position.start[0] = 0;
+    leave_start(follow);
     follow_on_truncated(&follow->core);
     sub_socket_close(&follow->socket);
     follow->slot = CLIENT_ANY;

@@ -147,7 +147,8 @@ export class FollowerCore {
     this.#tried = engine.nodes.length - 1;
     if (start.consumer) {
       this.place = new Place(engine, start.consumer, start.holdS,
-        { found: (id) => this.#onPlace(id), failed: (error) => (this.error = error), wake: () => this.wake() });
+        { found: (id, history) => this.#onPlace(id, history), failed: (error) => (this.error = error),
+          wake: () => this.wake() });
       if (start.replacesStored) this.place.begin(this.position.id());
     } else if (start.now) {
       this.#requestHead(nowMs); // ahead of the writes that the application makes next
@@ -163,10 +164,11 @@ export class FollowerCore {
   }
 
   /** A stored position replaces the start in the options. */
-  #onPlace(id: number | undefined): void {
+  #onPlace(id: number | undefined, history: string): void {
     if (id !== undefined) {
       this.#fromNow = this.#fromOldest = false;
-      this.position.start = this.position.history = "";
+      this.position.start = "";
+      this.position.history = history;
       this.#startAt(id, Buffer.alloc(0));
     } else if (!this.#fromNow) {
       this.place!.begin(this.position.id());

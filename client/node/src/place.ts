@@ -16,8 +16,8 @@ const FOR_EVER = ["E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT", "E_B
 const BAD_START = ["E_TRUNCATED", "E_AHEAD", "E_HISTORY"];
 
 export interface PlaceOwner {
-  /** Called once, with the stored position; undefined if the consumer is new. */
-  found(id: number | undefined): void;
+  /** Called once, with the stored position (undefined for a new consumer) and the history of the node that sent it. */
+  found(id: number | undefined, history: string): void;
   failed(error: ChangeagentError): void;
   /** Called when a request has ended. */
   wake(): void;
@@ -91,18 +91,20 @@ export class Place {
   }
 
   /** Linearizable, because a node that lags may have an older row. Older nodes ignore `name` and return all rows. */
-  #readRow(nowMs: number, onRow: (row: Fields | undefined) => void, onError: (error: ChangeagentError) => void): void {
-    this.#start(new Request("consumers", { consistency: "linearizable", name: this.name }), nowMs, (reply, error) => {
-      if (reply) onRow((reply.consumers ?? []).find((row: Fields | null) => row?.name === this.name));
+  #readRow(nowMs: number, onRow: (row: Fields | undefined, slot: number) => void,
+    onError: (error: ChangeagentError) => void): void {
+    const request = new Request("consumers", { consistency: "linearizable", name: this.name });
+    this.#start(request, nowMs, (reply, error) => {
+      if (reply) onRow((reply.consumers ?? []).find((row: Fields | null) => row?.name === this.name), request.slot);
       else onError(error);
     });
   }
 
   #read(nowMs: number): void {
-    this.#readRow(nowMs, (row) => {
+    this.#readRow(nowMs, (row, slot) => {
       this.state = row ? "running" : "new";
       if (row) this.#done = this.#stored = row.position ?? 0;
-      this.owner.found(this.#stored);
+      this.owner.found(this.#stored, this.engine.nodes[slot]!.history);
     }, (error) => {
       this.#dueMs = this.engine.nowMs + RETRY_MS;
       if (!(error instanceof TimedOut || error instanceof NoLeader)) this.owner.failed(error);

@@ -127,10 +127,10 @@ class Follower:
         if self._place is not None and isinstance(other, Follower) and other._place is not None:
             self._place.succeed(other._place)
 
-    def _on_place(self, id: Optional[int]) -> None:
+    def _on_place(self, id: Optional[int], history: str) -> None:
         if id is not None:
             self._from_now = self._from_oldest = False
-            self.position.start = self.position.history = ""
+            self.position.start, self.position.history = "", history
             self.position.move(id, b"")
             self.rules = rules.Rules(self.rules.topics, id, self._engine.now_ms)
         elif self._start.checkpoint and not self._start.cursor:

@@ -26,7 +26,9 @@ BAD_START = ("E_TRUNCATED", "E_AHEAD", "E_HISTORY")  # the first read reports th
 class Owner(NamedTuple):
     """What a Place needs from its follower."""
 
-    found: Callable[[Optional[int]], None]  # receives the stored position; None: the consumer is new, call begin()
+    # Receives the stored position and the history of the node that has sent it. For a new consumer, the position is
+    # None, and the follower calls begin().
+    found: Callable[[Optional[int], str], None]
     failed: Callable[[Error], None]
     wake: Callable[[], None]
     history: Callable[[], str]              # of the log that the position refers to
@@ -138,7 +140,7 @@ class Place:
         row, self._earlier = self._row_of(reply), []
         if row is not None:
             self.done = self._stored = row.get("position") or 0
-        self._owner.found(None if row is None else self.done)
+        self._owner.found(None if row is None else self.done, self._engine.nodes[request.slot].history)
         self.is_known, self.is_started = True, row is not None
 
     # ---- writing ----

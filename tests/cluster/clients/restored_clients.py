@@ -1,22 +1,32 @@
 """A client of each library that was connected before a restore."""
 import json
 import os
+import shutil
 
-from kit.backups import launch, restore_in_place, wait_history
+from kit.backups import cursor_of, launch, restore_in_place, restored, wait_history
 from kit.changes import write_many
 from kit.files import text_of
+from kit.gate import Failover
 from kit.harness import ROOT, check, load_module, run_tool, wait_for
 from kit.members import make_node
 from kit.nodes import one_node
+from kit.retention import trim_with_noise
+
+LANGUAGES = "c", "python", "node"
+
+
+def open_client(sandbox, language, *endpoints):
+    driver = load_module("conformance", os.path.join(ROOT, "tests", "conformance", "run")).Driver(language)
+    sandbox.processes.append(driver.process)
+    driver.call("open", endpoints=list(endpoints), timeout_ms=10000)
+    return driver
 
 
 def open_clients(sandbox, *nodes):
     """Returns a client of each library that has written the key k."""
-    conformance = load_module("conformance", os.path.join(ROOT, "tests", "conformance", "run"))
-    drivers = {language: conformance.Driver(language) for language in ("c", "python", "node")}
-    sandbox.processes += [driver.process for driver in drivers.values()]
+    endpoints = [node.places()["api"] for node in nodes]
+    drivers = {language: open_client(sandbox, language, *endpoints) for language in LANGUAGES}
     for driver in drivers.values():
-        driver.call("open", endpoints=[node.places()["api"] for node in nodes], timeout_ms=10000)
         check(driver.call("put", key="k", data="00")["result"] == "ok", "a put")
     return drivers
 
@@ -76,3 +86,53 @@ def test_an_idle_client_notices_a_restore_to_a_log_that_has_grown_since(sandbox)
     expected = json.loads(run_tool(node, "get", "k", "-o", "json")[1])["cursor"]
     cursors = {name: drivers[name].call("get", key="k")["rows"][0]["cursor"] for name in ("python", "node")}
     check(set(cursors.values()) == {expected}, "%r instead of %s" % (cursors, expected))
+
+
+# ---- a restore while a follower starts ----
+
+class FailoverAfterTrim(Failover):
+    """Leads to `new` once `old` has refused a read because of a trim."""
+
+    def admits(self):
+        return True
+
+    def on_reply(self, data):
+        if b"E_TRUNCATED" in data and not self.has_switched:
+            self.switch()
+
+
+def restore_and_overtake(sandbox, saved):
+    """Returns a restored node whose newest changes are above all ids of the lost log, and lack its tag."""
+    node = restored(sandbox, sandbox.clusters[-1], saved)
+    write_many(node, 5, "a", key="k")
+    write_many(node, 100, "b")
+    return node
+
+
+def check_restore_is_reported(sandbox, language, failover, **start):
+    driver = open_client(sandbox, language, failover.endpoint)
+    driver.call("follow", **start)
+    reply = driver.call("take", count=1, ms=20000)
+    check(failover.has_switched and reply.get("name") == "E_HISTORY" and not reply.get("rows"),
+          "%s: %r" % (language, reply))
+
+
+def test_a_consumer_notices_a_restore_between_reading_its_position_and_its_first_page(sandbox):
+    for language in LANGUAGES:
+        old = one_node(sandbox)
+        saved, kept = back_up_and_continue(sandbox, old)
+        check(run_tool(old, "consumer", "set", "reader", "--position", str(kept + 8))[0] == 0, "a position")
+        failover = Failover(old, restore_and_overtake(sandbox, saved), old.kill)
+        check_restore_is_reported(sandbox, language, failover, consumer="reader")
+        shutil.rmtree(saved)
+
+
+def test_a_follower_notices_a_restore_after_its_cursor_was_trimmed(sandbox):
+    for language in LANGUAGES:
+        old = one_node(sandbox)
+        saved, kept = back_up_and_continue(sandbox, old)
+        cursor = cursor_of(old, kept + 8)
+        trim_with_noise(old, kept + 10)
+        failover = FailoverAfterTrim(old, restore_and_overtake(sandbox, saved), old.kill)
+        check_restore_is_reported(sandbox, language, failover, tags=["a"], cursor=cursor)
+        shutil.rmtree(saved)

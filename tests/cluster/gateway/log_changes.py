@@ -3,7 +3,7 @@ import os
 
 from kit.backups import backup, cursor_of, restore_in_place, restored
 from kit.changes import write
-from kit.gate import Gate
+from kit.gate import Failover
 from kit.gateway import (READ_THREADS, Gateway, Stream, body_of, ids_of, ids_until_live, new_token, send, token_flags,
                          wait_consumers)
 from kit.harness import check, wait_for
@@ -67,20 +67,6 @@ def test_gateway_goes_on_after_a_restore(sandbox):
     wait_for("the status page", 10, lambda: ids_of(gateway.json("GET", "/status", None, admin)) == [written, kept])
 
 
-class Failover(Gate):
-    """Leads to `old` until the first request for changes, which the client must then repeat at `new`."""
-
-    def __init__(self, old, new):
-        self.next_target = "127.0.0.1", int(new.places()["api"].rpartition(":")[2])
-        super().__init__(old.places()["api"], lambda: False)
-
-    def admits(self):
-        if b"list" not in self.pending or self.target == self.next_target:
-            return True
-        self.target = self.next_target
-        return False
-
-
 def test_gateway_notices_a_restore_while_it_reads_from_a_cursor_without_a_hash(sandbox):
     cluster = sandbox.cluster(1)
     old, directory = cluster.nodes[0], os.path.join(sandbox.dir, "backup")
@@ -94,6 +80,6 @@ def test_gateway_notices_a_restore_while_it_reads_from_a_cursor_without_a_hash(s
         for name in "cursor", "before":
             gateway = Gateway(sandbox, [], api=(failover := Failover(old, new)).endpoint, name=length + name)
             status, _, body = gateway.ask("GET", "/changes?%s=%s" % (name, cursor))
-            check(failover.target == failover.next_target, "the request did not reach the restored node")
+            check(failover.has_switched, "the request did not reach the restored node")
             check(status == 410 and b"E_HISTORY" in body, "%s in a %s log: %d %r" % (name, length, status, body))
         write(new, *[OWN] * 10)

@@ -5,7 +5,7 @@ import subprocess
 import threading
 from typing import Callable
 
-from kit.harness import wait_for
+from kit.harness import tool, wait_for
 
 
 class Gate:
@@ -42,9 +42,13 @@ class Gate:
         with contextlib.suppress(OSError):
             while data := node.recv(1 << 20):
                 self.reply_bytes += len(data)
+                self.on_reply(data)
                 client.sendall(data)
         with contextlib.suppress(OSError):
             client.shutdown(socket.SHUT_RDWR)
+
+    def on_reply(self, data: bytes) -> None:
+        """Runs before the client gets these bytes."""
 
     def admits(self) -> bool:
         if not self.is_open.is_set() and (self.has_held or self.should_hold()):
@@ -66,3 +70,21 @@ class Gate:
         self.is_open.set()
         with contextlib.suppress(OSError):
             self.listener.shutdown(socket.SHUT_RDWR)
+
+
+class Failover(Gate):
+    """Leads to `old` until the first request for changes, which the client must then repeat at `new`."""
+
+    def __init__(self, old: tool.Node, new: tool.Node, on_switch: Callable[[], object] = lambda: None) -> None:
+        self.new, self.on_switch, self.has_switched = new, on_switch, False
+        super().__init__(old.places()["api"], lambda: False)
+
+    def switch(self) -> None:
+        self.target, self.has_switched = ("127.0.0.1", int(self.new.places()["api"].rpartition(":")[2])), True
+        self.on_switch()
+
+    def admits(self) -> bool:
+        if self.has_switched or b"list" not in self.pending:
+            return True
+        self.switch()
+        return False
