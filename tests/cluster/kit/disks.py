@@ -55,6 +55,13 @@ class Filler:
                 while self.takes(file, piece):
                     pass
 
+    def fill_what_is_free(self):
+        """Leaves what is freed meanwhile, such as the ballast."""
+        disk = os.statvfs(os.path.dirname(self.path))
+        with open(self.path, "ab") as file:
+            for _ in range(disk.f_bavail * disk.f_frsize >> 20):
+                self.takes(file, 1 << 20)
+
     def takes(self, file, piece):
         disk = os.statvfs(self.path)
         if disk.f_bavail * disk.f_frsize < piece:

@@ -89,7 +89,7 @@ def test_the_ballast_has_room_to_trim_large_values_on_a_full_disk(sandbox):
     node, values = wait_level(node_on_small_disk(sandbox, "700m", {})), {}
     put_values(node, values, range(SEGMENT_VALUES + 2))
     wait_for("a sealed file", 20, lambda: sealed_files(node) and has_written(node))
-    Filler(node.data).fill()
+    Filler(node.data).fill_what_is_free()
     wait_for("readiness to show it", 10, lambda: not is_ready(node))
     wait_for("the release of the ballast", 10, lambda: "event=ballast_released" in log_of(node))
     trim_first_segment(node, [node])
