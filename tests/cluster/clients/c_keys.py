@@ -74,7 +74,7 @@ def test_c_library_watch_survives_killed_nodes(sandbox):
 
     def leave_one():
         head = max(ask_until(node.places()["api"], "head", "head_is").get("id", 0) for node in nodes[:2])
-        ask_until(nodes[0].places()["api"], "head", "head_is", min_id=head)
+        ask_until(nodes[0].places()["api"], "list", "list_is", since=head)
         nodes[1].kill()
     play(sandbox, "kills", nodes, {"kill the next": kill_next, "leave one": leave_one})
 

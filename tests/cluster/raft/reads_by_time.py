@@ -28,7 +28,8 @@ def test_the_log_can_be_read_until_a_time_without_a_quorum(sandbox: Sandbox) -> 
     nodes, model = sandbox.cluster(2).nodes, Model()
     leader = wait_level(wait_leader(nodes))
     follower = next(node for node in nodes if node is not leader)
-    expect(follower, "head", consistency="linearizable", min_id=model.put(leader, [("a", b"survivor")]))
+    # Unlike head, list is served only by a node that knows that it has caught up with a leader.
+    expect(follower, "list", min_id=model.put(leader, [("a", b"survivor")]))
     leader.kill()
     later = model.times[1] + 3600 * 10**9
     for flag in "--until-time", "--at":
