@@ -12,18 +12,6 @@
 #include "tests/kit/steady_clock_kit.h"
 
 #include <stdlib.h>
-#include <sys/epoll.h>
-
-/* In place of that of libc. The library sleeps here, and the clock must keep running meanwhile. */
-int epoll_wait(int epoll, struct epoll_event *events, int count, int timeout_ms)
-{
-    if (steady_own_limit_ms == NULL || timeout_ms <= 0)
-        return epoll_pwait(epoll, events, count, timeout_ms, NULL);
-    steady_clock_read((uint64_t)timeout_ms);
-    int ready = epoll_pwait(epoll, events, count, timeout_ms, NULL);
-    steady_clock_read(0);
-    return ready;
-}
 
 static inline void reply_hello(struct fake *fake, struct message *reply)
 {
@@ -37,6 +25,10 @@ static inline void reply_hello(struct fake *fake, struct message *reply)
         .now = atomic_load(&fake->older) ? 0 : 1800000000000000000 + clock_now_ms() * 1000000,
         .stream = SPAN_TEXT(fake->stream_endpoint),
     };
+    if (atomic_load(&fake->retired)) {
+        reply->hello_is.retired = reply->hello_is.history;
+        reply->hello_is.history = (struct span){0};
+    }
 }
 
 static inline bool reply_to(struct fake *fake, const struct message *request, struct message *reply,

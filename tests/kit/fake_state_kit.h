@@ -16,7 +16,7 @@ struct fake {
     char request_endpoint[64], stream_endpoint[64];
     pthread_t thread;
     bool running;
-    atomic_bool stop, mute, mute_puts, no_progress, foreign, older;
+    atomic_bool stop, mute, mute_puts, no_progress, foreign, older, retired;
     atomic_bool final; /* refusals are what became of the write */
     atomic_int lose_events, lose_puts, puts_seen, lists_seen;
     atomic_int refuse; /* enum err for puts */

@@ -141,7 +141,7 @@ static inline void drain(struct queue *queue)
 /* Of a journal that ends by what it was told. */
 static inline void end_stage(struct stage *stage, int code)
 {
-    CHECK(kit_await_end(&stage->worker) == code);
+    CHECK(worker_join(&stage->worker) == code);
     link_close(&stage->link);
     recovery_close(&stage->recovery);
     drain(&stage->queues.journal);

@@ -25,13 +25,4 @@ static inline void kit_await_ready(sem_t *ready)
     }
 }
 
-/* Returns the exit code. The clock keeps running, because the thread may wait for a timer. */
-static inline int kit_await_end(struct worker *worker)
-{
-    steady_clock_leave();
-    int code = worker_join(worker);
-    steady_clock_join();
-    return code;
-}
-
 #endif

@@ -33,6 +33,7 @@ static inline void tests_set_fixtures(const struct CMUnitTest *listed, size_t co
 /* Runs all tests, with one fixture around the whole group. Returns the number that failed. */
 static inline int tests_run(CMFixtureFunction set_up_group, CMFixtureFunction tear_down_group)
 {
+    setenv("no_proxy", "*", 1); /* a unit test talks only to its own servers */
     return _cmocka_run_group_tests("tests", all_tests, all_tests_count, set_up_group,
                                    tear_down_group);
 }

@@ -259,7 +259,7 @@ static inline int kit_end(struct queue *queue, struct worker *worker)
     struct work_item *item = bytes_zeroed(1, sizeof *item);
     item->kind = WORK_STOP;
     queue_push_now(queue, item, 1);
-    return kit_await_end(worker);
+    return worker_join(worker);
 }
 
 /* Both threads have ended: tells recovery's findings for the next start. */

@@ -73,11 +73,8 @@ static inline void answer_request(struct web_server *server, int fd)
         snprintf(head, sizeof head, "HTTP/1.1 200 OK\r\nContent-Length: %zu\r\n\r\n", left);
     send_text(fd, head, strlen(head));
     send_text(fd, server->body + from, cut > 0 && (size_t)cut < left ? (size_t)cut : left);
-    if (atomic_load(&server->stalls) > 0 && atomic_fetch_sub(&server->stalls, 1) > 0) {
-        steady_clock_leave();
+    if (atomic_load(&server->stalls) > 0 && atomic_fetch_sub(&server->stalls, 1) > 0)
         (void)recv(fd, request, sizeof request, 0); /* until the client has had enough */
-        steady_clock_join();
-    }
 }
 
 static inline void *run_web_server(void *self)

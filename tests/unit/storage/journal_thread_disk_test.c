@@ -118,7 +118,7 @@ TEST(a_failed_sync_is_never_acknowledged)
     broken = 1;
     store(stage, 2, LIFE, bytes_span(&records));
     loop_turn(&stage->loop, 0); /* it leaves */
-    int code = kit_await_end(&stage->worker);
+    int code = worker_join(&stage->worker);
     for (uint64_t until = clock_now_ms() + 200; clock_now_ms() < until;)
         loop_turn(&stage->loop, 10);
     CHECK(code == EXIT_STORAGE && stage->stored_ticket == 0);

@@ -127,7 +127,7 @@ TEST(a_file_without_a_header_is_given_as_a_whole)
 static void wait_for_the_end(struct kit_threads *threads)
 {
     kit_turn(threads); /* what was said last leaves */
-    CHECK(kit_await_end(&threads->state_thread) == EXIT_STORAGE);
+    CHECK(worker_join(&threads->state_thread) == EXIT_STORAGE);
     CHECK(kit_end(&threads->queues.apply, &threads->apply_thread) == 0);
     kit_shut(threads);
 }

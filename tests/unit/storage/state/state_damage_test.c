@@ -63,7 +63,7 @@ TEST(view_says_that_the_log_cannot_make_its_state)
     struct kit_threads *threads = damaged_threads();
     kit_commit(threads, records.last, records.term);
     KIT_WAIT(threads, state_damage_is_lost(state_path));
-    CHECK(kit_await_end(&threads->apply_thread) == EXIT_STORAGE);
+    CHECK(worker_join(&threads->apply_thread) == EXIT_STORAGE);
     CHECK(kit_end(&threads->queues.state, &threads->state_thread) == EXIT_DONE);
     drop(threads);
 }
@@ -75,7 +75,7 @@ TEST(the_state_thread_reports_it_to_consensus_that_loads)
     fetch.fetch = (struct message_fetch){.from = DAMAGED, .to = DAMAGED, .bytes = MiB(1)};
     CHECK(link_send(&threads->to_state, 0, &fetch) == ERR_NONE);
     KIT_WAIT(threads, threads->fetches == 1);
-    CHECK(kit_await_end(&threads->state_thread) == EXIT_STORAGE);
+    CHECK(worker_join(&threads->state_thread) == EXIT_STORAGE);
     CHECK(state_damage_is_lost(state_path));
     CHECK(kit_end(&threads->queues.apply, &threads->apply_thread) == EXIT_DONE);
     drop(threads);

@@ -52,4 +52,36 @@ TEST(the_first_ping_after_a_quiet_time_does_not_restart_the_silence)
     stage_close(stage);
 }
 
+/* Puts the watcher on the second node of its order, and returns whether it goes back to the first
+ * at its next visit. Both nodes have the same history. */
+static bool returns_to_first_node(bool is_retired)
+{
+    struct stage *stage = stage_open(2, 60000);
+    struct ca *ca = stage->ca;
+    uint32_t first = (uint32_t)(open_watch(ca) - ca->nodes);
+    home_close(ca, first);
+    home_need(ca, 1 - first, clock_now_ms());
+    ca->endpoints.current = 1 - first;
+    while (ca->endpoints.at[1 - first].state != ENDPOINT_READY)
+        ca_poll(ca, 10);
+    for (size_t i = 0; i < 2; i++) /* only the next hello shows it */
+        atomic_store(&stage->nodes[i].retired, is_retired);
+    home_close(ca, first);
+    ca->endpoints.current = 1 - first;
+    ca->home.return_ms = 0;
+    home_tick(ca, clock_now_ms());
+    CHECK(ca->home.visited == first);
+    while (ca->home.visited != CLIENT_ANY)
+        ca_poll(ca, 10);
+    bool has_returned = ca->endpoints.current == first;
+    stage_close(stage);
+    return has_returned;
+}
+
+TEST(a_watcher_returns_to_its_first_node_unless_that_is_retired)
+{
+    CHECK(returns_to_first_node(false));
+    CHECK(!returns_to_first_node(true));
+}
+
 TEST_MAIN()
