@@ -2,10 +2,12 @@
 # suites.sh: runs test suites and counts their results, for scripts/test. The caller sets `logs` to an empty directory.
 #
 # A suite prints "skipped: TEST: REASON" for each test that it cannot run, and ends with "N passed, N failed", which
-# ", N skipped" may follow. A command that prints no such line is one test, which passes if its exit code is 0.
+# ", N skipped" may follow. A command that prints no such line is one test, which passes if its exit code is 0. A suite
+# also prints "repeated: TEST: REASON" each time that it repeats a test after a stall of the machine.
 : "${logs:?}"
 : >"$logs/results"
 : >"$logs/skips"
+: >"$logs/repeats"
 
 # count LOG CODE: prints the numbers of passed, failed and skipped tests of a command that exited with CODE.
 count() {
@@ -30,6 +32,7 @@ suite() {
     cpu=$({ time "$@" >"$logs/$name.log" 2>&1 </dev/null; } 2>&1) || code=$?
     read -r passed failed skipped < <(count "$logs/$name.log" "$code")
     grep -a '^skipped: ' "$logs/$name.log" >>"$logs/skips"
+    grep -a '^repeated: ' "$logs/$name.log" >>"$logs/repeats"
     printf '%-14s %4d s %4d s CPU   %d passed, %d failed, %d skipped\n' "$name" $((SECONDS - start)) \
         $((${cpu##*$'\n'})) "$passed" "$failed" "$skipped" | tee -a "$logs/results"
     [ "$failed" != 0 ] || return 0
@@ -37,20 +40,21 @@ suite() {
     return 1
 }
 
-# summarize ALLOWED: lists the skipped tests, prints the totals, and returns 1 if a test has failed. In CI, a skipped
-# test counts as failed unless its line matches a pattern in the file ALLOWED.
+# summarize ALLOWED: lists the skipped and repeated tests, prints the totals, and returns 1 if a test has failed. If
+# ALLOWED names a file, a skipped test counts as failed unless its line matches a pattern in it.
 summarize() {
     local unexpected=0
-    cat "$logs/skips"
-    if [ -n "${CI:-}" ]; then
+    cat "$logs/skips" "$logs/repeats"
+    if [ -n "$1" ]; then
         grep -vEf <(grep -vE '^(#|$)' "$1") "$logs/skips" | sed "s,^skipped,FAILED (a skip that $1 does not list)," |
             tee "$logs/unexpected-skips"
         unexpected=$(wc -l <"$logs/unexpected-skips")
     fi
-    awk -v unexpected="$unexpected" -v logs="$logs" '
+    awk -v unexpected="$unexpected" -v logs="$logs" -v repeats="$(wc -l <"$logs/repeats")" '
         $9 > 0 { print "FAILED: " $1 "; see " logs "/" $1 ".log" }
         { passed += $7; failed += $9; skipped += $11 }
         END {
+            print repeats " repeats after a stall"
             printf "%d passed, %d failed, %d skipped\n", passed, failed + unexpected, skipped - unexpected
             exit failed + unexpected > 0
         }' "$logs/results"
