@@ -4,10 +4,10 @@ import json
 
 from kit.credentials import Client
 from kit.files import text_of
-from kit.harness import Failed, check, wait_for
+from kit.harness import PATIENCE_S, Failed, check, wait_for
 from kit.sync import PREFIX
 from model import Row, change_of, check_equal
-from world import PATIENCE_S, Node
+from world import Node
 from year import Year
 
 TRUNCATED = ("E_TRUNCATED",)
@@ -29,7 +29,7 @@ def wait_trimmed(year: Year) -> None:
         due = first_retained(year)
         least = due - (year.model.head - due) // 7 - 1
         for node in year.world.running():
-            wait_for("a trim up to %d" % least, PATIENCE_S, lambda: first_id(year, node) >= least, every=0.1)
+            wait_for("a trim up to %d" % least, lambda: first_id(year, node) >= least, every=0.1)
 
 
 def wait_expired(year: Year) -> None:
@@ -37,7 +37,7 @@ def wait_expired(year: Year) -> None:
     def have_expired() -> bool:
         year.expect()
         return not year.model.state(year.model.head, "ttl/1/")
-    wait_for("keys to expire", PATIENCE_S, have_expired, every=0.1)
+    wait_for("keys to expire", have_expired, every=0.1)
 
 
 def check_log(year: Year, node: Node) -> None:
@@ -99,7 +99,7 @@ def check_certificates(year: Year, node: Node) -> None:
             return client.ask("settings").get("error") != "E_DENIED"
     for name, last_day in list(year.certificates.items())[-6:]:
         is_valid = year.world.day < last_day
-        wait_for("%s to %s %s" % (node.name, "accept" if is_valid else "deny", name), PATIENCE_S,
+        wait_for("%s to %s %s" % (node.name, "accept" if is_valid else "deny", name),
                  lambda: is_accepted(name) == is_valid, every=0.2)
 
 

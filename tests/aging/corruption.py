@@ -8,10 +8,10 @@ from typing import Callable
 
 import checks
 from kit.disks import flip
-from kit.harness import Failed, check, log_of, status, wait_for
+from kit.harness import PATIENCE_S, Failed, check, log_of, probe_status, wait_for
 from events import Backup, restore, take_backup
 from model import Change
-from world import PATIENCE_S, Node
+from world import Node
 from year import Year
 
 REPORTS = ("segment_damaged", "log_damaged", "directory_damaged", "state_lost")
@@ -44,7 +44,7 @@ def age_a_segment(year: Year, node: Node) -> None:
             year.write(*[[Change("", b"." * size)]] * count)
             year.world.ask(node, "head", consistency="linearizable")
     newest = re.findall(r"event=segment_begun file=(\S+)", log_of(node))[-1]
-    wait_for("a sealed segment", PATIENCE_S, lambda: os.path.basename(open_segment(node)) >= newest)
+    wait_for("a sealed segment", lambda: os.path.basename(open_segment(node)) >= newest)
     year.live(2)
     checks.wait_trimmed(year)
 
@@ -76,9 +76,9 @@ def wait_event(year: Year, node: Node, events: tuple[str, ...]) -> None:
     def has_happened() -> bool:
         if year.world.supervisors[node].poll() is not None or year.world.has_logged(node, *events):
             return True
-        storage = (status(node) or {}).get("processes", {}).get("storage", {})
+        storage = probe_status(node).get("processes", {}).get("storage", {})
         return storage.get("scrub_passes") and not year.world.has_logged(node, "state_doubted", *REPORTS)
-    wait_for("%s to log one of %s" % (node.name, events), 10 * PATIENCE_S, has_happened, every=0.5)
+    wait_for("%s to log one of %s" % (node.name, events), has_happened, every=0.5, seconds=10 * PATIENCE_S)
 
 
 def expect_repair(year: Year, node: Node) -> None:

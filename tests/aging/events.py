@@ -6,7 +6,7 @@ from typing import NamedTuple
 import checks
 from kit.harness import check, wait_for
 from model import Change, Model, check_equal
-from world import PATIENCE_S, Node
+from world import Node
 from year import Year
 
 
@@ -34,7 +34,7 @@ def failed_call(year: Year) -> None:
     world.start(node, FAULT_CALL=fault, FAULT_ARMED=str(armed))
     world.wait_healthy()
     armed.touch()
-    wait_for("the call to fail", PATIENCE_S, lambda: year.write_records() or not armed.exists())
+    wait_for("the call to fail", lambda: year.write_records() or not armed.exists())
     year.write_records()
     world.wait_healthy()
     world.stop(node, crash=True)
@@ -48,7 +48,7 @@ def low_disk(year: Year) -> None:
     year.write_expiring_keys()
     low.touch()
     for node in world.nodes:
-        wait_for("a low disk", PATIENCE_S, lambda: not world.ask(node, "status").get("ready"), every=0.1)
+        wait_for("a low disk", lambda: not world.ask(node, "status").get("ready"), every=0.1)
     reply = world.put(year.any_node(), {"changes": [{"data": b"no room"}]}, accept=("E_NOSPACE",))[0]
     check(reply["verb"] == "failed", "a put was accepted on a low disk")
     world.run("delete", "unwanted")

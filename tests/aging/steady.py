@@ -37,7 +37,7 @@ def wait_idle(node: Node) -> None:
     def is_idle() -> bool:
         return not any(") R " in text_of(path) for path in glob.glob(threads))
     threads = "/proc/%d/task/*/stat" % node.processes()["storage"]["pid"]
-    wait_for("storage to finish its background work", 600, lambda: all(is_idle() for _ in range(3)), every=0.1)
+    wait_for("storage to finish its background work", lambda: all(is_idle() for _ in range(3)), every=0.1, seconds=600)
 
 
 def live_one_week(year: Year) -> None:

@@ -60,7 +60,7 @@ def play_year(year: Year, schedule: Schedule) -> None:
 def processor_seconds() -> float:
     """A process counts only after it has been reaped."""
     with contextlib.suppress(ChildProcessError, harness.Failed):
-        while harness.wait_for("a killed process", 5, lambda: os.waitpid(-1, os.WNOHANG)[0]):
+        while harness.wait_for("a killed process", lambda: os.waitpid(-1, os.WNOHANG)[0]):
             pass
     return sum(os.times()[:4])
 

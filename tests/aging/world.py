@@ -11,14 +11,13 @@ from kit.clocks import DAY, SHIM, set_clock
 from kit.commands import CHANGEAGENT, CHANGEAGENTD
 from kit.credentials import Authority
 from kit.files import text_of
-from kit.harness import Failed, check, tool, wait_for
+from kit.harness import PATIENCE_S, Failed, check, tool, wait_for
 from kit.members import empty_cluster, make_node, wait_voters
 from kit.sync import PREFIX, Target
 import msgpack
 import zmq
 
 FAULT_SHIM = os.path.join(os.path.dirname(os.path.dirname(harness.LOAD)), "rigs", "shim.so")
-PATIENCE_S = 60
 RECORD_VERSION = '(cd -P "$CHANGEAGENT_DIR" && md5sum -- * && echo) >> shown'
 Node = tool.Node
 Reply = dict[str, Any]
@@ -84,7 +83,7 @@ class World:
     def stop(self, node: Node, crash: bool = False) -> None:
         supervisor = self.supervisors.pop(node)
         if crash:
-            node.kill(PATIENCE_S)
+            node.kill()
         supervisor.terminate()
         supervisor.wait(PATIENCE_S)
         self.disconnect(node)
@@ -98,12 +97,12 @@ class World:
         return [node for node in self.nodes if node in self.supervisors]
 
     def wait_ready(self, node: Node) -> None:
-        wait_for(node.name + " to be ready", PATIENCE_S, lambda: self.ask(node, "status").get("ready"), every=0.2)
+        wait_for(node.name + " to be ready", lambda: self.ask(node, "status").get("ready"), every=0.2)
 
     def wait_healthy(self) -> None:
         for node in self.nodes:
             self.wait_ready(node)
-        wait_voters(self.nodes[0], self.nodes, PATIENCE_S)
+        wait_voters(self.nodes[0], self.nodes)
 
     def start_sync(self) -> None:
         self.target.process = self.sandbox.run(
@@ -118,7 +117,7 @@ class World:
         set_clock(self.sandbox, self.day * DAY)
         recently = self.now_ns() - 3600 * 10**9
         for node in self.running():
-            wait_for("log time to follow the clock", PATIENCE_S,
+            wait_for("log time to follow the clock",
                      lambda: self.ask(node, "hello").get("born", 0) > recently, every=0.1)
 
     def disconnect(self, node: Node) -> None:
@@ -156,7 +155,7 @@ class World:
             time.sleep(0.1)
 
     def put(self, node: Node, *bodies: Reply, accept: tuple[str, ...] = ()) -> list[Reply]:
-        born = wait_for("the log time", PATIENCE_S, lambda: self.ask(node, "hello").get("born"))
+        born = wait_for("the log time", lambda: self.ask(node, "hello").get("born"))
         puts = [{"txid": os.urandom(16), "born": born, "attempt": 1, "body": msgpack.packb(body)} for body in bodies]
         return [reply if reply and reply.get("error") in (None, *accept)
                 else self.ask(node, "put", accept, **dict(put, attempt=2))

@@ -126,11 +126,11 @@ def renewal(run: Run) -> None:
         last = first + len(os.listdir(bench.public))
         publisher = bench.publish_and_wait()
         measure("publishing the renewals",
-                lambda: harness.wait_for("the last put", PATIENCE_S, lambda: fleet.head() >= last, every=0.1))
+                lambda: harness.wait_for("the last put", lambda: fleet.head() >= last, every=0.1, seconds=PATIENCE_S))
         measure("one check of the rollout while all are behind", bench.check_once)
         harness.check(publisher.poll() is None, "publish has not waited")
         measure("the reports of all, until --wait-for returns",
                 lambda: (bench.report(last), publisher.wait(PATIENCE_S)))
         harness.check(publisher.returncode == 0, (bench.dir / "publish.log").read_text()[-2000:])
-        harness.wait_for("the machines to use their renewals", 60, bench.have_renewed)
+        harness.wait_for("the machines to use their renewals", bench.have_renewed)
         measure("%d watches, each for its own file" % min(WATCHES, len(bench.scripted)), lambda: bench.fetch(cursor))

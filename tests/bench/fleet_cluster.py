@@ -84,7 +84,7 @@ class Fleet:
                                                            "api": {"keyed_listen": api, "keyed_stream": stream}})
         count_bytes_from(ports[:members])
         start_with(str(self.build.programs), self.nodes)
-        self.leader = cluster.wait_leader(60)
+        self.leader = cluster.wait_leader()
         for node in self.nodes:
             wait_level(node, self.build.level)
 
@@ -106,7 +106,7 @@ class Fleet:
             if self.watchers:
                 self.watchers.check_alive()
             return process.poll() is not None
-        harness.wait_for(words[0], 2 * PATIENCE_S, has_exited, every=0.01)
+        harness.wait_for(words[0], has_exited, every=0.01, seconds=2 * PATIENCE_S)
         harness.check(process.returncode == 0, "%s exited with code %d: %s" % (
             words[0], process.returncode, log.read_text()[-2000:]))
 
@@ -193,7 +193,7 @@ class Fleet:
         elections, begin = self.count_elections(), time.monotonic()
         for node in self.nodes:
             node.launch()
-        harness.wait_for("a leader", 60, lambda: self.count_elections() > elections, every=0.005)
+        harness.wait_for("a leader", lambda: self.count_elections() > elections, every=0.005)
         leader_s, writer = time.monotonic() - begin, self.start_writer("connecting")
         self.command("put", PREFIX + "000.conf", (self.files / "1" / "000.conf").read_text())
         self.wait_rollout(PREFIX)

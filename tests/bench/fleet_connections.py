@@ -59,7 +59,7 @@ class Site:
                 env=dict(os.environ, LD_PRELOAD=str(tools / "fleet_clock.so"), CLOCK_FILE=str(clock))))
             self.outputs.append(output)
             self.clocks.append(clock)
-        harness.wait_for("the first states", 120, lambda: self.lines("synced") == count)
+        harness.wait_for("the first states", lambda: self.lines("synced") == count, seconds=120)
 
     def start_sync(self, name: str, *flags: str) -> int:
         """Returns its pid when it has the files."""
@@ -69,7 +69,7 @@ class Site:
         process = self.sandbox.run(
             [CHANGEAGENT, "sync", PREFIX, str(self.home / name), "--consumer", name, *flags, "--credentials",
              str(authority / (name + ".cred")), "-e", ",".join(self.endpoints[:GIVEN])], stderr=self.home / "sync.log")
-        harness.wait_for("the files of " + name, 60, (self.home / name).exists)
+        harness.wait_for("the files of " + name, (self.home / name).exists)
         return process.pid
 
     def lines(self, word: str) -> int:
@@ -114,8 +114,9 @@ def show_return(run: Run, site: Site) -> None:
     """The clocks advance one after the other, because a real fleet does not return at one moment."""
     site.start_watchers(run.scaled(800, least=PER_PROCESS))
     before = site.busiest()[0]
-    harness.wait_for("all watchers to know all members", 120, every=0.5, ask=lambda: site.count * (
-        len(site.nodes) - GIVEN) <= sum(path.read_text().count(": another node: ") for path in site.home.glob("*.log")))
+    harness.wait_for("all watchers to know all members", every=0.5, ask=lambda: site.count * (
+        len(site.nodes) - GIVEN) <= sum(path.read_text().count(": another node: ") for path in site.home.glob("*.log")),
+                     seconds=120)
     for clock in site.clocks:
         with open(clock, "r+b", buffering=0) as file:
             file.write(struct.pack("q", RETURN_S))
@@ -164,7 +165,7 @@ def show_rolling_restart(run: Run, site: Site) -> None:
     for node in site.nodes:
         node.stop()
         node.start()
-        harness.wait_leader(site.nodes, 60)
+        harness.wait_leader(site.nodes)
         site.check_change()
     share, counts = site.busiest()
     run.show("share of the busiest of 3, right after a rolling restart", share, "%", 85, 65, counts)

@@ -27,7 +27,7 @@ class Bench:
         self.options, self.scaled, self.show, self.state = run.options, run.scaled, run.show, run.state
         self.nodes = sandbox.cluster(3).nodes
         self.leader = harness.wait_leader(self.nodes)
-        harness.wait_for("feature level 5", 60, lambda: feature_level(self.leader) >= 5)
+        harness.wait_for("feature level 5", lambda: feature_level(self.leader) >= 5)
         self.endpoints = [node.places()["api"] for node in self.nodes]
         self.argv = [CHANGEAGENT, "-e", ",".join(self.endpoints)]
 
@@ -84,7 +84,7 @@ def time_publishes(bench, name, count):
 def measure_idle(bench):
     """Returns the log entries a second, and the CPU of the busiest node in percent of a core."""
     def sample():
-        index = harness.status(bench.leader, 30)["commit_index"]
+        index = harness.status(bench.leader)["commit_index"]
         return index, [cpu_s([node]) for node in bench.nodes], time.monotonic()
     time.sleep(2)
     entries, cpu, begin = sample()
@@ -151,7 +151,7 @@ def switch(bench):
 
     def change_one(value):
         bench.write("tree/", 1, value)
-        harness.wait_for("the switch", 60, lambda: (live / "00000" / "00").read_bytes() == value, every=0.001)
+        harness.wait_for("the switch", lambda: (live / "00000" / "00").read_bytes() == value, every=0.001)
 
     def link_all():
         subprocess.run(["cp", "-al", live.resolve(), copy], check=True)

@@ -139,8 +139,9 @@ def catch_up(run: Run) -> None:
             harness.check(reply["verb"] == "put_done", "put: %r" % reply)
         late.start()
         print_usage("%d watchers, cold start during a catch-up" % count, fleet.cold_start().usage, count)
-        harness.wait_for("the node to catch up", PATIENCE_S,
-                         lambda: (harness.status(late) or {}).get("last_id", 0) >= reply["last_id"], every=0.2)
+        harness.wait_for("the node to catch up",
+                         lambda: harness.status(late).get("last_id", 0) >= reply["last_id"], every=0.2,
+                         seconds=PATIENCE_S)
         peaks = fleet.peaks_mb()
         run.show("peak memory of a node while one catches up", max(peaks), "MB", 256, 150,
                  "the one that was %d changes behind: %.0f MB" % (backlog, peaks[fleet.nodes.index(late)]))

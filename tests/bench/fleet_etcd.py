@@ -44,7 +44,7 @@ def measure(sandbox: harness.Sandbox, tools: Path, files: Path, count: int) -> t
     try:
         etcd.start()
         etcd.publish(etcd.transaction(files / "0"))
-        harness.wait_for("all members to have the files", 30, etcd.is_up)  # the health check reads through the log
+        harness.wait_for("all members to have the files", etcd.is_up)  # the health check reads through the log
         change, pids = etcd.transaction(files / "1"), {"etcd": etcd.pids()}
         meter = Meter(pids)
         watchers = Watchers(sandbox, count, lambda first, count: [

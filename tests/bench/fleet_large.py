@@ -37,7 +37,8 @@ def large_file(bench: Bench) -> None:
     sync = bench.sandbox.run([CHANGEAGENT, "-e", node, "sync", "file/", live], stderr=str(bench.dir / "sync.txt"))
 
     def wait_size() -> None:
-        harness.wait_for("the file", 1200, lambda: (live / "db").exists() and (live / "db").stat().st_size == len(data))
+        harness.wait_for("the file", lambda: (live / "db").exists() and (live / "db").stat().st_size == len(data),
+                         seconds=1200)
     wait_size()
     whole, sent = bytes_sent() - before, []
     for fraction in range(1, ROUNDS + 1):

@@ -34,7 +34,7 @@ class IdleFleet:
         self.nodes, self.home = bench.sandbox.cluster(3, start=False).nodes, bench.dir / ("level-%d" % level)
         self.home.mkdir()
         start_with(programs, self.nodes)
-        wait_level(harness.wait_leader(self.nodes, 60), level)
+        wait_level(harness.wait_leader(self.nodes), level)
         argv = [os.path.join(programs, "changeagent"), "-e", ",".join(node.places()["api"] for node in self.nodes)]
         subprocess.run([*argv, "put", "web/a.conf", "a"], check=True, capture_output=True)
         environment = dict(os.environ, LD_PRELOAD=str(bench.options.tools / "fleet_clock.so"), CLOCK_FILE=str(clock))
@@ -45,11 +45,11 @@ class IdleFleet:
                        check=True, capture_output=True)
 
     def commit_index(self) -> int:
-        return int(harness.status(harness.wait_leader(self.nodes, 60), 30)["commit_index"])
+        return int(harness.status(harness.wait_leader(self.nodes))["commit_index"])
 
     def finish(self, first: int) -> tuple[int, int]:
         """Returns the number and the bytes of the entries after `first`, as the leader has stored them."""
-        leader, last = harness.wait_leader(self.nodes, 60), self.commit_index()
+        leader, last = harness.wait_leader(self.nodes), self.commit_index()
         for process in self.processes:
             stop(process)
         leader.stop()
@@ -159,7 +159,7 @@ class ScriptedFleet:
         call(gateway, "GET", "/token")
         with ThreadPoolExecutor(1) as pool:
             rollouts = pool.submit(call, gateway, "GET", "/rollouts")
-            harness.wait_for("the states of the machines", 60, lambda: all(
+            harness.wait_for("the states of the machines", lambda: all(
                 finding["kind"] != "machines_unknown" for finding in call(gateway, "GET", "/overview")["findings"]))
         seconds = time.perf_counter() - begin
         stop(gateway.process)

@@ -46,7 +46,7 @@ def serving(sandbox: harness.Sandbox, files: Path, count: int) -> Iterator[tuple
     nginx = sandbox.run(["nginx", "-e", "stderr", "-p", folder, "-c", "nginx.conf"], stderr=folder / "nginx.log")
     try:
         children = Path("/proc/%d/task/%d/children" % (nginx.pid, nginx.pid))
-        harness.wait_for("the workers of nginx", 30, lambda: len(children.read_text().split()) == PROCESSORS)
+        harness.wait_for("the workers of nginx", lambda: len(children.read_text().split()) == PROCESSORS)
         yield port, {"nginx": [int(pid) for pid in children.read_text().split()]}
     finally:
         nginx.terminate()  # it stops its workers, which it could not do after SIGKILL

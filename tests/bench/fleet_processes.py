@@ -22,8 +22,9 @@ class Watchers:
         self.processes: list[subprocess.Popen[bytes]] = []
         for first, share in shares(count, per_process):
             if in_waves:
-                harness.wait_for("the first states of the watchers", PATIENCE_S,
-                                 lambda: self.check_alive() or self.count_lines("synced") >= first - WAVE, every=0.05)
+                harness.wait_for("the first states of the watchers",
+                                 lambda: self.check_alive() or self.count_lines("synced") >= first - WAVE, every=0.05,
+                                 seconds=PATIENCE_S)
             output = Path(sandbox.dir, "watchers-%d.out" % first)
             self.outputs.append(output)
             self.processes.append(sandbox.run([str(word) for word in argv(first, share)],
@@ -46,7 +47,7 @@ class Watchers:
         return sum(output.read_text().splitlines().count(line) for output in self.outputs)
 
     def wait_for(self, version: int) -> None:
-        harness.wait_for("all watchers to have version %d" % version, PATIENCE_S, lambda: self.have(version))
+        harness.wait_for("all watchers to have version %d" % version, lambda: self.have(version), seconds=PATIENCE_S)
 
 
 class Writer:
@@ -63,13 +64,13 @@ class Writer:
 
     def skip_first(self) -> None:
         """Waits for the first put, which will not count."""
-        harness.wait_for("the first put of the other client", 60, self.times_ms)
+        harness.wait_for("the first put of the other client", self.times_ms)
         self.skipped = 1
 
     def finish(self) -> float:
         """Waits for the put that is in flight, stops the process, and returns the seconds of the slowest put."""
         done = len(self.times_ms())
-        harness.wait_for("a put of the other client", PATIENCE_S, lambda: len(self.times_ms()) > done)
+        harness.wait_for("a put of the other client", lambda: len(self.times_ms()) > done, seconds=PATIENCE_S)
         slowest_ms = max(self.times_ms()[self.skipped:])
         self.process.kill()
         self.process.wait()

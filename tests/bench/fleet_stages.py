@@ -65,7 +65,7 @@ def large_release(bench: Bench) -> None:
     seconds, (_, status, usage) = time.monotonic() - begin, os.wait4(publisher.pid, 0)
     check(status == 0 and "(100%%): %d machines" % count in log.read_text(), log.read_text())
     for number in range(REAL_MACHINES):
-        wait_for("the end of a trial", 60, lambda: "has ended" in (bench.dir / ("real-%d.txt" % number)).read_text())
+        wait_for("the end of a trial", lambda: "has ended" in (bench.dir / ("real-%d.txt" % number)).read_text())
     received = [(gate.reply_bytes - first) / 1000 for gate, first in zip(gates, before)]
     bench.show("%d machines: bytes to one machine in three stages" % count, max(received), "KB", 60, 28,
                "least of %d: %.1f KB; %.1f s; publisher: %.1f s of CPU, peak of %.0f MB" % (

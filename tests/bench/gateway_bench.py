@@ -40,7 +40,7 @@ def etcd(sandbox):
             return urllib.request.urlopen(url + "/health", timeout=2).status == 200
         except OSError:
             return False
-    harness.wait_for("etcd", 20, answers)
+    harness.wait_for("etcd", answers)
     return url
 
 

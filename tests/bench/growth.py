@@ -36,7 +36,7 @@ def fill(node, count):
         few = count - have < 100000
         run_bench([node], "--outstanding", "16" if few else "1024", "--distinct-tags", str(TAGS), "--warm", "0",
                   "--seconds", "1" if few else str(min(30, 1 + (count - have) // 100000)))
-    harness.wait_for("late writing", 120, lambda: table.is_written(node), every=0.2)
+    harness.wait_for("late writing", lambda: table.is_written(node), every=0.2, seconds=120)
 
 
 def node_of(base, count):
@@ -62,7 +62,7 @@ def restart_s(node):
     node.kill()
     begin = time.monotonic()
     node.launch()
-    harness.wait_for("reads of %s" % node.name, 60, lambda: table.serves(node), every=0.005)
+    harness.wait_for("reads of %s" % node.name, lambda: table.serves(node), every=0.005)
     return time.monotonic() - begin
 
 

@@ -44,8 +44,7 @@ def files_of(node):
 
 
 def look(node):
-    row = harness.status(node, 10)
-    harness.check(row is not None, "%s does not answer" % node.name)
+    row = harness.status(node)
     storage, api = row["processes"]["storage"], row["processes"]["api"]
     size, unsealed, wal = files_of(node)
     return {"memory_mb": table.pss_mb(node), "open_files": open_files(node), "unsealed": unsealed, "disk_mb": size / 1e6,

@@ -81,7 +81,7 @@ def pss_mb(node):
 
 def whole_status(node):
     """Of a busy node some of it may come too late."""
-    while (row := harness.status(node)) is None or "sealed" not in row["processes"]["storage"]:
+    while "sealed" not in (row := harness.status(node))["processes"]["storage"]:
         pass
     return row
 
@@ -150,12 +150,12 @@ def line_fanout(nodes):
 
 def is_written(node):
     row = harness.status(node)
-    return row is not None and row["processes"]["storage"]["written_index"] == row["applied_index"]
+    return row["processes"]["storage"]["written_index"] == row["applied_index"]
 
 
 def is_level(first, other):
     rows = harness.status(first), harness.status(other)
-    return None not in rows and rows[0]["chain"] == rows[1]["chain"]
+    return rows[0]["chain"] == rows[1]["chain"]
 
 
 def moment(node, event):
@@ -186,7 +186,7 @@ def line_restart(nodes):
         node.kill()
         begin = time.monotonic()
         node.launch()
-        harness.wait_for("reads of %s" % node.name, 30, lambda: serves(node), every=0.005)
+        harness.wait_for("reads of %s" % node.name, lambda: serves(node), every=0.005)
         took.append(time.monotonic() - begin)
     return "%d changes: %s s until it serves" % (
         harness.status(node)["last_id"], ", ".join("%.2f" % seconds for seconds in sorted(took)))
@@ -199,12 +199,13 @@ def line_catchup(nodes):
     wanted = harness.status(first)["last_id"] + 450000  # of 1 KiB
     while harness.status(first)["last_id"] < wanted:
         run_bench([first], "--outstanding", "512", "--seconds", "3", "--warm", "0", "--size", "1024")
-    harness.wait_for("late writing", 60, lambda: all(is_written(node) for node in others), every=0.1)
+    harness.wait_for("late writing", lambda: all(is_written(node) for node in others), every=0.1)
     time.sleep(2)  # without a write for a second the rate is not kept
     begin = time.monotonic()
     away.launch()
-    harness.wait_for("the snapshot", 120, lambda: "event=snapshot_installed" in harness.log_of(away), every=0.02)
-    harness.wait_for("a level node", 120, lambda: is_level(first, away), every=0.02)
+    harness.wait_for("the snapshot", lambda: "event=snapshot_installed" in harness.log_of(away), every=0.02,
+                     seconds=120)
+    harness.wait_for("a level node", lambda: is_level(first, away), every=0.02, seconds=120)
     level_s = time.monotonic() - begin
     megabytes, made_s, came_s = snapshot_times(first, away)
     return "%d MB at %.0f MB/s (%.1f s), made in %.1f s before; level %.1f s after its start" % (
@@ -269,7 +270,7 @@ def line_trim(nodes):
     leader = leader_first(nodes)[0]
     while whole_status(leader)["last_id"] < 16384:
         run_bench([leader], "--outstanding", "32", "--seconds", "1", "--warm", "0", "--size", "65536")
-    harness.wait_for("late writing", 60, lambda: all(is_written(node) for node in nodes), every=0.1)
+    harness.wait_for("late writing", lambda: all(is_written(node) for node in nodes), every=0.1)
     before = paced(leader, 1000)
     retention.configure(leader.places()["api"], {"retention.min_records": 1})
     during, trimmed = paced(leader, 1000), whole_status(leader)["processes"]["storage"]["segments_cut"]

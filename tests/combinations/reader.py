@@ -234,7 +234,7 @@ class Reader:
         is_trimmed = len(self.received) > 1 and self.received[-2] + 1 < self.world.log.first_id
         if self.name and had_time and len(self.received) > 1 and not is_trimmed and not self.oracle.is_replaced():
             try:
-                wait_for("position %d to be stored" % self.received[-2], self.world.patience_s,
-                         lambda: not self.unstored(self.received[-2], ""), every=0.1)
+                wait_for("position %d to be stored" % self.received[-2],
+                         lambda: not self.unstored(self.received[-2], ""), every=0.1, seconds=self.world.patience_s)
             except Failed as failed:
                 raise Fault("position not stored at the end", str(failed)) from failed

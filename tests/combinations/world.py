@@ -10,7 +10,7 @@ import msgpack
 from zmq.utils import z85
 
 from kit.files import read_text, write_file
-from kit.harness import ask, check, leader_of, status, tool, wait_for
+from kit.harness import ask, check, leader_of, probe_status, tool, wait_for
 from model import Change, Checkpoint, Log
 from product import KEY_CLIENT, run
 
@@ -42,7 +42,7 @@ class World:
         return os.path.join(self.sandbox.dir, name)
 
     def wait(self, what, condition):
-        return wait_for(what, max(self.patience_s, 60), condition, every=0.1)
+        return wait_for(what, condition, every=0.1, seconds=max(self.patience_s, 60))
 
     # ---- requests ----
 
@@ -101,7 +101,7 @@ class World:
 
     def wait_all(self, what, condition):
         for node in self.nodes:
-            self.wait("%s at %s" % (what, node.name), lambda node=node: condition(status(node) or {}))
+            self.wait("%s at %s" % (what, node.name), lambda node=node: condition(probe_status(node)))
 
     def wait_ready(self):
         self.wait_all("readiness", lambda state: state.get("ready") and state["history"])
@@ -119,7 +119,7 @@ class World:
         return self.wait("a leader", lambda: leader_of(self.nodes))
 
     def kill_node(self, node):
-        node.kill(60)
+        node.kill()
         self.nodes.remove(node)
 
     def start_node(self, node):

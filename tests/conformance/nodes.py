@@ -45,7 +45,7 @@ def renew(cluster, name):
     def is_known_everywhere():  # a write that a node takes before that is refused for good
         lists = [ask_until(node.places()["api"], "clients", "clients_are")["revoked"] for node in cluster.nodes]
         return all(rows == lists[0] for rows in lists) and lists[0]
-    wait_for("all nodes to know the revocation", 10, is_known_everywhere)
+    wait_for("all nodes to know the revocation", is_known_everywhere)
 
 
 def name_addresses(cluster):
@@ -65,7 +65,7 @@ def wait_for_addresses(cluster, node):
     def are_known():
         socket.send(msgpack.packb({"verb": "hello"}))
         return len(msgpack.unpackb(socket.recv()).get("endpoints", ())) == len(cluster.nodes)
-    wait_for("the addresses of all nodes", 20, are_known, every=0.1)
+    wait_for("the addresses of all nodes", are_known, every=0.1)
     socket.close()
 
 

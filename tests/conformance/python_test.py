@@ -100,7 +100,7 @@ def put_each_from_a_slow_source(endpoint):
     def changes():
         for number in range(3):
             yield changeagent.Change(str(number))
-            harness.wait_for("the put", 10, lambda: harness.ask(endpoint, "head").get("id") == first + number + 1)
+            harness.wait_for("the put", lambda: harness.ask(endpoint, "head").get("id") == first + number + 1)
             time.sleep(0.6)
 
     with changeagent.Client(endpoint) as client:

@@ -11,7 +11,7 @@ class Checkpoints:
         self.sandbox, self.nodes, self.name, self.scopes = sandbox, nodes, name, set()
 
     def wait_for_all_nodes(self, scope, rows):
-        wait_for("the same checkpoints at all nodes", 30, every=0.02,
+        wait_for("the same checkpoints at all nodes", every=0.02,
                  ask=lambda: all([row["id"] for row in listed(node, scope)][:1] == rows for node in self.nodes))
 
     def make(self, scope, last_id):
@@ -23,7 +23,7 @@ class Checkpoints:
         def newest():
             maker.once()
             return [row["id"] for node in self.nodes for row in listed(node, scope) if row["id"] >= last_id][:1]
-        self.wait_for_all_nodes(scope, wait_for("a checkpoint", 30, newest, every=0.2))
+        self.wait_for_all_nodes(scope, wait_for("a checkpoint", newest, every=0.2))
 
     def damage(self, scope, removes):
         """Removes the newest file, or changes the data of a row, which leaves a valid database."""

@@ -9,9 +9,7 @@ import time
 import msgpack
 import values
 import zmq
-from kit.harness import Failed, check, wait_for
-
-PATIENCE_S = 30
+from kit.harness import PATIENCE_S, Failed, check, wait_for
 
 
 class Certificate:
@@ -51,7 +49,7 @@ class Certificate:
         reply.pop("req", None)
         if reply.get("ack") == "sent":
             outcome = {"verb": "outcome", "txid": request["txid"], "born": request["born"]}
-            wait_for("the outcome of a put", PATIENCE_S, lambda: self.ask(outcome).get("error") != "E_OPEN", 0.002)
+            wait_for("the outcome of a put", lambda: self.ask(outcome).get("error") != "E_OPEN", every=0.002)
         return reply
 
     @staticmethod

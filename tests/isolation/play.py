@@ -10,12 +10,12 @@ import compare
 import definitions
 import msgpack
 import names
-from access import PATIENCE_S, Certificate, TenantGateway, Token
+from access import Certificate, TenantGateway, Token
 from consul_play import ConsulPlay
 from kit.gateway import EVENTS
 from kit.commands import cli
 from kit.credentials import Patient, expect_done
-from kit.harness import Failed, check
+from kit.harness import PATIENCE_S, Failed, check
 from neighbor import Neighbor, list_checkpoint
 from values import Draw, Probe
 from world import Credentials, World

@@ -52,7 +52,7 @@ class World:
         self.node = sandbox.cluster(1, {"node": {"credentials": self.authority.file("n1")},
                                         "api": {"keyed_listen": self.api, "keyed_stream": self.stream}}).nodes[0]
         self.plain = self.node.places()["api"]
-        wait_for("the feature level", 20, lambda: feature_level(self.node) > 1)
+        wait_for("the feature level", lambda: feature_level(self.node) > 1)
         self.level = feature_level(self.node)
         self.clients = {client: Client(self, client) for client in ["operator", "south", *names.B_CLIENTS]}
         self.hello = self.operator("hello")
@@ -66,7 +66,7 @@ class World:
             "operator": Gateway(sandbox, [], "--credentials", self.authority.file("operator"),
                                 *credentials.token_flags, api=self.api, name=name + "-operator")}
         for gateway in self.gateways.values():
-            wait_for("a gateway", 20, lambda: gateway.ask("GET", "/ready?write=1")[0] == 200)
+            wait_for("a gateway", lambda: gateway.ask("GET", "/ready?write=1")[0] == 200)
         self.identity = self.find_identity()
 
     def find_identity(self):
@@ -112,7 +112,7 @@ class World:
             self.rows += page["changes"]
 
     def wait_for_id(self, last_id):
-        wait_for("change %d" % last_id, 30, lambda: self.operator("head").get("id", 0) >= last_id, every=0.02)
+        wait_for("change %d" % last_id, lambda: self.operator("head").get("id", 0) >= last_id, every=0.02)
 
     def cursor(self, position, digest=bytes(32)):
         return "ca1.%s.%s.%d.%s" % (self.hello["cluster"], self.hello["history"], position, digest.hex())
@@ -129,7 +129,7 @@ class World:
         def is_current():
             shown = self.gateways["south"].json("GET", "/status")
             return shown["lastId"] == self.last_id == max([0] + [change["_id"] for change in shown["changes"]])
-        wait_for("the status of the gateway", 30, is_current, every=0.05)
+        wait_for("the status of the gateway", is_current, every=0.05)
 
     def fill_segment(self):
         for _ in range(SEGMENT_MIB // 3 + 2):
@@ -143,6 +143,6 @@ class World:
         check(configure(self.plain, {"retention.min_records": 1})["verb"] == "put_done", "the setting was rejected")
 
     def wait_trim(self, first_id):
-        wait_for("a trim up to %d" % first_id, 30, lambda: status(self.node)["first_id"] == first_id)
+        wait_for("a trim up to %d" % first_id, lambda: status(self.node)["first_id"] == first_id)
         if self.has_full_segment:
-            wait_for("the deletion of a segment", 30, lambda: status(self.node)["processes"]["storage"]["segments_cut"])
+            wait_for("the deletion of a segment", lambda: status(self.node)["processes"]["storage"]["segments_cut"])

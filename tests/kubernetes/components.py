@@ -29,14 +29,14 @@ def start_private_bucket(release):
                   MINIO_ROOT_PASSWORD=S3_KEYS["AWS_SECRET_ACCESS_KEY"], MINIO_UPDATE="off", MINIO_BROWSER="off")
     create = ["curl", "-fs", "--cacert", certificate, "--aws-sigv4", "aws:amz:%s:s3" % S3_REGION, "--user",
               ":".join(S3_KEYS.values()), "-X", "PUT", S3_URL + "/checkpoints"]
-    wait_for("the bucket", PATIENCE_S, lambda: subprocess.run(create).returncode == 0, every=1)
+    wait_for("the bucket", lambda: subprocess.run(create).returncode == 0, every=1, seconds=PATIENCE_S)
     release.kubectl("create", "configmap", "s3-ca", "--from-file=ca.crt=%s" % certificate)
     release.kubectl("create", "secret", "generic", "s3", *("--from-literal=%s=%s" % pair for pair in S3_KEYS.items()))
 
 
 def wait_pod(release, suffix, state):
-    return wait_for("a pod %s to be %s" % (suffix, state), PATIENCE_S, every=0.5, ask=lambda: next(
-        (pod for pod in release.pods(suffix).values() if pod.reported == state), None))
+    return wait_for("a pod %s to be %s" % (suffix, state), every=0.5, ask=lambda: next(
+        (pod for pod in release.pods(suffix).values() if pod.reported == state), None), seconds=PATIENCE_S)
 
 
 def check_gateway(release, host, certificate):
@@ -47,10 +47,12 @@ def check_gateway(release, host, certificate):
                    "--oauth2-bearer", token, "-w", " %{http_code}", "https://%s:7680/ca%s" % (host, path))
 
     token = (release.authority / "metrics.token").read_text()
-    wait_for("a read through the gateway", PATIENCE_S, lambda: get("/keys/site/index.html", token) == "first 200", 1)
+    wait_for("a read through the gateway", lambda: get("/keys/site/index.html", token) == "first 200", every=1,
+             seconds=PATIENCE_S)
     check(get("/metrics", "wrong").endswith(" 401"), "the gateway needs no token")
-    wait_for("the metrics of all servers", PATIENCE_S, every=1,
-             ask=lambda: len(re.findall(r"^changeagent_up\{.*\} 1$", get("/metrics", token), re.M)) == 3)
+    wait_for("the metrics of all servers", every=1,
+             ask=lambda: len(re.findall(r"^changeagent_up\{.*\} 1$", get("/metrics", token), re.M)) == 3,
+             seconds=PATIENCE_S)
     slices = release.get("endpointslices?labelSelector=kubernetes.io/service-name=%s-gateway" % release.name,
                          "apis/discovery.k8s.io/v1")["items"]
     check(slices[0]["ports"][0]["port"] == 7680 and slices[0]["endpoints"][0]["addresses"] == [pod.ip],
@@ -66,8 +68,9 @@ def find_targets(release, job):
 
 
 def check_checkpointer(release):
-    wait_for("a checkpoint in the bucket", PATIENCE_S, every=1,
-             ask=lambda: S3_URL + "/checkpoints/" in release.execute(0, "checkpoint", "list", "-o", "json"))
+    wait_for("a checkpoint in the bucket", every=1,
+             ask=lambda: S3_URL + "/checkpoints/" in release.execute(0, "checkpoint", "list", "-o", "json"),
+             seconds=PATIENCE_S)
 
 
 def check_sidecar(release):
@@ -117,12 +120,13 @@ def test_components_run_in_restricted_pods(release):
 def test_prometheus_scrapes_each_gateway_and_keeps_its_labels(release):
     release.create_secrets("gateway")
     release.apply(replicas=1, gateway={"enabled": True, "plain": True})
-    wait_for("two gateways", PATIENCE_S, every=0.5,
-             ask=lambda: [pod.reported for pod in release.pods("-gateway").values()] == [("Running", True)] * 2)
+    wait_for("two gateways", every=0.5,
+             ask=lambda: [pod.reported for pod in release.pods("-gateway").values()] == [("Running", True)] * 2,
+             seconds=PATIENCE_S)
     manual = pathlib.Path(ROOT, "docs", "kubernetes.md").read_text().replace("NAMESPACE", release.namespace)
     [job] = yaml.safe_load(re.search(r"^- job_name:.*?(?=^```)", manual, re.S | re.M)[0])
     gateways = sorted(pod.ip + ":7680" for pod in release.pods("-gateway").values())
-    wait_for("a target for each gateway", 60,
+    wait_for("a target for each gateway",
              lambda: sorted(labels["instance"] for labels in find_targets(release, job)) == gateways)
 
     # The operator labels a target with the name of its port, and then applies the rules of the ServiceMonitor.

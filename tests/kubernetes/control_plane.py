@@ -87,7 +87,7 @@ class ControlPlane:
                    "--advertise-address", HOST_IP, "--service-cluster-ip-range=10.96.0.0/24",
                    "--authorization-mode=RBAC", "--token-auth-file", tokens, "--service-account-key-file", key,
                    "--service-account-signing-key-file", key, "--service-account-issuer=https://kubernetes.default.svc")
-        wait_for("the API server", 300, self.is_ready, every=0.5)
+        wait_for("the API server", self.is_ready, every=0.5, seconds=300)
 
     def is_ready(self):
         try:

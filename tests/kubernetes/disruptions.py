@@ -16,7 +16,7 @@ def wait_replaced(release, pods):
     def replaced():
         current = release.pods()
         return all(current.get(pod.name, pod) is not pod and current[pod.name].address_known_at for pod in pods)
-    wait_for("new pods", PATIENCE_S, replaced, every=0.1)
+    wait_for("new pods", replaced, every=0.1, seconds=PATIENCE_S)
 
 
 def roll(release):
@@ -52,7 +52,7 @@ def delete_all_pods(release):
         if all(resolves(release, pod) for pod in pods):
             times.setdefault("dns", time.monotonic())
         return has_leader(release) and time.monotonic()
-    elected_at = wait_for("a leader", PATIENCE_S, elected, every=0.3)
+    elected_at = wait_for("a leader", elected, every=0.3, seconds=PATIENCE_S)
     known = times.get("dns", elected_at) if release.values["discovery"] == "dns" else in_api
     release.say("a leader %.1f s after the API had the addresses, %.1f s after discovery could know them"
                 % (elected_at - in_api, elected_at - known))
@@ -84,7 +84,7 @@ def bring_back_removed_pods(release):
     release.apply(replicas=5)
     release.wait_healthy()
     release.apply(replicas=3)
-    wait_for("three pods", PATIENCE_S, release.is_rolled_out, every=0.5)
+    wait_for("three pods", release.is_rolled_out, every=0.5, seconds=PATIENCE_S)
     release.execute(0, "member", "remove", release.name + "-3", "and", "remove", release.name + "-4")
 
 
@@ -141,7 +141,7 @@ def take_down(release, index):
     pod = release.server(index)
     release.kubectl("cordon", "--selector", "!none")
     release.kubectl("delete", "pod", pod.name, "--wait=false")
-    wait_for("a pending pod", PATIENCE_S, lambda: release.pods().get(pod.name, pod) is not pod, every=0.1)
+    wait_for("a pending pod", lambda: release.pods().get(pod.name, pod) is not pod, every=0.1, seconds=PATIENCE_S)
 
 
 def test_an_upgrade_while_one_pod_is_down(release):
@@ -161,7 +161,7 @@ def test_an_upgrade_while_one_pod_is_down(release):
 
         force = re.search(r"--set (\S+)", release.helm("upgrade", values=changed, code=1))[1]
         release.helm("upgrade", "--set", force, values=changed)
-        wait_for("the forced upgrade to delete a pod", PATIENCE_S, others[1].deleted.is_set, every=0.1)
+        wait_for("the forced upgrade to delete a pod", others[1].deleted.is_set, every=0.1, seconds=PATIENCE_S)
         error = release.helm("upgrade", "--reset-then-reuse-values", values={"podLabels": {"team": "a"}}, code=1)
         check("not ready: changeagent-0, changeagent-2." in error, "the override must apply only once: %s" % error)
     finally:

@@ -26,7 +26,7 @@ class Release:
             process.wait()
         (self.dir / "objects.txt").write_text(self.kubectl("get", "all,pvc,pdb,events", "-o", "wide"))
         self.kubectl("delete", "statefulsets,deployments,cronjobs,jobs", "--all")
-        wait_for("the pods to stop", PATIENCE_S, lambda: not self.get("pods")["items"], every=1)
+        wait_for("the pods to stop", lambda: not self.get("pods")["items"], every=1, seconds=PATIENCE_S)
 
     def say(self, text):
         print("     " + text, flush=True)
@@ -93,11 +93,12 @@ class Release:
 
     def wait_healthy(self):
         """Waits until all pods are current and ready, and exactly these are the members, all of them voters."""
-        wait_for("the rollout", 2 * PATIENCE_S, self.is_rolled_out, every=0.5)
+        wait_for("the rollout", self.is_rolled_out, every=0.5, seconds=2 * PATIENCE_S)
         expected = sorted((name, "voter") for name in self.pods())
         try:
-            wait_for("the members to be the pods", PATIENCE_S, every=1,
-                     ask=lambda: sorted((member["name"], member["role"]) for member in self.members()) == expected)
+            wait_for("the members to be the pods", every=1,
+                     ask=lambda: sorted((member["name"], member["role"]) for member in self.members()) == expected,
+                     seconds=PATIENCE_S)
         except Failed as failed:
             raise Failed("%s:\n%s" % (failed, self.execute(0, "member", "list"))) from failed
         restarted = [name for name, pod in self.pods().items() if pod.containers[0].starts > 1]

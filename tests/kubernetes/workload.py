@@ -33,7 +33,7 @@ class Workload:
         def is_synced():
             check(self.watcher.poll() is None, "the watcher exited with %s" % self.watcher.returncode)
             return any(event.get("synced", 0) >= change_id for event in self.lines("watcher"))
-        wait_for("the watcher to reach change %d" % change_id, PATIENCE_S, is_synced, every=1)
+        wait_for("the watcher to reach change %d" % change_id, is_synced, every=1, seconds=PATIENCE_S)
 
     def wait_progress(self):
         """Waits until each writer has a new write acknowledged, and the watcher has seen it."""
@@ -43,7 +43,7 @@ class Workload:
             check(self.writers[name].poll() is None, "the %s writer exited" % name)
             return [write["id"] for write in self.lines(name) if write["asked"] > now and write["code"] == "ok"]
         for name in self.writers:
-            self.wait_watched(wait_for("a write from " + name, PATIENCE_S, lambda: new_ids(name), every=1)[0])
+            self.wait_watched(wait_for("a write from " + name, lambda: new_ids(name), every=1, seconds=PATIENCE_S)[0])
 
     def since(self, began):
         """Returns the longest wait of each writer in seconds, and the writes that failed."""

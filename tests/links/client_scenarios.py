@@ -75,7 +75,7 @@ class Program:
 
     def wait_state(self, directory: str) -> None:
         digest = digest_of(directory)
-        wait_for("the state", WAIT_S, lambda: self.has_printed(digest), every=0.1)
+        wait_for("the state", lambda: self.has_printed(digest), every=0.1, seconds=WAIT_S)
 
 
 def start_copy(stage: Stage, link: SlowLink, copy: str, *servers: Server) -> Program:
@@ -140,7 +140,7 @@ def gateway(kind: str, sandbox: Sandbox) -> None:
     curl, meter = Curl(stage, kind, SIZE), Meter(link)
     server = Program(stage, link, [os.path.join(tool.BIN, "changeagent-gateway"), "--listen", "127.0.0.1:8080",
                                    "--credentials", stage.authority.file("operator")])
-    wait_for("the gateway", WAIT_S, lambda: "url=" in text_of(server.out + ".log"), every=0.1)
+    wait_for("the gateway", lambda: "url=" in text_of(server.out + ".log"), every=0.1, seconds=WAIT_S)
     Program(stage, link, ["curl", "-sSf", "--noproxy", "*", "--retry", "3", "-o", stage.path("got"),
                           "http://127.0.0.1:8080/keys/large"]).finish()
     curl.compare("a value through the gateway", meter.read())
@@ -168,7 +168,7 @@ def synced_events(kind: str, sandbox: Sandbox) -> None:
     def is_synced_again() -> bool:
         return text_of(watch.out).count("synced") > len(times)
     for _ in range(7):
-        wait_for("a synced event", 60, is_synced_again, every=0.1)
+        wait_for("a synced event", is_synced_again, every=0.1)
         times.append(time.monotonic())
     mean = (times[-1] - times[0]) / (len(times) - 1)
     sandbox.say("synced events, %s link: every %.1f s" % (kind, mean))
@@ -202,7 +202,7 @@ def rolled_back_value(sandbox: Sandbox) -> None:
     for program in programs:
         program.wait_state(directory)
     cut_off(stage, replica)
-    wait_for("the connections to end", 60, lambda: stage.voters[0].count_events("peer_disconnected"))
+    wait_for("the connections to end", lambda: stage.voters[0].count_events("peer_disconnected"))
     bad = stage.publish(10000)
     for number in range(3):
         stage.publish(SIZE, "other%d/" % number)

@@ -11,7 +11,7 @@ import msgpack
 from kit.commands import run_cli
 from kit.distant import peak_mib, voters_apart
 from kit.files import text_of
-from kit.harness import Sandbox, ask_until, check, log_of, put_map, put_until_done, status, wait_for, wait_leader
+from kit.harness import Sandbox, ask_until, check, log_of, probe_status, put_map, put_until_done, wait_for, wait_leader
 from kit.nodes import wait_caught_up
 from stage import WAIT_S, Curl, Meter, Stage
 
@@ -28,7 +28,7 @@ def replica_snapshot(kind: str, sandbox: Sandbox) -> None:
     leader.restart()
     stage.wait_ready(leader)
     meter, replica = Meter(link), stage.start_replica(link)
-    wait_for("the snapshot to begin", WAIT_S, lambda: replica.count_events("snapshot_begun"), every=0.2)
+    wait_for("the snapshot to begin", lambda: replica.count_events("snapshot_begun"), every=0.2, seconds=WAIT_S)
     size = int(text_of(replica.log).split("event=snapshot_begun")[1].split("bytes=")[1].split()[0])
     curl = Curl(stage, kind, size)
     stage.wait_current(replica)
@@ -74,7 +74,7 @@ def replica_forwards(sandbox: Sandbox) -> None:
 
 def distant_status(node: Any) -> dict[str, Any]:
     """A new connection takes seconds if one of its first packets is lost."""
-    return wait_for("the status of " + node.name, 60, lambda: status(node, 20))
+    return wait_for("the status of " + node.name, lambda: probe_status(node, 20))
 
 
 def appended_bytes(node: Any) -> int:
@@ -83,7 +83,7 @@ def appended_bytes(node: Any) -> int:
 
 def voters(sandbox: Sandbox) -> None:
     cluster, _ = voters_apart(sandbox, 260, kbit=2000, loss=0.005)
-    leader = wait_leader(cluster.nodes, 60)
+    leader = wait_leader(cluster.nodes)
     follower = next(node for node in cluster.nodes if node is not leader)
     put_until_done(follower.places()["api"], "first")
     term, delays = distant_status(leader)["term"], []
@@ -104,7 +104,7 @@ def voters(sandbox: Sandbox) -> None:
     check(copies < 2.5, "the value was replicated more than once")
     check(distant_status(leader)["term"] == term, "there was an election")
     code, _, said = run_cli([leader], "leader", "transfer")
-    check(code == 0 and wait_leader(cluster.nodes, 60) is not leader, "the transfer failed: " + said)
+    check(code == 0 and wait_leader(cluster.nodes) is not leader, "the transfer failed: " + said)
 
 
 def silent_leader(rtt_ms: int, most_s: float, sandbox: Sandbox) -> None:
@@ -112,12 +112,12 @@ def silent_leader(rtt_ms: int, most_s: float, sandbox: Sandbox) -> None:
     cluster, links = voters_apart(sandbox, rtt_ms)
     gaps = []
     for _ in range(3):
-        leader = wait_leader(cluster.nodes, 60)
+        leader = wait_leader(cluster.nodes)
         link, others = links[cluster.nodes.index(leader)], [node for node in cluster.nodes if node is not leader]
         put_until_done(leader.places()["api"], "before")
         terms, began = [log_of(node).count("role=leader") for node in others], time.monotonic()
         link.set(loss=1)
-        wait_for("another leader", 60, functools.partial(has_led_again, others, terms))
+        wait_for("another leader", functools.partial(has_led_again, others, terms))
         gaps.append(time.monotonic() - began)
         link.set(loss=0)
     gap = statistics.median(gaps)

@@ -155,7 +155,7 @@ class Stage:
         return answer[0] if isinstance(answer, list) else answer
 
     def wait_status(self, server: Server, what: str, good: Callable[[dict[str, Any]], Any]) -> None:
-        wait_for(what, WAIT_S, lambda: good(self.status(server)), every=0.5)
+        wait_for(what, lambda: good(self.status(server)), every=0.5, seconds=WAIT_S)
 
     def wait_ready(self, *servers: Server) -> None:
         for server in servers:

@@ -85,7 +85,8 @@ class Fleet:
         for kind, is_old in [KINDS[0], *self.random.choices(KINDS, k=self.random.randint(1, 3))]:
             if kind != "certs" or not self.public_key:
                 self.add_host(kind, is_old)
-        wait_for("the first version on all hosts", 90, lambda: all(host.has("served") for host in self.hosts), 0.5)
+        wait_for("the first version on all hosts", lambda: all(host.has("served") for host in self.hosts), every=0.5,
+                 seconds=90)
 
     # ---- events ----
 
@@ -168,7 +169,7 @@ class Fleet:
         self.note("%s starts" % clone.home.name)
         self.hosts.append(clone)
         clone.start()
-        wait_for("the first version on the clone", 90, lambda: clone.has("served"), 0.2)
+        wait_for("the first version on the clone", lambda: clone.has("served"), every=0.2, seconds=90)
         if is_brief:
             time.sleep(8)
             self.repair(clone)

@@ -9,7 +9,7 @@ import threading
 
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
 from kit.credentials import Authority
-from kit.harness import Sandbox, ask, ask_until, put_map, status, tool, wait_for, wait_leader
+from kit.harness import Sandbox, ask, ask_until, probe_status, put_map, status, tool, wait_for, wait_leader
 from kit.machine import need_program
 from kit.nodes import wait_level
 from kit.releases import LEVEL
@@ -60,7 +60,7 @@ class Servers:
         self.voters, self.replica = self.nodes[:3], self.nodes[3]
         self.is_replica_hidden = self.is_member_lost = False
         self.start_all()
-        wait_level(wait_leader(self.voters, 60), LEVEL)
+        wait_level(wait_leader(self.voters), LEVEL)
 
     def make_node(self, base: str, slot: int) -> tool.Node:
         node, address = tool.Node(base, "n%d" % (slot + 1)), ADDRESSES[slot]
@@ -75,11 +75,11 @@ class Servers:
         def is_complete() -> bool:
             members = (ask(self.nodes[0].places()["api"], "members") or {}).get("members", ())
             states = sorted(member["state"] for member in members if member["state"] != "removed")
-            return states == ["replica"] + ["voter"] * 3 and all((status(n) or {}).get("ready") for n in self.nodes)
+            return states == ["replica"] + ["voter"] * 3 and all(probe_status(n).get("ready") for n in self.nodes)
         for node in self.nodes:
             if not node.processes():
-                node.start(60)
-        wait_for("three voters and a replica", 120, is_complete, every=0.5)
+                node.start()
+        wait_for("three voters and a replica", is_complete, every=0.5, seconds=120)
 
     def run(self, *words: str, code: int | None = 0) -> subprocess.CompletedProcess[str]:
         return execute(CHANGEAGENT, *words, *self.connection, code=code)
@@ -90,7 +90,7 @@ class Servers:
             return pathlib.Path(authority or self.authority.dir, name + ".cred").read_bytes()
 
     def leader(self) -> tool.Node:
-        return wait_leader([node for node in self.voters if node.processes()], 60)
+        return wait_leader([node for node in self.voters if node.processes()])
 
     def values(self, keys: list[str]) -> list[str]:
         api = self.leader().places()["api"]
@@ -112,21 +112,21 @@ class Servers:
         self.is_replica_hidden = self.is_member_lost = False
 
     def restart_leader(self) -> None:
-        self.leader().kill(60)
+        self.leader().kill()
         self.start_all()
 
     def restart_all(self) -> None:
         for node in self.nodes:
-            node.kill(60)
+            node.kill()
         self.start_all()
 
     def kill_leader(self) -> None:
         self.is_member_lost = True
-        self.leader().kill(60)
+        self.leader().kill()
 
     def kill_replica(self) -> None:
         self.is_member_lost = True
-        self.replica.kill(60)
+        self.replica.kill()
 
     def pause_replica(self) -> None:
         self.is_member_lost = True
@@ -141,18 +141,18 @@ class Servers:
     def trim(self) -> None:
         """Trims every change of every prefix."""
         leader = self.leader()
-        api, last = leader.places()["api"], status(leader, 30)["last_id"]
+        api, last = leader.places()["api"], status(leader)["last_id"]
 
         def is_trimmed() -> bool:
             put_map(api, {"changes": [{"data": "noise"}] * 20})
-            return (status(leader) or {}).get("first_id", 0) > last + 1
+            return probe_status(leader).get("first_id", 0) > last + 1
         self.run("cluster", "config", "set", "retention.min_records=10")
-        wait_for("a trim", 60, is_trimmed, every=0.5)
+        wait_for("a trim", is_trimmed, every=0.5)
         self.run("cluster", "config", "set", "retention.min_records=0")
 
     def restore(self) -> None:
         for node in self.nodes:
-            node.kill(60)
+            node.kill()
         for node in self.nodes:
             shutil.rmtree(node.data)
         execute(CHANGEAGENTD, "--config", self.nodes[0].config, "--restore-only", self.backup, code=0)

@@ -74,11 +74,11 @@ def test_sync_with_hooks_finds_its_node_by_host_name(sandbox):
     sandbox.run([*root.prefix, "sync", "web/", "/live", *flags, node.api.replace("127.0.0.1", HOST),
                  "--check", 'grep -q good "$CHANGEAGENT_DIR/app.ini"', "--reload", "cat /live/app.ini >>/reloads"],
                 stderr=root.path("log"))
-    wait_for("the first reload", 60, lambda: text_of(root.path("reloads")) == "good 1")
+    wait_for("the first reload", lambda: text_of(root.path("reloads")) == "good 1")
     publish(sandbox, node, "bad")
-    wait_for("the failed check", 60, lambda: "was not applied" in read_text(root.path("log")))
+    wait_for("the failed check", lambda: "was not applied" in read_text(root.path("log")))
     publish(sandbox, node, "good 2")
-    wait_for("the second reload", 60, lambda: text_of(root.path("reloads")) == "good 1good 2")
+    wait_for("the second reload", lambda: text_of(root.path("reloads")) == "good 1good 2")
 
 
 def test_a_hook_runs_without_dev_null(sandbox):

@@ -150,7 +150,7 @@ class Machine:
         """The processes of the dead machine; what they had is on the disk or gone."""
         for process in self.victims.values():
             harness.tool.send_signal(process, signal.SIGKILL)
-        harness.wait_for("the end of %s" % self.node.name, 20,
+        harness.wait_for("the end of %s" % self.node.name,
                          lambda: not any(map(harness.tool.lives, self.victims.values())))
 
     def note_processes(self):
@@ -194,7 +194,7 @@ def cut_once(victims, chance, tally, rest):
             harness.check(process.poll() is None, "%s ended with code %s; see %s" % (
                 machine.node.name, process.returncode, machine.node.log))
             return machine.node.is_up()
-        harness.wait_for("node %s" % machine.node.name, 120, up)
+        harness.wait_for("node %s" % machine.node.name, up, seconds=120)
 
 
 def cut_alone(machines, chance, tally, load):
@@ -254,9 +254,9 @@ def judge(sandbox, cluster, history):
     """All nodes level, and everything acknowledged that was not cut is there, once, in order, the same everywhere."""
     def level():
         states = [harness.status(node) for node in cluster.nodes]
-        return None not in states and len({(s["last_id"], s["chain"], s["first_id"]) for s in states}) == 1
+        return len({(s["last_id"], s["chain"], s["first_id"]) for s in states}) == 1
     try:
-        harness.wait_for("all nodes to be level", 120, level, every=0.05)
+        harness.wait_for("all nodes to be level", level, every=0.05, seconds=120)
     except harness.Failed as failed:
         raise harness.Failed("%s: %s" % (failed, harness.describe(cluster.nodes))) from failed
     kept, rows = kept_of(cluster, history)

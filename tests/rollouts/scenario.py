@@ -41,7 +41,7 @@ class Scenario:
 
     def start_fresh(self, machine: Machine) -> None:
         machine.start()
-        wait_for("the first hook of " + machine.name, 60, lambda: machine.seen() or not machine.is_running())
+        wait_for("the first hook of " + machine.name, lambda: machine.seen() or not machine.is_running())
 
     def join(self, is_ordinary: bool = False) -> None:
         kind = "" if is_ordinary else self.random.choice(

@@ -35,9 +35,9 @@ class Server:
         cli("authority", "revoke", self.authority.dir, name, "--endpoints", self.keyed)
 
     def restart(self) -> None:
-        self.node.kill(60)
-        self.node.start(60)
-        wait_leader([self.node], 60)
+        self.node.kill()
+        self.node.start()
+        wait_leader([self.node])
 
     def back_up(self) -> None:
         shutil.rmtree(self.backup_path, ignore_errors=True)

@@ -361,8 +361,7 @@ class StagedScenario:
         canary, machine = self.fleet.machines[0], self.random.choice(self.waiting_machines())
         (hold := canary.home / ("holds-health-" + self.candidate)).touch()
         publisher = self.fleet.start_publisher(self.versions[self.candidate], *self.flags(), "--wait", "20s")
-        wait_for("the canary", 60,
-                 lambda: self.candidate in canary.noted("holds-health") or publisher.poll() is not None)
+        wait_for("the canary", lambda: self.candidate in canary.noted("holds-health") or publisher.poll() is not None)
         self.disturbed.add(machine)
         if (number := self.random.choice([signal.SIGTERM, signal.SIGKILL, None])) is None:
             self.replace(machine, signal.SIGTERM)

@@ -110,7 +110,7 @@ def restart_seconds(ours, crashes):
     ours.wait_until_idle()
     begun = time.monotonic()
     node.start()
-    tool.wait_for("%s to be ready" % node.name, 120, lambda: (node.status() or {}).get("ready"))
+    tool.wait_for("%s to be ready" % node.name, lambda: (node.status() or {}).get("ready"), seconds=120)
     return round(time.monotonic() - begun, 2)
 
 
@@ -192,10 +192,11 @@ def catch_up(options):
         def last_id(node):
             return (node.status() or {}).get("last_id", 0)
         with in_background(ours, Load(FULL_SPEED, options.connections, options.size, FOREVER_S)):
-            tool.wait_for("a log that is as long as the gap", FOREVER_S, lambda: last_id(leader) >= behind, 0.5)
+            tool.wait_for("a log that is as long as the gap", lambda: last_id(leader) >= behind, every=0.5,
+                          seconds=FOREVER_S)
             follower.stop()
             stopped_at = last_id(leader)
-            tool.wait_for("the gap", FOREVER_S, lambda: last_id(leader) >= stopped_at + behind, 0.5)
+            tool.wait_for("the gap", lambda: last_id(leader) >= stopped_at + behind, every=0.5, seconds=FOREVER_S)
             begun, first = time.monotonic(), last_id(leader)
             follower.start()
             gap = behind

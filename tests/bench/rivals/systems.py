@@ -99,7 +99,7 @@ class System:
             time.sleep(1)
             return (self.cpu_seconds() - cpu < 0.2 and self.written_bytes() - written < 1 << 16
                     and self.read_bytes() - read < 1536 * 1024)
-        tool.wait_for("%s to be idle" % self.name, 600, is_idle)
+        tool.wait_for("%s to be idle" % self.name, is_idle, seconds=600)
 
     def peak_memory_bytes(self):
         """Of the largest node: the sum of the peaks of its processes."""
@@ -138,7 +138,7 @@ class Rival(System):
     def start(self):
         for number in range(3):
             self.launch(number, self.command(number))
-        tool.wait_for("%s to be up" % self.name, 30, self.is_up, 0.1)
+        tool.wait_for("%s to be up" % self.name, self.is_up, every=0.1)
 
     def stop(self):
         for process in self.processes:

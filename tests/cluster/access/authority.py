@@ -219,7 +219,7 @@ def test_doctor_warns_about_a_client_until_it_is_renewed(sandbox: Any) -> None:
         done = execute(CHANGEAGENT, "doctor", "-e", node.api, "--credentials", node.authority.file("operator"))
         check(done.stdout, done.stderr)
         return "authority list" in done.stdout
-    wait_for("the warning", 30, warns, every=0.2)
+    wait_for("the warning", warns, every=0.2)
     sign(node.authority, "web", "--public-key=" + key, "--for", "90d")
-    wait_for("the end of the warning", 30, lambda: not warns(), every=0.2)
+    wait_for("the end of the warning", lambda: not warns(), every=0.2)
     check(certificate_of(key_file + ".cred") == certificate_of(node.authority.file("web")), "the renewal is not saved")

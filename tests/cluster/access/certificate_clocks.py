@@ -28,7 +28,7 @@ def move_log_time(nodes):
     for node in nodes:
         set_clock(node, 2 * YEAR)
     api = nodes[0].places()["api"]
-    wait_for("log time to jump", 10, lambda: ask_until(api, "hello", "hello_is")["born"] / 1e9 > time.time() + YEAR)
+    wait_for("log time to jump", lambda: ask_until(api, "hello", "hello_is")["born"] / 1e9 > time.time() + YEAR)
 
 
 def test_certificates_work_again_when_the_clocks_are_corrected(sandbox):
@@ -41,12 +41,12 @@ def test_certificates_work_again_when_the_clocks_are_corrected(sandbox):
     set_clock(nodes[1], -2 * YEAR)
     must_stay(1, lambda: all(may_read(node, "app") for node in nodes), "the clock of a minority counts")
     move_log_time(nodes)
-    wait_for("the expiry", 10, lambda: not any(may_read(node, "app") for node in nodes))
+    wait_for("the expiry", lambda: not any(may_read(node, "app") for node in nodes))
     revoke(nodes[0], "meanwhile")
     for node in nodes:
         set_clock(node, 0)
     authority.client("new", ["a"])
-    wait_for("valid certificates to work", 10,
+    wait_for("valid certificates to work",
              lambda: all(may_read(node, name) for node in nodes for name in ("app", "new", "operator")))
     revoke(nodes[0], "late")
     for name in "early", "meanwhile":

@@ -9,7 +9,7 @@ from kit.clocks import DAY, SHIM
 from kit.commands import CHANGEAGENTD, cli
 from kit.credentials import Authority, Client, Node, certificate_of, follow_as
 from kit.files import read_text, write_file
-from kit.harness import check, wait_for
+from kit.harness import PATIENCE_MS, PATIENCE_S, check, wait_for
 
 
 def sign(node, copy, *flags, days_ago=0):
@@ -41,12 +41,12 @@ def test_a_connection_keeps_the_certificate_that_it_showed(sandbox):
     sign(node, "new", "--read", "a", "--read", "b", "--write", "a")
     node.operator.put(tags=["a"])
     follow_as(node, "new", path, "--since", "0")
-    wait_for("the first change", 10, lambda: followed_ids(path) == [1], every=0.02)
+    wait_for("the first change", lambda: followed_ids(path) == [1], every=0.02)
     new, old = Client(node, "new"), Client(node, "old")
     check(listed_tags(new) == listed_tags(old) == ["a"], "the first change is not listed")
     for tag in "bba":
         node.operator.put(tags=[tag])
-    wait_for("the last change", 10, lambda: 4 in followed_ids(path), every=0.02)
+    wait_for("the last change", lambda: 4 in followed_ids(path), every=0.02)
     check(followed_ids(path) == [1, 2, 3, 4], "the follower skipped changes: %r" % followed_ids(path))
     check("expired at" in Client(node, "expired").ask("head")["detail"], "an expired certificate is accepted")
     check(new.put(tags=["a"])["verb"] == "put_done", "an expired certificate affects another connection")
@@ -61,13 +61,12 @@ def test_the_stream_and_the_rates_go_by_the_newest_certificate(sandbox):
     sign(node, "old", "--read", "a", "--write", "a")
     sign(node, "new", "--read", "*", "--write", "a", "--bytes-per-second", "100")
     new = Client(node, "new")
-    wait_for("the rate to admit a put", 10, lambda: new.put(tags=["a"], data=bytes(5000))["verb"] == "put_done",
-             every=0.05)
+    wait_for("the rate to admit a put", lambda: new.put(tags=["a"], data=bytes(5000))["verb"] == "put_done", every=0.05)
     old = Client(node, "old")
     check(old.put(tags=["a"]).get("error") == "E_QUOTA", "another certificate evades the rate of the key")
     stream = old.connect(zmq.SUB, node.stream)
     stream.subscribe(b"a")
-    check(stream.poll(5000) != 0, "an older certificate took the stream away")
+    check(stream.poll(PATIENCE_MS) != 0, "an older certificate took the stream away")
 
 
 def test_a_follower_continues_when_the_newest_certificate_has_no_stream(sandbox):
@@ -76,15 +75,15 @@ def test_a_follower_continues_when_the_newest_certificate_has_no_stream(sandbox)
     sign(node, "narrow", "--read", "a")
     node.operator.put(tags=["b"])
     follow_as(node, "wide", paths[0], "--since", "0")
-    wait_for("the first change", 10, lambda: followed_ids(paths[0]) == [1], every=0.02)
-    wait_for("the subscription", 10, lambda: node.operator.ask("status")["processes"]["api"]["topics"], every=0.05)
+    wait_for("the first change", lambda: followed_ids(paths[0]) == [1], every=0.02)
+    wait_for("the subscription", lambda: node.operator.ask("status")["processes"]["api"]["topics"], every=0.05)
     Client(node, "narrow").ask("head")
     log = os.path.join(sandbox.dir, "n1.log")
     follow_as(node, "wide", paths[1], "--since", "0")
-    wait_for("the stream to close", 10, lambda: "stream_disconnected" in open(log, encoding="utf-8").read(), every=0.05)
+    wait_for("the stream to close", lambda: "stream_disconnected" in open(log, encoding="utf-8").read(), every=0.05)
     for tag in "ba":
         node.operator.put(tags=[tag])
-    wait_for("all changes", 15, lambda: all(followed_ids(path) == [1, 2, 3] for path in paths), every=0.05)
+    wait_for("all changes", lambda: all(followed_ids(path) == [1, 2, 3] for path in paths), every=0.05)
 
 
 def test_signing_again_keeps_what_no_flag_names(sandbox):
@@ -144,11 +143,11 @@ def test_revocations_are_sent_again_after_a_restore(sandbox):
     node.authority.client("renewed")  # with a new key
     server = sandbox.processes[0]
     server.terminate()
-    server.wait(timeout=30)
+    server.wait(timeout=PATIENCE_S)
     sandbox.run([CHANGEAGENTD, "--data", os.path.join(sandbox.dir, "restored"), "--restore", backup,
                  "--config", os.path.join(sandbox.dir, "n1.conf")], stderr=log)
     operator = Client(node, "operator")
-    wait_for("the restored node", 20, lambda: operator.ask("status").get("ready"), every=0.05)
+    wait_for("the restored node", lambda: operator.ask("status").get("ready"), every=0.05)
     check("changes" in Client(node, "gone").ask("list"), "the backup has the revocation")
     check("changeagent authority resend" in read_text(log), "the restore does not mention revocations")
     for _ in range(2):

@@ -9,7 +9,7 @@ import zmq
 from kit.commands import CHANGEAGENT, cli
 from kit.credentials import Client, Node, Pipeline, certificate_of, check_limited, tenant
 from kit.files import read_text
-from kit.harness import ROOT, check, wait_for
+from kit.harness import PATIENCE_MS, PATIENCE_S, ROOT, check, wait_for
 from kit.node_library import keyed_node, run_functions
 from kit.python_library import changeagent
 from kit.releases import PREVIOUS, older_programs
@@ -96,7 +96,7 @@ def test_named_consumers_survive_the_rate_of_their_key(sandbox):
     def follow_with(command):
         return lambda name: subprocess.run(
             [command, "follow", "--consumer", name, "--since", "0", "-n", "1", "-e", node.api, "--credentials",
-             node.authority.file("app")], check=True, stdout=subprocess.DEVNULL, timeout=40)
+             node.authority.file("app")], check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE_S)
 
     def follow_in_python(name):
         with changeagent.Client(node.api, credentials=node.authority.file("app")) as client:
@@ -151,7 +151,8 @@ def test_long_polls_of_one_client_leave_room_for_others(sandbox):
     check(south.ask("list")["verb"] == "list_is", "long polls take the slots of plain reads")
     for each in (pipeline, fleet, operator):
         each.socket.close()
-    wait_for("the polls of closed connections to end", 20, lambda: counters(node)["waiting_reads"] == 1, every=0.05)
+    wait_for("the polls of closed connections to end", lambda: counters(node)["waiting_reads"] == 1, every=0.05,
+             seconds=20)
 
 
 def test_pending_requests_are_limited_and_released(sandbox):
@@ -189,7 +190,7 @@ def test_pipelined_puts_do_not_overtake_one_that_was_rejected_at_a_limit(sandbox
     body = {"changes": [{"tags": ["app/a"]}]}
     for sender, fields in ((other, {"attempt": 1}), (pipeline, {"attempt": 1, "unordered": True}), (pipeline, {})):
         check("id" in sender.exchange([sender.put(body, **fields)])[0], "a put with %r has to wait" % fields)
-    wait_for("the connection to write again", 20, lambda: "id" in pipeline.exchange(puts[5:])[0], every=0.1)
+    wait_for("the connection to write again", lambda: "id" in pipeline.exchange(puts[5:])[0], every=0.1)
 
 
 def test_a_key_has_a_limited_number_of_connections(sandbox):
@@ -202,7 +203,7 @@ def test_a_key_has_a_limited_number_of_connections(sandbox):
     check("limit of 2 connections" in node.run("app", "list", "--timeout", "1000", code=4), "the command hides it")
     check(all(Client(node, "operator").ask("head")["verb"] == "head_is" for _ in range(3)), "an operator is limited")
     second.socket.close()
-    wait_for("a free connection", 10, lambda: third.ask("head")["verb"] == "head_is", every=0.02)
+    wait_for("a free connection", lambda: third.ask("head")["verb"] == "head_is", every=0.02)
     check(tenant(node, "app", "connections=3").ask("head")["verb"] == "head_is", "a certificate cannot raise it")
     check_served(first, "app")
 
@@ -219,14 +220,14 @@ def test_a_key_has_a_limited_number_of_stream_connections_and_topics(sandbox):
             stream.subscribe(topic)
         return stream
     first = subscribe(app, b"ta\0", b"tb\0", b"tc\0")
-    wait_for("the limit of topics", 10, lambda: counters(node)["limited_stream_topics"] == 1, every=0.02)
+    wait_for("the limit of topics", lambda: counters(node)["limited_stream_topics"] == 1, every=0.02)
     check(counters(node)["topics"] == 2, "a topic above the limit was added")
     second = subscribe(app, b"td\0")
-    wait_for("the limit of connections", 10, lambda: counters(node)["limited_stream_connections"], every=0.02)
+    wait_for("the limit of connections", lambda: counters(node)["limited_stream_connections"], every=0.02)
     others = [subscribe(node.operator, b"t%d\0" % number) for number in range(3)]
-    check(all(stream.poll(10000) for stream in others) and not second.poll(0), "the wrong client is limited")
+    check(all(stream.poll(PATIENCE_MS) for stream in others) and not second.poll(0), "the wrong client is limited")
     first.close()
-    wait_for("a free connection", 20, lambda: subscribe(app, b"td\0").poll(500))
+    wait_for("a free connection", lambda: subscribe(app, b"td\0").poll(500))
 
 
 def test_a_listed_client_has_the_limits_of_the_node_until_it_is_an_operator(sandbox):
@@ -247,11 +248,11 @@ def test_replies_that_a_client_does_not_read_are_limited(sandbox):
     pipeline = Pipeline(node, app)
     del zmq.Context.instance().rcvhwm
     pipeline.send([{"verb": "get", "id": 1}] * 30)
-    wait_for("the limit", 20, lambda: "error" in app.ask("get", id=1), every=0.02)
+    wait_for("the limit", lambda: "error" in app.ask("get", id=1), every=0.02)
     check_limited(app.ask("get", id=1), "E_BUSY", "unread_bytes")
     check_served(tenant(node, "south"), "south")
     pipeline.socket.close()
-    wait_for("the replies to be dropped", 10, lambda: "error" not in app.ask("get", id=1), every=0.02)
+    wait_for("the replies to be dropped", lambda: "error" not in app.ask("get", id=1), every=0.02)
 
 
 def test_a_slow_validator_leaves_room_for_the_puts_of_other_tenants(sandbox):

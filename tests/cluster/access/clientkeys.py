@@ -6,7 +6,8 @@ import subprocess
 import msgpack
 import zmq
 from kit.credentials import Key, open_cluster
-from kit.harness import ask_until, check, put_map, run_tool, status, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_MS, PATIENCE_S, ask_until, check, put_map, run_tool, status, tool, wait_for,
+                         wait_leader)
 
 
 def run_keyed(nodes, front, key, *words, lines=0):
@@ -14,7 +15,7 @@ def run_keyed(nodes, front, key, *words, lines=0):
     environment = dict(os.environ, CHANGEAGENT_SERVER_KEY=front.public, CHANGEAGENT_KEY_FILE=key.path,
                        CHANGEAGENT_ENDPOINTS=",".join(node.recorded()["keyed_api"] for node in nodes))
     done = subprocess.run([os.path.join(tool.BIN, "changeagent"), *words], input="line\n" * lines, capture_output=True, text=True,
-                          check=False, timeout=40, env=environment)
+                          check=False, timeout=PATIENCE_S, env=environment)
     return done.returncode, done.stdout, done.stderr
 
 
@@ -23,7 +24,8 @@ def clients_of(node):
 
 
 def wait_clients(nodes, names):
-    wait_for("the clients %s everywhere" % names, 10, lambda: all(sorted(clients_of(node)) == names for node in nodes), every=0.05)
+    wait_for("the clients %s everywhere" % names, lambda: all(sorted(clients_of(node)) == names for node in nodes),
+             every=0.05)
 
 
 def keyed_socket(kind, front, key):
@@ -87,7 +89,7 @@ def test_a_removed_client_reads_nothing_more(sandbox):
         streams.append(keyed_socket(zmq.SUB, front, key))
         streams[-1].subscribe(b"h")
         streams[-1].connect(nodes[1].recorded()["keyed_stream"])
-        check(streams[-1].poll(5000) != 0, "no stream")
+        check(streams[-1].poll(PATIENCE_MS) != 0, "no stream")
         lists.append(keyed_socket(zmq.REQ, front, key))
         lists[-1].connect(nodes[1].recorded()["keyed_api"])
         lists[-1].send(msgpack.packb({"verb": "list", "req": 1, "now": True, "block_ms": 20000}))

@@ -10,7 +10,8 @@ import subprocess
 import msgpack
 import zmq
 
-from kit.harness import Skipped, check, context, log_of, put_until_done, status, wait_for, wait_leader
+from kit.harness import (PATIENCE_MS, PATIENCE_S, Skipped, check, context, log_of, put_until_done, status, wait_for,
+                         wait_leader)
 
 SEED = 4711
 
@@ -110,7 +111,7 @@ def told(node, event, more=""):
 
 def wait_told(node, event, more="", most=2):
     """It is told, and not in a line each: the log is not filled by strangers."""
-    wait_for("%s %s in the log" % (event, more), 15, lambda: told(node, event, more))
+    wait_for("%s %s in the log" % (event, more), lambda: told(node, event, more))
     check(told(node, event, more) <= most, "%d lines of %s" % (told(node, event, more), event))
 
 
@@ -161,7 +162,7 @@ def test_garbage_on_the_peer_ports(sandbox):
                 thrower.curve_serverkey = node.places()["key"].encode()
             watcher = thrower.get_monitor_socket()
             thrower.connect(peer)
-            wait_for("the refusal", 10, lambda: refused(watcher))
+            wait_for("the refusal", lambda: refused(watcher))
             thrower.disable_monitor()
             watcher.close()
             thrower.close()
@@ -251,7 +252,7 @@ def ask_head(one, number):
 
 
 def answer_of(one, who):
-    check(one.poll(5000), "%s is not answered" % who)
+    check(one.poll(PATIENCE_MS), "%s is not answered" % who)
     return msgpack.unpackb(one.recv_multipart()[1])["req"]
 
 
@@ -307,6 +308,6 @@ def greeted(path, own_user):
     """True if a process of this user, or of nobody, hears the greeting of ZMTP at this socket."""
     code = ("import socket; s = socket.socket(socket.AF_UNIX); s.settimeout(3); s.connect(%r)\n"
             "try:\n print(len(s.recv(10)))\nexcept OSError as error: print(error)" % path)
-    done = subprocess.run(["/usr/bin/python3", "-c", code], capture_output=True, check=False, timeout=20,
+    done = subprocess.run(["/usr/bin/python3", "-c", code], capture_output=True, check=False, timeout=PATIENCE_S,
                           user=None if own_user else "nobody")
     return done.stdout.strip() == b"10"

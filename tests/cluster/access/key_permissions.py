@@ -134,7 +134,7 @@ def test_validators_and_rules_apply_to_a_key_prefix(sandbox):
     def is_over_rate():
         reply = put_map(node.places()["api"], {"changes": [{"key": "jobs/1", "data": "x" * 10000}]}) or {}
         return reply.get("error") == "E_QUOTA" and "the rule of prefix jobs/" in reply["detail"]
-    wait_for("a put above the rate", 60, is_over_rate)
+    wait_for("a put above the rate", is_over_rate)
     succeed(node, "put", "x", "--key", "jobs", "--tag", "jobs/")
     check("prefix" not in succeed(node, "rule", "remove", "--prefix", "jobs/"), "the rule is still listed")
     succeed(node, "put", "x", "--key", "jobs/2")

@@ -7,7 +7,8 @@ import time
 
 import zmq
 
-from kit.harness import Skipped, check, context, log_of, put_until_done, tool, wait_for, wait_leader, wait_up
+from kit.harness import (PATIENCE_MS, Skipped, check, context, has_long_form, log_of, put_until_done, tool, wait_for,
+                         wait_leader, wait_up)
 
 CONNECTIONS = 1300
 
@@ -22,6 +23,7 @@ def children(process):
         return file.read().split()
 
 
+@has_long_form
 def test_who_dies_often_leaves_nothing_behind(sandbox):
     cluster = sandbox.cluster(1, extra={"supervisor": {"healthy_ms": 1, "budget": 63}})
     node = cluster.nodes[0]
@@ -32,13 +34,13 @@ def test_who_dies_often_leaves_nothing_behind(sandbox):
         name = tool.CHILDREN[1 + turn % 3]  # storage last: it takes the others along
         victim = node.processes()[name]
         tool.send_signal(victim, signal.SIGKILL)
-        wait_for("another %s" % name, 5, lambda: node.is_up() and node.processes().get(name, victim) != victim)
+        wait_for("another %s" % name, lambda: node.is_up() and node.processes().get(name, victim) != victim)
     wait_leader(cluster.nodes)
     put_until_done(node.places()["api"], "after")
 
     def settled():
         return all(descriptors(process) <= before[name] + 3 for name, process in node.processes().items())
-    wait_for("descriptors as before: %s" % before, 10, settled)
+    wait_for("descriptors as before: %s" % before, settled)
     check(len(children(supervisor)) == len(tool.CHILDREN), "children of the supervisor: %s" % children(supervisor))
 
 
@@ -48,6 +50,7 @@ def files_of(process):
         return int(next(line for line in file if line.startswith("Max open files")).split()[3])
 
 
+@has_long_form
 def test_many_silent_connections_starve_nobody(sandbox):
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard < CONNECTIONS + 500:
@@ -73,6 +76,7 @@ def test_many_silent_connections_starve_nobody(sandbox):
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
+@has_long_form
 def test_a_message_without_an_end_costs_the_api_its_life_at_most(sandbox):
     cluster = sandbox.cluster(1)
     node = cluster.nodes[0]
@@ -111,7 +115,7 @@ def test_a_server_without_a_key_is_told_nothing(sandbox):
     try:
         false.bind(victim.places()["peer"])
         for _ in range(4):  # both of the others knock, more than once
-            check(watcher.poll(10000), "nobody tried to connect")
+            check(watcher.poll(PATIENCE_MS), "nobody tried to connect")
             event = int.from_bytes(watcher.recv_multipart()[0][:2], "little")
             check(event == zmq.EVENT_ACCEPTED, "a handshake succeeded")
         check(not false.poll(200), "it was told something")
@@ -120,7 +124,7 @@ def test_a_server_without_a_key_is_told_nothing(sandbox):
         watcher.close()
         false.close()
     check("peer_connected endpoint=%s" % victim.places()["peer"] not in log_of(cluster.nodes[0])[seen:], "taken for a peer")
-    wait_for("the port", 10, lambda: port_is_free(victim.places()["peer"]))
+    wait_for("the port", lambda: port_is_free(victim.places()["peer"]))
     victim.start()
     wait_leader(cluster.nodes)
 

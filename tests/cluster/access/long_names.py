@@ -102,9 +102,9 @@ def test_a_long_name_waits_for_the_upgrade_of_all_nodes(sandbox):
     def upgrade(node):
         node.stop()
         node.start()
-        wait_leader(nodes, 60)
-        wait_for("the node", 60, lambda: execute(CHANGEAGENT, "get", "--key", "web/short", "--endpoints",
-                                                 node.keyed.api).returncode == 0)
+        wait_leader(nodes)
+        wait_for("the node", lambda: execute(CHANGEAGENT, "get", "--key", "web/short", "--endpoints",
+                                             node.keyed.api).returncode == 0)
 
     def put(name, node, code=0):
         return run("put", "2", "--key", "web/long", "--credentials", authority.file(name), "--endpoints",
@@ -122,7 +122,7 @@ def test_a_long_name_waits_for_the_upgrade_of_all_nodes(sandbox):
     use(sandbox, nodes[0].keyed)
     for node in nodes[1:]:
         upgrade(node)
-    wait_for("level 9", 60, lambda: all(feature_level(node) >= 9 for node in nodes))
+    wait_for("level 9", lambda: all(feature_level(node) >= 9 for node in nodes))
     put(LONGEST, nodes[1])
     for node in nodes:
         upgrade(node)

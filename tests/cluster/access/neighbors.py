@@ -6,11 +6,12 @@ from kit.busy_tenant import AT_GATEWAY, AT_NODE
 from kit.changes import write
 from kit.commands import cli
 from kit.credentials import Client, Node, Pipeline, check_limited, tenant
-from kit.harness import ask, check, status, wait_for
+from kit.harness import ask, check, has_long_form, status, wait_for
 from kit.neighbors import QuietTenant, Tenants
 from kit.nodes import one_node
 
 
+@has_long_form
 def test_a_busy_tenant_makes_no_request_of_another_fail(sandbox):
     tenants = Tenants(sandbox)
     quiet = QuietTenant(tenants)
@@ -41,7 +42,7 @@ def test_long_pages_are_shortened_only_beside_another_client(sandbox):
             page = other.ask("head") and client.ask("list", cursor=page["next"])
             read += [change["id"] for change in page["changes"]]
         check(read == ids, "%s read %s" % (name, read))
-        wait_for("a whole page while no other client is active", 10, lambda: page_size() == 15, every=0.2)
+        wait_for("a whole page while no other client is active", lambda: page_size() == 15, every=0.2)
 
 
 def test_a_page_that_is_read_in_slices_equals_the_whole_one(sandbox):
@@ -56,7 +57,7 @@ def test_a_page_that_is_read_in_slices_equals_the_whole_one(sandbox):
         return status(node)["processes"]["storage"]["reads"]
 
     def read(fields, **limit):
-        return dict(ask(api, "list", 20, **{"limit": 10000, "bytes": 4 << 20, **fields, **limit}), cpu_us=0, born=0)
+        return dict(ask(api, "list", **{"limit": 10000, "bytes": 4 << 20, **fields, **limit}), cpu_us=0, born=0)
 
     def slices_of_equal_page(fields):
         whole, before = read(fields), queries()
@@ -65,7 +66,7 @@ def test_a_page_that_is_read_in_slices_equals_the_whole_one(sandbox):
              {"tags": ["t/1", "t/2"], "until": 11000}, {"no_tags": ["t/1"], "last": True, "limit": 7000},
              {"latest": True, "since": 10000}]
     # Either page ends early if the machine stalls for its time limit.
-    counts = [wait_for("equal pages for %r" % fields, 20, lambda fields=fields: slices_of_equal_page(fields))
+    counts = [wait_for("equal pages for %r" % fields, lambda fields=fields: slices_of_equal_page(fields))
               for fields in cases]
     check(sum(counts) > len(cases), "no page took more than one slice")
     for fields in ({}, {"last": True}):
@@ -104,7 +105,7 @@ def test_costly_rejected_writes_block_only_large_writes_of_their_key(sandbox):
     def limited():
         reply = other.ask("head") and line.exchange([line.put(costly)])[0]
         return reply["error"] != "E_DENIED" and reply
-    check_limited(wait_for("the limit", 20, limited), "E_QUOTA", "cpu_percent")
+    check_limited(wait_for("the limit", limited), "E_QUOTA", "cpu_percent")
     check(client.put(tags=["busy/a"])["verb"] == "put_done", "a small write is rejected")
     check(other.put(tags=["other/a"], data=bytes(200000))["verb"] == "put_done", "another key's write is rejected")
 

@@ -50,7 +50,7 @@ class Fleet:
             shutil.copy(os.path.join(folder, name), name)
         self.server = self.restart(self.server, CHANGEAGENTD, "--data", os.path.abspath("n1"), "--config", "n1.conf",
                                    "--credentials", os.path.abspath("n1.cred"))
-        wait_for("the server", 60, lambda: execute(CHANGEAGENT, "put", "up").returncode == 0)
+        wait_for("the server", lambda: execute(CHANGEAGENT, "put", "up").returncode == 0)
 
     def install(self, folder):
         shutil.copy("%s/public/%s.cred" % (folder, NAME), "host.key.cred")
@@ -63,7 +63,7 @@ class Fleet:
     def wait_accepted(self, folder):
         wanted = read_text("%s/public/%s.cred" % (folder, NAME))
         for path in "certs/%s.cred" % NAME, "host.key.cred":
-            wait_for(path, 60, lambda path=path: os.path.exists(path) and read_text(path) == wanted, every=0.1)
+            wait_for(path, lambda path=path: os.path.exists(path) and read_text(path) == wanted, every=0.1)
 
     def connects(self, timeout="60s"):
         return execute(CHANGEAGENT, "get", "--key", "certs/%s.cred" % NAME, "--key-file", "host.key", "--credentials",
@@ -97,7 +97,7 @@ def test_steps_that_are_only_published_are_rejected(sandbox):
     check_warnings(run(*fleet.steps[1]), REJECTED)
     run(*fleet.steps[0])
     check_warnings(fleet.publish("ca"), REJECTED)
-    wait_for("the rejection", 60, lambda: "another authority" in read_text("sync.log"), every=0.1)
+    wait_for("the rejection", lambda: "another authority" in read_text("sync.log"), every=0.1)
     check(read_text("host.key.cred") == first and fleet.connects(), "the machine has not kept its certificate")
 
 

@@ -5,7 +5,7 @@ import time
 
 import msgpack
 from kit.credentials import Client, Node
-from kit.harness import check, tool, wait_for
+from kit.harness import check, has_long_form, tool, wait_for
 
 
 def put_all(client, changes):
@@ -30,8 +30,7 @@ def test_status_shows_validators_only_to_clients_that_may_read_everything(sandbo
     node = Node(sandbox)
     node.run("operator", "validator", "set", "north-check", "--tag", "north/*",
              "--url", "http://127.0.0.1:%d/" % tool.free_ports(1)[0])
-    wait_for("the counters of the validator", 10, lambda: "north-check" in repr(node.operator.ask("status")),
-             every=0.05)
+    wait_for("the counters of the validator", lambda: "north-check" in repr(node.operator.ask("status")), every=0.05)
     node.authority.client("south", ["south/*"])
     node.authority.client("writer", ["south/*"], ["*"])
     node.authority.client("reader", ["*"])
@@ -53,6 +52,7 @@ def quickest_ms(client, **fields):
     return min(times)
 
 
+@has_long_form
 def test_a_poll_of_a_path_does_not_read_all_its_tags(sandbox):
     client = Node(sandbox).operator
     for batch in range(sandbox.times(2, 8)):

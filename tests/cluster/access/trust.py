@@ -13,7 +13,7 @@ from kit.clocks import DAY, SHIM
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
 from kit.credentials import Authority, Client, Node, fields_of, follow_as
 from kit.files import read_bytes, read_text, write_file
-from kit.harness import check, long_only, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_MS, PATIENCE_S, check, has_long_form, long_only, tool, wait_for, wait_leader
 from kit.releases import older_programs, start_with
 from kit.servers import KubernetesApi, Pods, Servers
 import zmq
@@ -45,7 +45,7 @@ def test_servers_with_credentials_find_each_other(sandbox):
     packets = sniff(sandbox, servers.between.hub)
     begun = time.monotonic()
     servers.start("n1", "n2", "n3")
-    servers.wait_voters(["n1", "n2", "n3"], 10)
+    servers.wait_voters(["n1", "n2", "n3"])
     sandbox.say("three voters after %.1f s" % (time.monotonic() - begun))
     for number in range(50):
         check(servers.ask("n%d" % (number % 3 + 1), "put", "marker-%d-marker" % number) is not None, "put %d" % number)
@@ -65,7 +65,7 @@ def test_servers_with_credentials_find_each_other(sandbox):
     def has_returned():
         now = (servers.ask("n1", "member", "list") or {}).get("members", [])
         return servers.voters("n2") == servers.names and life(now) != life(old)
-    wait_for("n2 to vote again", 20, has_returned, every=0.1)
+    wait_for("n2 to vote again", has_returned, every=0.1)
     check(servers.cluster_ids(servers.names) == ids and len(ids) == 1, "another cluster: %r" % ids)
     with open(os.path.join(sandbox.dir, "bench"), "w") as out:  # it knows one address, of a node that goes for good
         writes = sandbox.run([CHANGEAGENT, "bench", "--rate", "50", "--seconds", "6", "-o", "json"], stdout=out,
@@ -73,12 +73,13 @@ def test_servers_with_credentials_find_each_other(sandbox):
                                       CHANGEAGENT_ENDPOINTS=servers.endpoint("n3")))
         time.sleep(3)  # it has begun and heard of the others
     servers.kill("n3")
-    check(writes.wait(timeout=40) == 0, "the client failed")
+    check(writes.wait(timeout=PATIENCE_S) == 0, "the client failed")
     with open(os.path.join(sandbox.dir, "bench")) as file:
         check(json.load(file)["errors"] == 0, "writes failed")
     check(servers.ask("n2", "get", "50")["data"] == "marker-49-marker", "n2 lacks a change")
 
 
+@has_long_form
 def test_a_cluster_is_founded_once_whenever_all_are_killed(sandbox):
     servers = Servers(sandbox, 3, 3)
     for turn in range(sandbox.times(3, 50)):
@@ -87,7 +88,7 @@ def test_a_cluster_is_founded_once_whenever_all_are_killed(sandbox):
         time.sleep(pause)  # any moment will do: that is what is tested
         servers.kill(*servers.names)
         servers.start(*servers.names)
-        servers.wait_voters(servers.names, 20)
+        servers.wait_voters(servers.names)
         ids = servers.cluster_ids(servers.names)
         check(len(ids) == 1 and None not in ids, "turn %d, killed after %.2f s: %r" % (turn, pause, ids))
         servers.kill(*servers.names)
@@ -153,7 +154,7 @@ def test_a_client_finds_nothing_of_other_tenants(sandbox):
     def rows():
         with open(path) as file:
             return [json.loads(line) for line in file]
-    wait_for("all of coke/a", 10, lambda: len(rows()) == 31, every=0.05)
+    wait_for("all of coke/a", lambda: len(rows()) == 31, every=0.05)
     check({row["tags"][0] for row in rows()} == {"coke/a"}, "others are followed")
 
 
@@ -192,13 +193,13 @@ def test_servers_get_new_keys_one_by_one(sandbox):
         servers.running[name].terminate()
         servers.running.pop(name).wait()
         done = subprocess.run(servers.command(name) + ["--new-key"], capture_output=True, text=True, check=False,
-                              timeout=20)
+                              timeout=PATIENCE_S)
         check(done.returncode == 0 and key in done.stdout, "--new-key: %r" % done)
         servers.start(name)
-        wait_for("%s to vote with its new key" % name, 30, lambda of=name, new=key: [
+        wait_for("%s to vote with its new key" % name, lambda of=name, new=key: [
             row["role"] for row in (servers.ask(of, "member", "list") or {}).get("members", []) if row["key"] == new
         ] == ["voter"], every=0.2)
-    check(writes.wait(timeout=60) == 0, "the client failed")
+    check(writes.wait(timeout=PATIENCE_S) == 0, "the client failed")
     with open(os.path.join(sandbox.dir, "bench")) as file:
         result = json.load(file)
     check(result["errors"] == 0 and result["acked"] > 1000, "writes failed: %r" % result)
@@ -254,12 +255,12 @@ def test_a_certificate_that_ends_stops_no_server(sandbox):
     ids = servers.cluster_ids(first)
     set_clock(31 * DAY)
     for name in first:
-        wait_for("a put at " + name, 10, lambda at=name: servers.ask(at, "put", "after the end"), every=0.1)
+        wait_for("a put at " + name, lambda at=name: servers.ask(at, "put", "after the end"), every=0.1)
     servers.kill(*first)
     servers.listed = [servers.between.address(place) for place in later]
     for name, place in zip(first, later):
         servers.start(name, place=place)
-    wait_for("all at their new addresses", 20, lambda: servers.cluster_ids(later) == ids and sorted(
+    wait_for("all at their new addresses", lambda: servers.cluster_ids(later) == ids and sorted(
         row["peer"] for row in servers.ask("n4", "member", "list")["members"]) == [
             "tcp://%s:7602" % host for host in servers.listed], every=0.2)
     check(servers.ask("n5", "put", "at new addresses") is not None, "no put")
@@ -299,7 +300,7 @@ def test_an_older_cluster_with_listed_keys_moves_to_an_authority(sandbox):
     cli("authority", "sign", authority, "client", "billing", "--write", "*")
     cli("put", "x", CHANGEAGENT_CREDENTIALS=os.path.join(authority, "billing.cred"), CHANGEAGENT_ENDPOINTS=endpoints)
     check(writes.poll() is None, "the client with a listed key ended before all had moved")
-    check(writes.wait(timeout=60) == 0, "the client with a listed key failed")
+    check(writes.wait(timeout=PATIENCE_S) == 0, "the client with a listed key failed")
     with open(os.path.join(sandbox.dir, "bench")) as file:
         result = json.load(file)
     sandbox.say("%d writes, %d errors" % (result["acked"], result["errors"]))
@@ -316,17 +317,17 @@ def test_the_manifest_of_kubernetes_makes_one_cluster(sandbox):
         pods.dns.serve(pods.addresses("changeagent-3"))  # a new one, while the first three are down
         pods.start_pods("changeagent-3")
         log = pods.data("changeagent-3") + ".log"
-        wait_for("the new one to wait", 20, lambda: "not set up to bootstrap" in open(log).read(), every=0.1)
+        wait_for("the new one to wait", lambda: "not set up to bootstrap" in open(log).read(), every=0.1)
         pods.dns.serve(pods.addresses(*first, "changeagent-3"))
         pods.start_pods(*first)
-        wait_for("four voters", 40, lambda: pods.voters("changeagent-0") == first + ["changeagent-3"], every=0.2)
+        wait_for("four voters", lambda: pods.voters("changeagent-0") == first + ["changeagent-3"], every=0.2)
         check(len(pods.cluster_ids(pods.names)) == 1, "several clusters")
         listed = execute("ip", "netns", "exec", pods.between.space("n4"), CHANGEAGENT,
                          "member", "list", env=dict(os.environ, CHANGEAGENT_CREDENTIALS=pods.authority.file("operator"),
                                                     CHANGEAGENT_ENDPOINTS="srv://changeagent"))
         check(listed.returncode == 0 and listed.stdout.count("voter") >= 4, "by DNS: %r" % listed)
         pods.dns.stop()
-        wait_for("the failure in the log", 30, lambda: "srv_failed" in open(log).read(), every=0.2)
+        wait_for("the failure in the log", lambda: "srv_failed" in open(log).read(), every=0.2)
         check(pods.voters("changeagent-3") == first + ["changeagent-3"], "without DNS")
     finally:
         pods.close()
@@ -349,7 +350,7 @@ def test_a_revoked_client_loses_everything_at_once(sandbox):
     streams = [client.connect(zmq.SUB, node.stream) for client in (billing, node.operator)]
     for stream in streams:
         stream.subscribe(b"a")
-        check(stream.poll(5000) != 0, "no stream")
+        check(stream.poll(PATIENCE_MS) != 0, "no stream")
     waits = Client(node, "billing")
     waits.ask("head")
     waits.socket.send(msgpack.packb({"verb": "list", "now": True, "block_ms": 30000}))
@@ -358,13 +359,13 @@ def test_a_revoked_client_loses_everything_at_once(sandbox):
     check(msgpack.unpackb(waits.socket.recv())["error"] == "E_DENIED", "a read that waited")
     refused = billing.put(data=b"2")
     check(refused["error"] == "E_DENIED" and "revoked" in refused["detail"], "a put after: %r" % refused)
-    check(followers[0].wait(timeout=15) == 1, "its follower goes on")
+    check(followers[0].wait(timeout=PATIENCE_S) == 1, "its follower goes on")
     while streams[0].poll(300) != 0:
         streams[0].recv_multipart()
     for number in range(20):
         check(node.operator.put(data=b"secret")["verb"] == "put_done", "put %d" % number)
     check(streams[0].poll(1500) == 0, "its stream goes on")
-    wait_for("all changes at the other", 10, lambda: sum(1 for _ in open(paths[1])) == 21, every=0.05)
+    wait_for("all changes at the other", lambda: sum(1 for _ in open(paths[1])) == 21, every=0.05)
     node.authority.client("billing", ["*"], ["*"])  # with a new key
     check("secret" in node.run("billing", "list"), "with new credentials")
 
@@ -393,9 +394,8 @@ def test_authority_and_cluster_key_are_replaced_without_a_pause(sandbox):
             servers.running[name].terminate()
             servers.running.pop(name).wait()
             servers.start(name)
-            wait_for("%s to be ready" % name, 20, lambda at=name: (servers.ask(at, "status") or {}).get("ready"),
-                     every=0.1)
-    check(writes.wait(timeout=60) == 0, "the client failed")
+            wait_for("%s to be ready" % name, lambda at=name: (servers.ask(at, "status") or {}).get("ready"), every=0.1)
+    check(writes.wait(timeout=PATIENCE_S) == 0, "the client failed")
     with open(os.path.join(sandbox.dir, "bench")) as file:
         result = json.load(file)
     sandbox.say("%d writes, %d errors, longest %d ms" % (result["acked"], result["errors"], result["max_us"] / 1000))
@@ -428,18 +428,18 @@ def test_pods_are_found_by_the_api_of_kubernetes(sandbox):
     api.write("trouble", "403")
     for name in first:
         start(name, name)
-    wait_for("the missing right in the log", 10, lambda: "get, list and patch pods" in log_of("n1"), every=0.1)
+    wait_for("the missing right in the log", lambda: "get, list and patch pods" in log_of("n1"), every=0.1)
     os.unlink(api.path("trouble"))
     api.write("token", "second")  # as Kubernetes renews it
-    servers.wait_voters(first, 30)
+    servers.wait_voters(first)
     ids = servers.cluster_ids(first)
-    wait_for("annotations", 10, lambda: {row["changeagent/cluster"] for row in api.annotations().values()} == ids
+    wait_for("annotations", lambda: {row["changeagent/cluster"] for row in api.annotations().values()} == ids
              and sorted(api.annotations()) == first, every=0.1)
     servers.kill(*first)  # then all pods get new addresses
     api.write("pods.json", json.dumps({name: {"ip": servers.between.address(place)}
                                        for name, place in zip(first, later)}))
     for name, place in zip(first, later):
         start(name, place)
-    wait_for("all at their new addresses", 30, lambda: servers.cluster_ids(later) == ids and sorted(
+    wait_for("all at their new addresses", lambda: servers.cluster_ids(later) == ids and sorted(
         row["peer"] for row in servers.ask("n4", "member", "list")["members"]) == [
             "tcp://%s:7602" % servers.between.address(place) for place in later], every=0.2)

@@ -9,7 +9,8 @@ import sys
 import threading
 
 from kit.commands import bench
-from kit.harness import Failed, check, dump, long_only, must_stay, put, run_tool, status, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, Failed, check, dump, has_long_form, long_only, must_stay, put, run_tool, status,
+                         tool, wait_for, wait_leader)
 from kit.manual import blocks
 from kit.nodes import cluster_and_leader
 from kit.validators import Validator, price, put_once, schema_example, set_validator
@@ -18,7 +19,7 @@ from kit.validators import Validator, price, put_once, schema_example, set_valid
 def check_schema(sandbox, node, example, lines):
     sandbox.run([sys.executable, "-c", schema_example(example, lines)], stderr=subprocess.DEVNULL)
     set_validator(node, "schema", url="http://127.0.0.1:%s/" % re.search(r"1\", (\d+)", example).group(1), tag="typed")
-    wait_for("the schema", 20, lambda: "E_REJECTED: validator schema: 'x' is not of type 'number'" in price(
+    wait_for("the schema", lambda: "E_REJECTED: validator schema: 'x' is not of type 'number'" in price(
         node, "x", "typed", "--timeout", "1000")[2])
     check(price(node, 3, "typed")[0] == 0, "what fits the schema")
     set_validator(node, "schema")
@@ -41,7 +42,7 @@ def test_validators_refuse_at_any_node_as_the_manual_says(sandbox):
         code, _, error = price(node, -3)
         check(code != 0, "a wrong price was written")
         return error == "changeagent: refused: E_REJECTED: validator prices: the price must be above 0\n"
-    wait_for("the validator of the manual", 20, refused)
+    wait_for("the validator of the manual", refused)
     again = put_once(leader, -5, txid=txid)  # as if the reply had been lost
     check((again["verb"], again["id"]) == ("put_done", earlier["id"]), "%r, not %r" % (again, earlier))
     check(len(dump(node)) == 1, "something was written")
@@ -61,7 +62,7 @@ def test_validators_refuse_at_any_node_as_the_manual_says(sandbox):
 
     def gone():
         return all("validator" not in one.processes() for one in cluster.nodes)
-    wait_for("no process for validators", 10, gone)
+    wait_for("no process for validators", gone)
 
 
 def kill_validators(sandbox, node):
@@ -70,11 +71,12 @@ def kill_validators(sandbox, node):
         return {name: process for name, process in node.processes().items() if name != "validator"}
     before = others()
     for _ in range(sandbox.times(3, 20)):
-        victim = wait_for("the process", 2, lambda: node.processes().get("validator"))
+        victim = wait_for("the process", lambda: node.processes().get("validator"))
         tool.send_signal(victim, signal.SIGKILL)
         must_stay(sandbox.times(0.3, 3), lambda: others() == before, "another process of the node died")
 
 
+@has_long_form
 def test_validators_that_hang_stop_only_their_own_puts(sandbox):
     cluster, leader = cluster_and_leader(sandbox)
     node, term = cluster.nodes[0], status(leader)["term"]
@@ -95,10 +97,10 @@ def test_validators_that_hang_stop_only_their_own_puts(sandbox):
     check(json.loads(run_tool(node, "get", said.strip(), "-o", "json")[1])["unchecked"] is True, "it is not flagged")
     _, followed, _ = run_tool(node, "follow", "--since", str(int(said) - 1), "-n", "1", "-o", "ndjson")
     check(json.loads(followed)["unchecked"] is True, followed)
-    wait_for("its counters", 10, lambda: re.search(r"prices .* accept +(up|down) +\d+ +0 +[1-9]", run_tool(
+    wait_for("its counters", lambda: re.search(r"prices .* accept +(up|down) +\d+ +0 +[1-9]", run_tool(
         leader, "validator", "list")[1]))
     kill_validators(sandbox, leader)
-    wait_for("an accepted put", 20, lambda: price(node, 3, "coke/prices", "--timeout", "2000")[0] == 0)
+    wait_for("an accepted put", lambda: price(node, 3, "coke/prices", "--timeout", "2000")[0] == 0)
     history = load.stop()
     check(all(write["code"] == "ok" for write in history), "a write of another tag failed")
     check(status(leader)["term"] == term, "there was an election")
@@ -111,7 +113,7 @@ def test_validators_that_are_stopped_delay_no_other_writes(sandbox):
     validator = sandbox.run([sys.executable, "-c", blocks("docs/validators.md", "python")[0].replace("9000", port)],
                             stderr=subprocess.DEVNULL)
     set_validator(leader, url="http://127.0.0.1:%s/" % port, tag="coke/*")
-    wait_for("the validator", 20, lambda: put_once(leader, 1)["verb"] == "put_done")
+    wait_for("the validator", lambda: put_once(leader, 1)["verb"] == "put_done")
     term = status(leader)["term"]
 
     def write():
@@ -124,7 +126,7 @@ def test_validators_that_are_stopped_delay_no_other_writes(sandbox):
         rows.append(bench(leader, "--rate", "1000", "--outstanding", "256", "--seconds", seconds))
         validator.send_signal(signal.SIGSTOP)
     stopped.set()
-    writer.join(10)
+    writer.join(PATIENCE_S)
     sandbox.say("%.0f and %.0f writes/s, p99 %.1f ms, and %.1f ms beside a stopped validator" % (
         *(row["acked_per_s"] for row in rows), *(row["p99_us"] / 1000 for row in rows)))
     check(status(leader)["role"] == "leader" and status(leader)["term"] == term, "there was an election")
@@ -146,7 +148,7 @@ def test_validators_are_asked_once_about_copies_of_a_put(sandbox):
             for node in cluster.nodes:
                 before = proposals()
                 copies.append(pool.submit(put_once, node, eur, txid, 5))
-                wait_for("a copy at the leader", 5, lambda before=before: proposals() > before)
+                wait_for("a copy at the leader", lambda before=before: proposals() > before)
             validator.gate.set()
         replies = [copy.result() for copy in copies]
         check([reply["verb"] for reply in replies] == [verb] * 3, "%r" % replies)
@@ -156,6 +158,7 @@ def test_validators_are_asked_once_about_copies_of_a_put(sandbox):
     validator.close()
 
 
+@has_long_form
 def test_validators_judge_puts_that_wait_for_their_deadline(sandbox):
     """A validator is set while such puts are under way. None that it refuses is behind it in the log."""
     cluster, _ = cluster_and_leader(sandbox)
@@ -178,6 +181,7 @@ def test_validators_judge_puts_that_wait_for_their_deadline(sandbox):
     validator.close()
 
 
+@has_long_form
 def test_validators_judge_all_puts_behind_them_while_leaders_die(sandbox):
     """A writer sends wrong prices all the time. Between `set` and `remove` none is in the log."""
     cluster, _ = cluster_and_leader(sandbox)
@@ -198,15 +202,15 @@ def test_validators_judge_all_puts_behind_them_while_leaders_die(sandbox):
         leader.start()
         wait_leader(cluster.nodes)
         asked = validator.asked
-        wait_for("some puts", 20, lambda asked=asked: validator.asked > asked + 5)
+        wait_for("some puts", lambda asked=asked: validator.asked > asked + 5)
         end = retry(lambda node=node: set_validator(node))
         spans.append((begin, end))
         last = dump(node)[-1:]
-        wait_for("wrong prices without a validator", 20, lambda last=last, node=node: dump(
+        wait_for("wrong prices without a validator", lambda last=last, node=node: dump(
             node, last[0]["id"] if last else 0) != [])
     stopped.set()
     for writer in writers:
-        writer.join(10)
+        writer.join(PATIENCE_S)
     rows = dump(wait_leader(cluster.nodes))
     wrong = [row for row in rows if json.loads(row["data"])["eur"] < 0]
     inside = [row for row in wrong for begin, end in spans if begin < row["ts"] < end]
@@ -217,11 +221,11 @@ def test_validators_judge_all_puts_behind_them_while_leaders_die(sandbox):
     validator.close()
 
 
-def retry(call, seconds=20):
+def retry(call, seconds=PATIENCE_S):
     """Repeats a change of the table while there is no leader; it may have been done before."""
     def attempt():
         try:
             return call()
         except (Failed, TypeError, KeyError):
             return None
-    return wait_for("a change of the table", seconds, attempt)
+    return wait_for("a change of the table", attempt, seconds=seconds)

@@ -12,7 +12,7 @@ from kit.changes import Connection, changes_of, deletion, keyed
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, check_exit, make_certificate, output_of
 from kit.files import write_file
 from kit.gateway import Gateway
-from kit.harness import TESTS, check, log_of, put_map, run_tool, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, TESTS, check, has_long_form, log_of, put_map, run_tool, tool, wait_for, wait_leader
 from kit.machine import isolate, libc, need_program
 from kit.manual import blocks
 from kit.nodes import leader_and_others, level_2
@@ -44,6 +44,7 @@ def is_listening(port):
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
+@has_long_form
 def test_the_validators_of_the_manual_survive_bursts_and_any_data(sandbox):
     node, _ = leader_and_others(sandbox, 1)
     writer = Connection(node)
@@ -52,7 +53,7 @@ def test_the_validators_of_the_manual_survive_bursts_and_any_data(sandbox):
                                                          schema_example(*blocks("docs/validators.md", "python"))):
         port = tool.free_ports(1)[0]
         sandbox.run([sys.executable, "-c", example.replace("9000", str(port))], stderr=subprocess.DEVNULL)
-        wait_for("the example", 30, lambda port=port: is_listening(port))
+        wait_for("the example", lambda port=port: is_listening(port))
         validate(node, writer, tag, "http://127.0.0.1:%d/" % port, on_failure=1)
         backlog = int(output_of("ss", "-Hltn", "sport = :%d" % port).split()[2])
         check(backlog >= 64, "%s: the listen backlog is %d" % (tag, backlog))
@@ -84,9 +85,9 @@ def test_a_validator_that_fails_is_reported_with_the_reason(sandbox):
             check(reply.get("error") == "E_VALIDATOR" and reason in reply["detail"].partition(":")[2], "%r" % reply)
             check("127.0.0.1" not in reply["detail"], "the writer is shown the address: %r" % reply)
         for event in "validator_call_failed", "validator_down":
-            wait_for("%s of %s" % (event, tag), 5, lambda words=(event, "validator=" + tag, reason): any(
+            wait_for("%s of %s" % (event, tag), lambda words=(event, "validator=" + tag, reason): any(
                 all(word in line for word in words) for line in log_of(node).splitlines()))
-    wait_for("the states", 5, lambda: run_tool(node, "validator", "list")[1].count(" down ") == 5)
+    wait_for("the states", lambda: run_tool(node, "validator", "list")[1].count(" down ") == 5)
 
 
 def test_the_cas_of_the_system_are_not_read_for_each_request_to_a_validator(sandbox):
@@ -166,7 +167,7 @@ def test_a_validator_whose_dns_is_silent_delays_no_other_write(sandbox):
     writer = Connection(node)
     with socket.socket(type=socket.SOCK_DGRAM) as dns:
         dns.bind(("127.0.0.1", 53))
-        dns.settimeout(10)
+        dns.settimeout(PATIENCE_S)
         validate(node, writer, "a", "http://validator.test/", timeout_ms=50)
         number = writer.send(priced_change("a"))
         check(b"validator" in dns.recv(512), "the name was not looked up")
@@ -214,7 +215,7 @@ def test_a_validator_recovers_when_a_firewall_drops_its_connections(sandbox):
             listen 127.0.0.1:%d ssl http2; ssl_certificate %s; ssl_certificate_key %s.key; return 204; } }
         """ % (folders, port, certificate, certificate))
     sandbox.run([nginx, "-p", sandbox.dir, "-e", "nginx.log", "-c", config])
-    wait_for("nginx", 10, lambda: is_listening(port))
+    wait_for("nginx", lambda: is_listening(port))
     node = wait_leader(sandbox.cluster(1, {"validator": {"ca_file": certificate}}).nodes)
     level_2([node])
     writer, firewall = Connection(node), Firewall(port)
@@ -222,9 +223,9 @@ def test_a_validator_recovers_when_a_firewall_drops_its_connections(sandbox):
 
     def accepts_several():
         return all(writer.ask(priced_change("a"))["verb"] == "put_done" for _ in range(10))
-    wait_for("the validator", 10, accepts_several)
+    wait_for("the validator", accepts_several)
     firewall.forget()
-    wait_for("the validator to recover", 15, accepts_several, every=0.1)
+    wait_for("the validator to recover", accepts_several, every=0.1)
 
 
 def test_a_validator_gets_a_secret_that_was_replaced(sandbox):
@@ -239,10 +240,10 @@ def test_a_validator_gets_a_secret_that_was_replaced(sandbox):
         writer.write(priced_change("a"))
         return server.authorization
     write_file(path, "")
-    wait_for("a warning", 10, lambda: "validator_secret_unreadable" in log_of(node))
+    wait_for("a warning", lambda: "validator_secret_unreadable" in log_of(node))
     check(sent() == "Bearer first", "an empty file has replaced the secret")
     write_file(path, "second\n")
-    wait_for("the new secret", 10, lambda: sent() == "Bearer second", every=0.1)
+    wait_for("the new secret", lambda: sent() == "Bearer second", every=0.1)
 
 
 def test_a_rejected_put_is_not_mistaken_for_an_earlier_one_of_the_same_name(sandbox):
@@ -266,7 +267,7 @@ def test_a_put_does_not_get_the_error_of_a_concurrent_one_of_the_same_name(sandb
         asked = server.asked
         server.gate.clear()
         number = writer.send(priced_change("a"), txid=txid)
-        wait_for("a request to the validator", 20, lambda: server.asked > asked)
+        wait_for("a request to the validator", lambda: server.asked > asked)
         return number
     txid = os.urandom(16)
     held, other = held_put(txid), writer.send(priced_change("b"), txid=txid)
@@ -291,10 +292,10 @@ def test_a_put_that_was_proposed_to_two_leaders_is_given_the_reason(sandbox):
     validate(leader, writer, "a", server.url)
     server.gate.clear()
     first = writer.send(priced_change("a"), txid=txid)
-    wait_for("a request of the first leader", 20, lambda: server.asked == 1)
+    wait_for("a request of the first leader", lambda: server.asked == 1)
     leader.kill()
     server.gate.set()
-    wait_for("a request of the next leader", 20, lambda: server.asked > 1 or writer.socket.poll(0))
+    wait_for("a request of the next leader", lambda: server.asked > 1 or writer.socket.poll(0))
     put_map(followers[1].places()["api"], {"changes": [priced_change("a")]}, txid=txid, attempt=2, settle=True)
     reply = writer.reply(first)
     check(reply["retryable"] or "too cheap" in reply["detail"], "%r" % reply)

@@ -39,7 +39,7 @@ def test_a_held_write_of_a_gateway_holds_no_other_validated_write(sandbox):
         try:
             for count in range(1, 9):
                 writes.append(pool.submit(put, gateway, "k%d" % count, "held"))
-                wait_for("request %d" % count, 10, lambda count=count: held.asked >= count)
+                wait_for("request %d" % count, lambda count=count: held.asked >= count)
             same(put(gateway, "other", "other"), 200)
         finally:
             held.gate.set()

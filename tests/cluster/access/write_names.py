@@ -56,12 +56,12 @@ def test_a_pending_write_of_another_tenant_with_the_same_name_has_no_effect(sand
     for name, server in servers.items():
         node.run("operator", "validator", "set", name, "--tag", name + "/*", "--url", server.url,
                  "--check-timeout", "3000")
-    wait_for("the validator process", 20, lambda: put_as(node, "south", os.urandom(16))["verb"] == "put_done")
+    wait_for("the validator process", lambda: put_as(node, "south", os.urandom(16))["verb"] == "put_done")
     servers["north"].gate.clear()
     servers["south"].status = 422
     with concurrent.futures.ThreadPoolExecutor() as pool:
         pending = pool.submit(put_as, node, "north", txid)
-        wait_for("the request to the validator", 10, lambda: servers["north"].asked > 0)
+        wait_for("the request to the validator", lambda: servers["north"].asked > 0)
         replies = put_as(node, "south", txid, settle=True), outcome_as(node, "south", txid, abort=True)
         servers["north"].gate.set()
         check([reply.get("error") for reply in replies] == ["E_REJECTED", "E_ABORTED"], "south: %r" % (replies,))
@@ -110,7 +110,7 @@ def test_outbox_relays_with_different_names_write_a_row_once(sandbox):
             CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE division_by_zero; END';
             CREATE TRIGGER keep BEFORE DELETE ON changeagent.outbox FOR EACH ROW EXECUTE FUNCTION fail();""")
         first = relay("first")
-        wait_for("the row", 20, lambda: data_in(node))
+        wait_for("the row", lambda: data_in(node))
         first.kill()
         shop.sql("DROP TRIGGER keep ON changeagent.outbox")
         relay("second")
@@ -164,7 +164,7 @@ def test_a_copy_that_arrives_after_a_definite_rejection_has_no_effect(sandbox):
     def send_late_copy():
         reply = late.ask(priced_change("a"), txid=txid)
         return not reply.get("retryable") and reply
-    reply = wait_for("the reply to the late copy", 20, send_late_copy)
+    reply = wait_for("the reply to the late copy", send_late_copy)
     check(reply.get("rejected_at"), "the late copy: %r" % reply)
     check(changes_of(leader, tags=["a"]) == [], "a write that was reported as rejected is in the log")
 
@@ -187,6 +187,6 @@ def test_an_older_gateway_repeats_a_request_that_a_newer_one_saw_rejected(sandbo
     old.json(*request, status=504)
     new.json(*request, status=422)
     server.status = 204
-    wait_for("the older gateway", 10, lambda: old.ask(*request[:3], {**JSON, **request[3]})[0] == 200)
+    wait_for("the older gateway", lambda: old.ask(*request[:3], {**JSON, **request[3]})[0] == 200)
     new.json(*request)
     check(len(changes_of(node, tags=["a"])) == 1, "the write did not take effect once")

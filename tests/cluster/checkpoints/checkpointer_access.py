@@ -21,7 +21,7 @@ def test_a_checkpointer_takes_a_host_name_and_the_endpoints_of_the_environment(s
     content(listed(node)[0])
     maker.write(endpoints=[], scope=["other"])
     maker.start({"CHANGEAGENT_ENDPOINTS": host, "CHANGEAGENT_CREDENTIALS": "/nonexistent"})
-    wait_for("a checkpoint", 20, lambda: listed(node, "other"))
+    wait_for("a checkpoint", lambda: listed(node, "other"))
 
 
 class Keyed:
@@ -32,7 +32,7 @@ class Keyed:
         self.path, self.store = os.path.join(sandbox.dir, "maker.cred"), directory_in(sandbox, "store")
         self.maker = Maker(sandbox, [], "one", self.store, endpoints=[self.node.api[len("tcp://"):]],
                            credentials=self.path)
-        wait_for("a write", 20, lambda: self.node.operator.put(key="first")["verb"] == "put_done")
+        wait_for("a write", lambda: self.node.operator.put(key="first")["verb"] == "put_done")
 
     def sign(self, role, name, *flags, **environment):
         cli("authority", "sign", self.node.authority.dir, role, name, *flags, **environment)
@@ -48,7 +48,7 @@ class Keyed:
         def newest():
             rows = self.node.operator.ask("checkpoints").get("checkpoints", [])
             return rows and rows[0]["id"] >= written and rows[0]
-        row = wait_for("a checkpoint with " + key, 20, newest, every=0.05)
+        row = wait_for("a checkpoint with " + key, newest, every=0.05)
         check(state_in(content(row), self.sandbox)[key] == written, "%s is missing" % key)
 
 

@@ -14,7 +14,7 @@ from kit.changes import write
 from kit.checkpoints import Maker, content, drop, fill_lamps, listed, state_in, wait_listed
 from kit.credentials import Key, open_cluster
 from kit.files import directory_in, files_in
-from kit.harness import ask, ask_until, check, long_only, must_stay, run_tool, wait_for, wait_leader
+from kit.harness import ask, ask_until, check, has_long_form, long_only, must_stay, run_tool, wait_for, wait_leader
 from kit.members import make_node
 from kit.nodes import cluster_and_leader, feature_level
 from kit.releases import older_programs, start_with
@@ -47,7 +47,7 @@ def test_checkpoints_of_equal_states_are_equal_files(sandbox):
     check(state_in(content(first), sandbox) == state_of(node), "the first one is not the state")
     check(state_in(content(listed(node, "coke/*")[0]), sandbox) == state_of(node, "coke/*"), "nor that of the path")
     fill_lamps(node, 300, 1500)
-    wait_for("the next one", 10, lambda: one.once()[0] == 0 and listed(node)[0]["id"] > first["id"])
+    wait_for("the next one", lambda: one.once()[0] == 0 and listed(node)[0]["id"] > first["id"])
     second = listed(node)[0]
     check(state_in(content(second), sandbox) == state_of(node), "the next one is not the state")
     drop(node)
@@ -57,7 +57,7 @@ def test_checkpoints_of_equal_states_are_equal_files(sandbox):
     drop(node)
     drop(node, "coke/*")
     cut_log(node, 10)
-    wait_for("a cut", 30, lambda: ask(node.places()["api"], "status")["first_id"] > 1, every=0.1)
+    wait_for("a cut", lambda: ask(node.places()["api"], "status")["first_id"] > 1, every=0.1)
     three = Maker(sandbox, cluster.nodes, "three", directory_in(sandbox, "s3"))
     three.must("collection_read", "checkpoint_listed")
     check(content(listed(node)[0]) == content(second), "made from the collection, it has other bytes")
@@ -136,7 +136,7 @@ def test_a_checkpointer_with_a_key_is_an_operator(sandbox):
     maker = Maker(sandbox, cluster.nodes, "one", directory_in(sandbox, "store"), server_key=front.public,
                   key_file=coke.path, endpoints=[each.recorded()["keyed_api"] for each in cluster.nodes])
     maker.start()
-    wait_for("a refusal", 20, lambda: "E_DENIED" in maker.said())
+    wait_for("a refusal", lambda: "E_DENIED" in maker.said())
     maker.end()
     maker.write(key_file=admin.path)
     maker.start()
@@ -177,7 +177,7 @@ def test_what_is_listed_can_be_loaded_at_every_moment(sandbox):
             seen.add((row["scope"], row["id"]))
     sandbox.say("%d checkpoints, %d kills" % (len(seen), turn // 7))
     check(len(seen) > 20, "only these were made: %r" % seen)
-    wait_for("a store with the listed files only", 20, lambda: set(files_in(store)) == {
+    wait_for("a store with the listed files only", lambda: set(files_in(store)) == {
         row["url"][len("file://"):] for row in listed(node) + listed(node, "rare")}, every=0.2)
 
 
@@ -194,7 +194,7 @@ def test_files_that_a_restored_backup_has_lost_are_made_again(sandbox):
     for begin in (200, 300, 400):
         fill_lamps(node, 100, begin)
         wait_listed(node, begin)
-    wait_for("the end of the first file", 10, lambda: not os.path.exists(lost), every=0.1)
+    wait_for("the end of the first file", lambda: not os.path.exists(lost), every=0.1)
     maker.end()
     other = make_node(cluster, "r1")
     node.kill()
@@ -205,7 +205,7 @@ def test_files_that_a_restored_backup_has_lost_are_made_again(sandbox):
     maker.start()
     maker.wait_event("checkpoint_dropped")
     check(state_in(content(wait_listed(other)), sandbox) == state_of(other), "the new one is not the state")
-    wait_for("a store with the listed files only", 10, lambda: set(files_in(maker.settings["store"])) == {
+    wait_for("a store with the listed files only", lambda: set(files_in(maker.settings["store"])) == {
         row["url"][len("file://"):] for row in listed(other)}, every=0.1)
 
 
@@ -221,6 +221,7 @@ def test_a_quiet_log_keeps_its_checkpoint(sandbox):
     check(next(row for row in listed(node) if row["id"] == last["id"])["usable"], "it was cut by a burst")
 
 
+@has_long_form
 def test_the_first_checkpoint_appears_when_all_servers_know_them(sandbox):
     programs = older_programs()
     cluster = sandbox.cluster(sandbox.times(1, 3), start=False)
@@ -279,6 +280,7 @@ def test_a_store_that_fails_delays_a_checkpoint(sandbox):
     check(not store.unsigned, "not signed: %r" % store.unsigned)
 
 
+@has_long_form
 def test_a_finished_file_waits_for_a_majority(sandbox):
     """It is stored once, and listed when the cluster can write again."""
     cluster = sandbox.cluster(2)
@@ -293,7 +295,7 @@ def test_a_finished_file_waits_for_a_majority(sandbox):
     store.hook = hook
     maker = Maker(sandbox, [node], "one", store.url(), s3_region="eu-north-1", takeover_s=600)
     maker.start(SECRET)
-    wait_for("the file", 10, lambda: sent)
+    wait_for("the file", lambda: sent)
     if sandbox.long:  # longer than the library tries by itself
         maker.wait_event("record_failed")
     other.start()
@@ -317,7 +319,7 @@ def test_makers_that_are_killed_in_each_step_leave_nothing(sandbox):
         now = builder()
         if method == "PUT" and not steps:  # so slow that somebody takes over, and several work at the same time
             held.append(now)
-            wait_for("another one to begin", 10, lambda: builder() != now or len(held) == len(makers), every=0.05)
+            wait_for("another one to begin", lambda: builder() != now or len(held) == len(makers), every=0.05)
             held.remove(now)
         if steps and method == steps[0]:
             steps.pop(0)
@@ -338,5 +340,5 @@ def test_makers_that_are_killed_in_each_step_leave_nothing(sandbox):
         seen.append(row)
         fill_lamps(node, 100, 200 + 100 * turn)
     check(not steps, "nobody was killed in step %s" % steps)
-    wait_for("a store with the listed files only", 20,
+    wait_for("a store with the listed files only",
              lambda: set(store.files) == set(listed_names(node, store)), every=0.2)

@@ -88,12 +88,12 @@ def test_a_consumer_ahead_of_a_restored_backup_is_reset(sandbox):
     ahead = cursor_of(node, last - 1)
     other = make_node(cluster, "r1")
     live = Consumer(sandbox, [node, other], "--checkpoint")
-    wait_for("a live consumer", 20, lambda: any("live" in line for line in live.lines()), every=0.05)
+    wait_for("a live consumer", lambda: any("live" in line for line in live.lines()), every=0.05)
     node.kill()
     launch(sandbox, other, "--restore", directory)
     wait_history(other)
     for consumer, resets in (live, 2), (Consumer(sandbox, [other], "--checkpoint", "--cursor", ahead), 1):
-        wait_for("%d resets" % resets, 20, lambda: len(consumer.resets()) == resets, every=0.05)
+        wait_for("%d resets" % resets, lambda: len(consumer.resets()) == resets, every=0.05)
         check(consumer.wait_state() == whole, "%r, not %r" % (consumer.state(), whole))
     check(status(other)["last_id"] < last, "nothing was lost")
 
@@ -105,7 +105,7 @@ def speed(node, count=3000):
     def written():
         more = status(node)["last_id"] - first
         return more if more >= count else 0
-    return wait_for("%d writes" % count, 120, written) / (time.monotonic() - since)
+    return wait_for("%d writes" % count, written, seconds=120) / (time.monotonic() - since)
 
 
 def stop_at_work(node, makers):
@@ -125,7 +125,7 @@ def stop_at_work(node, makers):
             return True
         signal_all(signal.SIGCONT)
         return False
-    wait_for("a checkpointer that is stopped at work", 60, stop, every=0.01)
+    wait_for("a checkpointer that is stopped at work", stop, every=0.01)
 
 
 @long_only

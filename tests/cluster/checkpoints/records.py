@@ -7,7 +7,7 @@ import zmq
 from kit.backups import backup, restored
 from kit.changes import must_put
 from kit.checkpoints import URL, begin_record, end_record, record
-from kit.harness import ask, ask_until, check, context, status, wait_for, wait_leader
+from kit.harness import PATIENCE_MS, ask, ask_until, check, context, status, wait_for, wait_leader
 from kit.nodes import level_2
 from kit.releases import older_programs, start_with
 from kit.retention import configure, wait_first_id
@@ -24,7 +24,7 @@ def wait_table(nodes, good, what):
     def level():
         tables = [table(node) for node in nodes]
         return tables[0] if all(each == tables[0] for each in tables) and good(*tables[0]) else None
-    return wait_for(what, 20, level, every=0.05)
+    return wait_for(what, level, every=0.05)
 
 
 def put_changes(node, puts=8):
@@ -34,7 +34,7 @@ def put_changes(node, puts=8):
 
 def heard(socket, topic):
     """The next message on this topic; the frame that welcomes a subscriber is alone."""
-    while socket.poll(10000):
+    while socket.poll(PATIENCE_MS):
         frames = socket.recv_multipart()
         if len(frames) == 2 and frames[0] == topic:
             return msgpack.unpackb(frames[1], raw=False)
@@ -125,7 +125,7 @@ def test_the_log_is_cut_beside_checkpoints_that_come_all_the_time(sandbox):
             check(end_record(node, scope, head, hold_s=5)["verb"] == "put_done", "end")
             before[scope], records = head, records + 2
         return status(node)["first_id"] > 300
-    wait_for("a cut", 100, go_on, every=0)
+    wait_for("a cut", go_on, every=0, seconds=100)
     sandbox.say("first id %d after %d records" % (status(node)["first_id"], records))
 
 

@@ -55,7 +55,7 @@ def start(sandbox):
     with open(os.path.join(sandbox.dir, "minio.log"), "w") as log:
         sandbox.run(["minio", "server", "--quiet", "--address", "127.0.0.1:9000", "--certs-dir", certificates,
                      os.path.join(sandbox.dir, "minio")], stdout=log, stderr=log, env=environment)
-    wait_for("MinIO", 60, lambda: request("PUT", BUCKET)[0] == 200, every=0.3)
+    wait_for("MinIO", lambda: request("PUT", BUCKET)[0] == 200, every=0.3)
     return plain_node(sandbox)
 
 
@@ -110,7 +110,7 @@ def test_the_bucket_policy_of_the_manual_separates_tenants_in_minio(sandbox):
     maker = Maker(sandbox, [node], "m", BUCKET + "/cp", s3_region=REGION, scope=["*", "acme/*", "acme2/*", "globex/*"])
     maker.start(keys["Checkpointer"])
     for scope in maker.settings["scope"]:
-        wait_listed(node, scope=scope, seconds=60)
+        wait_listed(node, scope=scope)
     expect_outputs(consume(sandbox, node, keys["TenantAcme"], "acme", ["acme/*"]), '{"reset":3}', '"acme"')
     for environment, tags in ((keys["TenantAcme"], ["globex/*"]), (keys["TenantAcme"], ["acme2/*"]),
                               (keys["TenantAcme"], []), ({}, ["acme/*"])):
@@ -120,8 +120,8 @@ def test_the_bucket_policy_of_the_manual_separates_tenants_in_minio(sandbox):
     first = listed(node)[0]["url"][len(BUCKET) + 1:]
     for last_id in (3, 4):
         write(node, {"key": "more", "data": str(last_id)})
-        wait_listed(node, last_id, seconds=60)
-    wait_for("the deletion of the first file", 60, lambda: first not in stored_files(), every=0.2)
+        wait_listed(node, last_id)
+    wait_for("the deletion of the first file", lambda: first not in stored_files(), every=0.2)
     maker.end()
     check(request("DELETE", listed(node)[0]["url"])[0] == 204, "the newest file was not deleted")
     maker.start(keys["Checkpointer"])

@@ -188,7 +188,7 @@ def test_a_checkpointer_reports_the_errors_of_a_private_bucket(sandbox):
     write(node, {"key": "other"})
     bucket.mode = "write only"
     maker.start(KEYS)
-    wait_listed(node, 101, "coke/*", seconds=60)
+    wait_listed(node, 101, "coke/*")
 
 
 def test_python_and_node_sign_for_the_same_hosts_as_c(sandbox):

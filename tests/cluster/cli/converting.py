@@ -6,7 +6,7 @@ import os
 import subprocess
 
 from kit.commands import CONVERT
-from kit.harness import ROOT, check
+from kit.harness import PATIENCE_S, ROOT, check
 
 SAMPLES = os.path.join(ROOT, "tests", "import")
 JSON = "application/json"
@@ -14,7 +14,7 @@ FAILS = None
 
 
 def convert(*words, **more):
-    done = subprocess.run([CONVERT, *words], capture_output=True, check=False, timeout=30, **more)
+    done = subprocess.run([CONVERT, *words], capture_output=True, check=False, timeout=PATIENCE_S, **more)
     return done.returncode, done.stdout, done.stderr.decode()
 
 

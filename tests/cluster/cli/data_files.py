@@ -8,7 +8,7 @@ import subprocess
 
 from kit.commands import CHANGEAGENT, check_exit, command
 from kit.files import write_file
-from kit.harness import check, put_until_done, run_tool
+from kit.harness import PATIENCE_S, check, put_until_done, run_tool
 from kit.nodes import one_node
 
 
@@ -77,7 +77,7 @@ def test_lines_become_changes_as_they_come(sandbox):
 
     def put(content, *words):
         done = subprocess.run([CHANGEAGENT, "put", "-e", api, *words], input=content, capture_output=True, check=False,
-                              timeout=60)
+                              timeout=PATIENCE_S)
         return done.returncode, done.stderr.decode()
 
     def data(count):
@@ -90,7 +90,7 @@ def test_lines_become_changes_as_they_come(sandbox):
         writer.stdin.flush()
         check(writer.stdout.readline() == b"1\n", "the first line waits for the second")
         writer.stdin.close()
-        check(writer.wait(20) == 0, "code %r" % writer.returncode)
+        check(writer.wait(PATIENCE_S) == 0, "code %r" % writer.returncode)
     code, text = put(b"\xef\xbb\xbfon\r\noff\r\n", "--lines")
     check(code == 0 and data(2) == ["on", "off"], "lines of Windows: %r, %s" % (data(2), text))
     code, text = put(b"a\n" + b"x" * 2000000 + b"\nb\n", "--lines")

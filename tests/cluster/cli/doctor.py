@@ -10,8 +10,8 @@ from kit.consul import Consul
 from kit.credentials import Key
 from kit.disks import Filler, flip_in_first_put, node_on_small_disk, sealed_files
 from kit.gateway import Gateway
-from kit.harness import (Failed, Sandbox, check, long_only, put_map, put_until_done, run_tool, tool, wait_for,
-                         wait_leader)
+from kit.harness import (PATIENCE_S, Failed, Sandbox, check, has_long_form, long_only, put_map, put_until_done,
+                         run_tool, tool, wait_for, wait_leader)
 from kit.nodes import Paused, level_2, one_node, wait_level, wipe
 from kit.releases import older_programs, start_with
 from kit.retention import configure, put_large, wait_first_id
@@ -35,7 +35,7 @@ def is_found(rows, level, subject, text):
                for row in rows)
 
 
-def must_find(endpoints, planted, *words, level="bad", seconds=15):
+def must_find(endpoints, planted, *words, level="bad", seconds=PATIENCE_S):
     """Each fault, (subject, text), has a line that names it and the remedy. What is bad gives exit code 1."""
     said = []
 
@@ -44,7 +44,7 @@ def must_find(endpoints, planted, *words, level="bad", seconds=15):
         said[:] = [code, rows]
         return code == (level == "bad") and all(is_found(rows, level, *fault) for fault in planted)
     try:
-        wait_for("the doctor to find %r" % planted, seconds, all_found)
+        wait_for("the doctor to find %r" % planted, all_found, seconds=seconds)
     except Failed as failed:
         raise Failed("%s: %r" % (failed, said)) from failed
     return len(planted)
@@ -57,7 +57,7 @@ def must_be_sound(nodes):
         code, rows = doctor(apis(nodes))
         return code == 0 and all(row["level"] == "ok" for row in rows)
     try:
-        wait_for("a sound cluster", 15, is_sound)
+        wait_for("a sound cluster", is_sound)
     except Failed as failed:
         raise Failed("%s: %r" % (failed, doctor(apis(nodes)))) from failed
 
@@ -90,8 +90,8 @@ def plant_keys(sandbox):
     cluster.up()
     check(run_tool(node, "client", "set", "listed", "--public-key", listed.public)[0] == 0, "client set")
     keyed, patience = ["127.0.0.1:%d" % ports[0]], ("--timeout", "3000")
-    wait_for("the client", 10, lambda: doctor(keyed, "--server-key", front.public, "--key-file", listed.path,
-                                              *patience)[0] == 0)
+    wait_for("the client", lambda: doctor(keyed, "--server-key", front.public, "--key-file", listed.path,
+                                          *patience)[0] == 0)
     os.chmod(stranger.path, 0o644)
     done = execute(CHANGEAGENT, "doctor", "--server-key", front.public, "--key-file", stranger.path)
     check(done.returncode == 2 and stranger.path in done.stderr and "chmod 600" in done.stderr, done.stderr)
@@ -164,6 +164,7 @@ def plant_lost_members(nodes, leader, dead):
     return found + must_find(apis([leader]), [("cluster", "no node knows a leader")])
 
 
+@has_long_form
 def test_the_doctor_finds_each_planted_fault(sandbox):
     nodes = cluster_with_clocks(sandbox)
     leader = wait_leader(nodes)
@@ -191,7 +192,7 @@ def test_the_doctor_finds_a_full_disk(sandbox):
 def test_the_doctor_finds_what_takes_long_to_plant(sandbox):
     node = one_node(sandbox)
     put_large(apis([node])[0], 18)
-    wait_for("a sealed file", 20, lambda: sealed_files(node), every=0.1)
+    wait_for("a sealed file", lambda: sealed_files(node), every=0.1)
     backup = os.path.join(sandbox.dir, "backup")
     check(run_tool(node, "node", "backup", backup)[0] == 0, "backup")
     other = restored(sandbox, sandbox.clusters[0], backup)
@@ -199,7 +200,7 @@ def test_the_doctor_finds_what_takes_long_to_plant(sandbox):
     path = sealed_files(node)[0]
     flip_in_first_put(path)
     run_tool(node, "list", "--all", "--headers-only")  # an idle node would need minutes to get there by itself
-    must_find(apis([node]), [("n1", "found corrupt data on its disk")], seconds=60)
+    must_find(apis([node]), [("n1", "found corrupt data on its disk")])
 
 
 def test_the_doctor_names_a_node_of_an_older_version(sandbox):

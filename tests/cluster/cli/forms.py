@@ -7,7 +7,7 @@ import subprocess
 
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
 from kit.files import write_file, write_files
-from kit.harness import check
+from kit.harness import PATIENCE_S, check
 from kit.shell import Shell, same
 
 
@@ -98,7 +98,7 @@ def test_forms_of_messages_and_waits(sandbox) -> None:
         ["lock", "held", "--wait", "5m", "--", "echo", "held"], ["list", "held", "--since", str(held), "--wait", "1m"])]
     shell.run("delete", "held")
     for process in waiting:
-        check(b"held" in process.communicate(timeout=60)[0] and process.returncode == 0, "%r" % process.args)
+        check(b"held" in process.communicate(timeout=PATIENCE_S)[0] and process.returncode == 0, "%r" % process.args)
     cli("lock", "k", "--wait", "0s", "-e", "127.0.0.1:1", "--", "true", code=4)
 
 

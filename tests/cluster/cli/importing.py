@@ -9,7 +9,7 @@ import time
 from kit.changes import data_of
 from kit.commands import CHANGEAGENT, CONVERT, check_exit, command
 from kit.files import read_bytes, read_text, write_file
-from kit.harness import ROOT, check, run_tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, ROOT, check, has_long_form, run_tool, wait_for, wait_leader
 from kit.nodes import cluster_and_leader, one_node
 
 
@@ -18,6 +18,7 @@ def start(node, *words):
                             stderr=subprocess.PIPE, text=True)
 
 
+@has_long_form
 def test_an_import_that_is_killed_again_and_again_writes_each_line_once(sandbox):
     node = one_node(sandbox)
     path, kills = os.path.join(sandbox.dir, "lines"), 100 if sandbox.long else 8
@@ -34,7 +35,7 @@ def test_an_import_that_is_killed_again_and_again_writes_each_line_once(sandbox)
     while True:
         before, process = noted(), start(node, "import", path)
         if killed < kills:
-            wait_for("a put", 30, lambda: process.poll() is not None or noted() != before, every=0.001)
+            wait_for("a put", lambda: process.poll() is not None or noted() != before, every=0.001)
             time.sleep(dice.uniform(0, 0.004))  # it is sent, or done
             process.kill()
             killed += 1
@@ -82,13 +83,13 @@ def test_a_command_runs_for_each_change_in_order_and_again_if_it_fails(sandbox):
     cursor = err.split("--cursor ")[1].strip()
     process = start(node, "follow", "--cursor", cursor, "--", "sh", "-c",
                     "mkfifo %s.runs; read word < %s.runs; cat >> %s" % (out, out, out))
-    wait_for("the command", 10, lambda: os.path.exists(out + ".runs"))
+    wait_for("the command", lambda: os.path.exists(out + ".runs"))
     process.send_signal(signal.SIGTERM)  # the command may finish
     write_file(out + ".runs", "go on\n")
-    check(process.wait(10) == 0, "not stopped")
+    check(process.wait(PATIENCE_S) == 0, "not stopped")
     check(read_text(out).endswith("data3"), "the command was not finished")
-    check(start(node, "follow", "--retries", "0", "--", "false").wait(10) == 9, "no exit code 9")
-    check(start(node, "follow", "--", "./none").wait(10) == 2, "no exit code 2")
+    check(start(node, "follow", "--retries", "0", "--", "false").wait(PATIENCE_S) == 9, "no exit code 9")
+    check(start(node, "follow", "--", "./none").wait(PATIENCE_S) == 2, "no exit code 2")
 
 
 def test_exports_of_six_systems_bring_the_expected_changes(sandbox):
@@ -113,6 +114,7 @@ def test_exports_of_six_systems_bring_the_expected_changes(sandbox):
     check(run_tool(cluster.nodes[0], "count", "--tag", "from/*")[1].startswith("%d changes" % count), "not all")
 
 
+@has_long_form
 def test_a_consumer_that_is_killed_again_and_again_misses_nothing(sandbox):
     cluster = sandbox.cluster(3 if sandbox.long else 1)
     node = cluster.nodes[0]
@@ -131,17 +133,17 @@ def test_a_consumer_that_is_killed_again_and_again_misses_nothing(sandbox):
         return rows[0]["position"] if rows else 0
     follower = follow()
     for i in range(kills):
-        wait_for("the place", 30, lambda i=i: position() > i * count // (kills + 1))
+        wait_for("the place", lambda i=i: position() > i * count // (kills + 1))
         follower.kill()
         follower.wait()
         if sandbox.long:
             cluster.nodes[i % 3].kill()
             cluster.nodes[i % 3].start()
         follower = follow()
-    check(writer.wait(60) == 0, "the writer failed")
-    wait_for("the end", 120, lambda: position() == count)
+    check(writer.wait(PATIENCE_S) == 0, "the writer failed")
+    wait_for("the end", lambda: position() == count, seconds=120)
     follower.send_signal(signal.SIGTERM)
-    check(follower.wait(10) == 0, "not stopped")
+    check(follower.wait(PATIENCE_S) == 0, "not stopped")
     with open(out, encoding="utf-8") as file:
         seen = [int(line) for line in file if line.strip()]
     check(set(seen) == set(range(count)), "missed: %s" % sorted(set(range(count)) - set(seen))[:9])
@@ -157,6 +159,6 @@ def test_a_consumer_that_is_stopped_leaves_its_place_behind_what_it_wrote(sandbo
                                     "ndjson"], stdout=subprocess.PIPE, text=True)
         row = json.loads(process.stdout.readline())  # long before a second is over
         process.send_signal(signal.SIGTERM)
-        rest = process.communicate(timeout=10)[0]
+        rest = process.communicate(timeout=PATIENCE_S)[0]
         check(process.returncode == 0 and row["id"] == place + 1 and rest == "", "%r %r" % (row, rest))
         place += 1

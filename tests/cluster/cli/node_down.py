@@ -19,16 +19,16 @@ api
 
 def test_the_commands_and_the_log_say_that_a_node_is_down(sandbox: Sandbox) -> None:
     nodes = sandbox.cluster(3).nodes
-    dead = wait_leader(nodes, 60)
+    dead = wait_leader(nodes)
     endpoints = [node.places()["api"] for node in nodes]
     argv = [CHANGEAGENT, "-e", ",".join(endpoints)]
     dead.kill()
-    leader = wait_leader([node for node in nodes if node is not dead], 60)
+    leader = wait_leader([node for node in nodes if node is not dead])
 
     def has_recovered() -> bool:
         return [line for line in log_of(leader).splitlines() if "event=role " in line][-1].endswith('waits_for=""')
-    wait_for("the last role in the log to wait for nothing", 60, has_recovered)
-    wait_for("a warning", 60, lambda: "warn process=consensus event=peer_disconnected" in log_of(leader))
+    wait_for("the last role in the log to wait for nothing", has_recovered)
+    wait_for("a warning", lambda: "warn process=consensus event=peer_disconnected" in log_of(leader))
     said = execute(*argv, "node", "ready", dead.name, code=3).stderr
     check("may be down" in said and "does not reply" in said, said)
     check("run changeagent doctor" in execute(*argv, "status", "--all", "--timeout", "1s").stderr, "no next step")
@@ -45,8 +45,8 @@ def test_doctor_asks_for_more_endpoints_only_if_it_was_given_some(sandbox: Sandb
     sandbox.run([tool.BIN + "/changeagentd", "--config", "second.conf", "--join", "tcp://127.0.0.1:7600"],
                 stderr="second.log")
     address = CHANGEAGENT, "member", "set", "tcp://127.0.0.1:7702", "api=tcp://127.0.0.1:7700"
-    wait_for("the second member", 60, lambda: execute(*address).returncode == 0)
-    wait_for("the advice", 60, lambda: "does not name" in execute(CHANGEAGENT, "doctor", "-e", "127.0.0.1").stdout)
+    wait_for("the second member", lambda: execute(*address).returncode == 0)
+    wait_for("the advice", lambda: "does not name" in execute(CHANGEAGENT, "doctor", "-e", "127.0.0.1").stdout)
     said = execute(CHANGEAGENT, "doctor").stdout
     check(said and "does not name" not in said, said)
 
@@ -60,7 +60,7 @@ def test_log_lines_have_a_priority_only_for_the_journal(sandbox: Sandbox) -> Non
         write_file(name + ".conf", CONFIG.format(name + ".data", *tool.free_ports(3)))
         with open(name, "ab") as log, open(name) as reader:
             sandbox.run([tool.BIN + "/changeagentd", "--config", name + ".conf"], stderr=log, env=env)
-            wait_for("the node", 60, lambda: reader.seek(0) == 0 and "event=node_up" in reader.read())
+            wait_for("the node", lambda: reader.seek(0) == 0 and "event=node_up" in reader.read())
             reader.seek(0)
             lines = [line for line in reader if " info process=" in line]
         check(any("process=consensus" in line for line in lines), lines)

@@ -40,7 +40,7 @@ def test_stages_are_concatenated(sandbox):
         said = run("publish", "site", "app/", "--stages", "edge.canary-*", "--stages", "100%", "--bake", "0",
                    "--wait", "2s", code=None)
         return "too few machines are ready" not in said and said
-    said = wait_for("the machine to answer in time", 60, publish_when_ready)
+    said = wait_for("the machine to answer in time", publish_when_ready)
     check("edge.canary-*" in said and run("get", "app/a", "--raw") == "1", said)
 
 

@@ -9,7 +9,7 @@ from kit.commands import CHANGEAGENT, cli, command, endpoints_of, execute
 from kit.credentials import Authority
 from kit.files import write_file, write_files
 from kit.gateway import Gateway, send
-from kit.harness import Sandbox, check, long_only, tool, wait_for, wait_leader
+from kit.harness import Sandbox, check, has_long_form, long_only, tool, wait_for, wait_leader
 from kit.nodes import one_node, wait_level
 from kit.slow_link import SlowLink
 from kit.sync import read_tree
@@ -33,6 +33,7 @@ def random_files(sandbox: Sandbox, count: int, size: int) -> str:
     return str(write_files(os.path.join(sandbox.dir, "source"), files))
 
 
+@has_long_form
 def test_commands_with_credentials_work_at_a_round_trip_of_1400_ms(sandbox: Sandbox) -> None:
     link, authority = SlowLink(sandbox), Authority(sandbox, "unused")
     cluster = link.cluster([link.near_home], start=False)
@@ -85,7 +86,7 @@ def test_downloads_that_take_longer_than_the_default_timeout_finish(sandbox: San
 def test_a_gateway_works_far_from_its_nodes(sandbox: Sandbox) -> None:
     link = SlowLink(sandbox)
     cluster = link.cluster([link.far_home])
-    node = wait_level(wait_leader(cluster.nodes, 60))
+    node = wait_level(wait_leader(cluster.nodes))
     link.set(rtt_ms=1500, kbit=500)
     gateway, value = Gateway(sandbox, [node]), os.urandom(900000)
     code, _, body = gateway.ask("PUT", "/keys/app/large", value, {"Content-Type": "application/octet-stream"}, 120)
@@ -96,7 +97,7 @@ def test_a_gateway_works_far_from_its_nodes(sandbox: Sandbox) -> None:
     def is_healthy() -> bool:
         overview = json.loads(gateway.ask("GET", "/overview", seconds=120)[2])
         return overview["verdict"]["level"] != "bad" and any(row["replied"] for row in overview["members"])
-    wait_for("a healthy overview", 120, is_healthy, every=0.5)
+    wait_for("a healthy overview", is_healthy, every=0.5, seconds=120)
 
 
 @long_only

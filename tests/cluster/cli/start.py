@@ -8,8 +8,8 @@ import subprocess
 import msgpack
 import zmq
 from kit.commands import CHANGEAGENTD, run_merged as run_to_end
-from kit.harness import (Skipped, ask, ask_until, check, context, log_of, must_stay, put, put_until_done, read_json,
-                         run_tool, status, tool, wait_for, wait_up)
+from kit.harness import (PATIENCE_MS, PATIENCE_S, Skipped, ask, ask_until, check, context, log_of, must_stay,
+                         probe_status, put, put_until_done, read_json, run_tool, status, tool, wait_for, wait_up)
 from kit.nodes import Paused
 
 
@@ -25,11 +25,11 @@ def test_a_node_without_configuration(sandbox):
     data = os.path.join(sandbox.dir, "data")
     with open(os.path.join(sandbox.dir, "log.txt"), "w") as log:
         sandbox.run([CHANGEAGENTD, "--data", data], stdout=log, stderr=log)
-    wait_for("a leader", 20, lambda: (ask("tcp://127.0.0.1:7600", "status", 1) or {}).get("role") == "leader")
+    wait_for("a leader", lambda: (ask("tcp://127.0.0.1:7600", "status", 1) or {}).get("role") == "leader")
     check(put_until_done("tcp://127.0.0.1:7600", "hello")["id"] == 1, "the first write has another id")
     pids = read_json(os.path.join(data, "run", "pids.json"))
     sandbox.processes[-1].send_signal(signal.SIGTERM)
-    check(sandbox.processes[-1].wait(timeout=20) == 0, "it did not end with code 0")
+    check(sandbox.processes[-1].wait(timeout=PATIENCE_S) == 0, "it did not end with code 0")
     check(not any(tool.lives(process) for process in pids["pids"].values()), "a child is left")
 
 
@@ -38,12 +38,12 @@ def test_what_is_written_is_there_after_a_restart(sandbox):
     node = cluster.nodes[0]
     api = node.places()["api"]
     first = put_until_done(api, "one")
-    wait_for("the change to be applied", 5, lambda: (status(node) or {}).get("last_id") == first["id"])
+    wait_for("the change to be applied", lambda: status(node).get("last_id") == first["id"])
     chain = status(node)["chain"]
     for stop in (node.stop, node.kill):
         stop()
         node.start()
-        wait_for("a leader", 15, lambda: (status(node) or {}).get("role") == "leader")
+        wait_for("a leader", lambda: status(node).get("role") == "leader")
         found = ask_until(api, "get", "get_is", id=first["id"])
         check(bytes(found["change"]["data"]) == b"one", "another change at the id")
         check(status(node)["chain"] == chain, "another chain after the restart")
@@ -55,16 +55,16 @@ def test_a_leader_that_waits_for_nothing_serves_reads_and_writes(sandbox):
     api = node.places()["api"]
 
     def is_serving():
-        state = status(node) or {}
+        state = probe_status(node)
         return state.get("role") == "leader" and not state.get("waits_for")
     processes = node.processes()
     with Paused([processes["supervisor"]]):
         tool.send_signal(processes["storage"], signal.SIGKILL)
-        wait_for("the loss of storage", 15, lambda: not is_serving())
+        wait_for("the loss of storage", lambda: not is_serving())
         must_stay(0.5, lambda: not is_serving(), "it serves without storage")
         tool.send_signal(processes["consensus"], signal.SIGKILL)
-    wait_for("a leader", 15, is_serving, every=0)
-    replies = [ask(api, "list", 10), put(api, "x")]
+    wait_for("a leader", is_serving, every=0)
+    replies = [ask(api, "list"), put(api, "x")]
     check([reply["verb"] for reply in replies] == ["list_is", "put_done"], "%r" % replies)
 
 
@@ -76,9 +76,9 @@ def test_the_first_write_after_a_restart_can_be_read(sandbox):
         killed = node.processes()["api"]
         os.unlink(os.path.join(node.data, "run", "keeper.ipc"))
         tool.send_signal(killed, signal.SIGKILL)
-        wait_for("a new api", 30, lambda: node.processes().get("api") not in (None, killed), every=0.001)
-        wait_for("a write", 30, lambda: put(api, "one")["verb"] == "put_done", every=0.001)
-        reply = ask(api, "list", 10)
+        wait_for("a new api", lambda: node.processes().get("api") not in (None, killed), every=0.001)
+        wait_for("a write", lambda: put(api, "one")["verb"] == "put_done", every=0.001)
+        reply = ask(api, "list")
         check(reply["verb"] == "list_is", "%r" % reply)
 
 
@@ -89,12 +89,12 @@ def first_hello(node):
         client.linger = 0
         with Paused([processes["storage"]]):
             tool.send_signal(processes["api"], signal.SIGKILL)
-            wait_for("a new api", 15, lambda: node.processes().get("api") not in (None, processes["api"]))
+            wait_for("a new api", lambda: node.processes().get("api") not in (None, processes["api"]))
             client.connect(api)
             for verb in "hello", "status":
                 client.send(msgpack.packb({"verb": verb, "req": 1}))
-            check(client.poll(15000), "no reply")
-        replies = [msgpack.unpackb(client.recv()) for _ in range(2) if client.poll(15000)]
+            check(client.poll(PATIENCE_MS), "no reply")
+        replies = [msgpack.unpackb(client.recv()) for _ in range(2) if client.poll(PATIENCE_MS)]
     return next(reply for reply in replies if reply["verb"] == "hello_is")
 
 
@@ -112,7 +112,7 @@ def test_follow_ends_with_who_reads_it(sandbox):
                           stdout=subprocess.PIPE)
     check(b'"one"' in process.stdout.readline(), "no change")
     process.stdout.close()
-    wait_for("its end", 10, lambda: process.poll() is not None, every=0.01)
+    wait_for("its end", lambda: process.poll() is not None, every=0.01)
     check(process.returncode == -signal.SIGPIPE, "it ended with %d" % process.returncode)
     check(run_tool(node, "put", "below a path", "--tag", "a/b")[0] == 0, "no put")
     code, said, text = run_tool(node, "follow", "--tag", "a/*", "-n", "1", "-o", "ndjson")
@@ -128,7 +128,7 @@ def test_a_killed_supervisor_leaves_nothing_behind(sandbox):
         if paused:
             tool.send_signal(victims[paused], signal.SIGSTOP)
         tool.send_signal(victims["supervisor"], signal.SIGKILL)
-        wait_for("the end of all", 5, lambda: not any(map(tool.lives, victims.values())))
+        wait_for("the end of all", lambda: not any(map(tool.lives, victims.values())))
         node.start()
         wait_up(node)
 
@@ -144,14 +144,15 @@ def test_a_second_supervisor_is_refused_and_told_who_is_there(sandbox):
 
 
 def test_a_killed_child_is_back_at_once(sandbox):
-    cluster = sandbox.cluster(1, extra={"supervisor": {"healthy_ms": 1}})
+    cluster = sandbox.cluster(1, extra={"supervisor": {"healthy_ms": 1, "delay_first_ms": 60000}})
     node = cluster.nodes[0]
     for name in tool.CHILDREN:
         victim = node.processes()[name]
         tool.send_signal(victim, signal.SIGKILL)
-        wait_for("another %s" % name, 2, lambda: node.processes().get(name, victim) != victim, every=0.005)
+        wait_for("another %s" % name, lambda: node.processes().get(name, victim) != victim, every=0.005,
+                 seconds=40)  # a delay would last at least 45 s
         wait_up(node)
-    wait_for("a leader", 15, lambda: (status(node) or {}).get("role") == "leader")
+    wait_for("a leader", lambda: status(node).get("role") == "leader")
     put_until_done(node.places()["api"], "after")
 
 
@@ -163,8 +164,8 @@ def test_who_dies_again_and_again_takes_the_node_down(sandbox):
         wait_up(node)
         victim = node.processes()["discovery"]
         tool.send_signal(victim, signal.SIGKILL)
-        wait_for("its end", 5, lambda: node.processes().get("discovery") != victim)
-    wait_for("the end of the node", 15, lambda: not tool.lives(supervisor))
+        wait_for("its end", lambda: node.processes().get("discovery") != victim)
+    wait_for("the end of the node", lambda: not tool.lives(supervisor))
     check("event=node_down because_of=discovery code=111" in log_of(node), "the log does not say why")
     check("its log lines above" in log_of(node), "the log does not point to the cause")
     check(not node.processes(), "a child is left")
@@ -270,7 +271,7 @@ def test_an_address_that_the_machine_gets_later(sandbox):
         raise Skipped("only root makes network namespaces")
     holder = sandbox.run(["unshare", "--net", "sleep", "100"])
     space = "/proc/%d/ns/net" % holder.pid
-    wait_for("a network namespace", 5, lambda: os.readlink(space) != os.readlink("/proc/self/ns/net"))
+    wait_for("a network namespace", lambda: os.readlink(space) != os.readlink("/proc/self/ns/net"))
     inside = ["nsenter", "--net=" + space]
     check(run_to_end(inside + ["ip", "link", "set", "lo", "up"])[0] == 0, "no loopback")
     log = os.path.join(sandbox.dir, "late.log")
@@ -280,10 +281,10 @@ def test_an_address_that_the_machine_gets_later(sandbox):
     def missing():
         with open(log) as file:
             return file.read().count("event=address_missing")
-    wait_for("three endpoints to wait", 10, lambda: missing() == 3)
+    wait_for("three endpoints to wait", lambda: missing() == 3)
     check(run_to_end(inside + ["ip", "address", "add", LATE + "/32", "dev", "lo"])[0] == 0, "no address")
     client = [os.path.join(tool.BIN, "changeagent"), "put", "x", "--timeout", "500", "-e", "tcp://%s:%d" % (LATE, ports[1])]
-    wait_for("a write", 15, lambda: run_to_end(inside + client)[0] == 0)
+    wait_for("a write", lambda: run_to_end(inside + client)[0] == 0)
 
 
 def test_the_key_is_made_once_and_shown(sandbox):
@@ -311,4 +312,4 @@ def test_a_volume_whose_group_has_rights(sandbox):
     check(log_of(node).count("event=group_rights_removed") == 2, log_of(node)[-1000:])
     secret = os.path.join(node.data, "identity", "node.key_secret")
     check(os.stat(secret).st_mode & 0o777 == 0o600, "the group may read the secret key")
-    wait_for("a leader", 15, lambda: (status(node) or {}).get("role") == "leader")
+    wait_for("a leader", lambda: status(node).get("role") == "leader")

@@ -7,7 +7,7 @@ from typing import Any
 from kit.commands import CHANGEAGENT, command, execute
 from kit.consumers import places
 from kit.files import text_of
-from kit.harness import Sandbox, Skipped, check, wait_for
+from kit.harness import PATIENCE_S, Sandbox, Skipped, check, wait_for
 from kit.locks import touch, wait_error, wait_file
 from kit.nodes import one_node
 
@@ -40,14 +40,14 @@ def test_follow_waits_for_the_command_of_a_killed_predecessor(sandbox: Sandbox) 
     try:
         wait_file(sandbox, "started")
         twin = start(sandbox, node, *words[:3], "--retries", "0", "--", "false")
-        check(twin.wait(60) == 9, "a second follow must not wait for one that is alive")
+        check(twin.wait(PATIENCE_S) == 9, "a second follow must not wait for one that is alive")
         first.kill()
         first.wait()
         second = start(sandbox, node, *words)
         wait_error(sandbox, "waiting for process", "err")
         check(not os.path.exists(values), "it has not waited")
         touch(sandbox, "finish")
-        check(second.wait(60) == 0 and text_of(values).split() == ["old", "old", "new"], text_of(values))
+        check(second.wait(PATIENCE_S) == 0 and text_of(values).split() == ["old", "old", "new"], text_of(values))
     finally:
         os.killpg(first.pid, signal.SIGKILL)
 
@@ -59,14 +59,15 @@ def test_follow_stops_cleanly_for_systemd_and_logrotate(sandbox: Sandbox) -> Non
                  "sh", "-c", "touch a; exec sleep 600")
     wait_file(sandbox, "a")
     os.killpg(unit.pid, signal.SIGTERM)
-    check(unit.wait(60) == 0 and places(node)["unit"][0] == 0, "SIGTERM for all processes: %r" % unit.returncode)
+    check(unit.wait(PATIENCE_S) == 0 and places(node)["unit"][0] == 0,
+          "SIGTERM for all processes: %r" % unit.returncode)
 
     rotated = start(sandbox, node, "follow", "--consumer", "rotated", "--",
                     "sh", "-c", "touch b; while [ -e b ] && [ ! -e finish ]; do sleep 0.02; done")
     wait_file(sandbox, "b")
     rotated.send_signal(signal.SIGHUP)
     touch(sandbox, "finish")
-    check(rotated.wait(60) == 0 and places(node)["rotated"][0] == 1, "SIGHUP: %r" % rotated.returncode)
+    check(rotated.wait(PATIENCE_S) == 0 and places(node)["rotated"][0] == 1, "SIGHUP: %r" % rotated.returncode)
 
 
 def test_follow_and_sync_ignore_the_user_signals_but_their_commands_do_not(sandbox: Sandbox) -> None:
@@ -81,7 +82,7 @@ def test_follow_and_sync_ignore_the_user_signals_but_their_commands_do_not(sandb
         os.killpg(process.pid, signal.SIGUSR1)
         with open(os.path.join(sandbox.dir, name)) as file, contextlib.suppress(ProcessLookupError):
             os.kill(int(file.read()), signal.SIGUSR1)
-        check(process.wait(60) > 0, "%s ended with %d, and not for its command" % (name, process.returncode))
+        check(process.wait(PATIENCE_S) > 0, "%s ended with %d, and not for its command" % (name, process.returncode))
 
 
 def test_commands_as_the_first_process_of_a_container(sandbox: Sandbox) -> None:
@@ -96,8 +97,8 @@ def test_commands_as_the_first_process_of_a_container(sandbox: Sandbox) -> None:
                                   (143, 2, ["lock", "job", "--", "sh", "-c", orphan + "; exec sleep 600"])):
         before = text_of(out).count("ready")
         outside = start(sandbox, node, *words, before=container)
-        wait_for("the output of %r" % words, 60, lambda: text_of(out).count("ready") > before)
+        wait_for("the output of %r" % words, lambda: text_of(out).count("ready") > before)
         first = children_of(outside.pid)[0]
-        wait_for("no zombie of %r" % words, 30, lambda: len(children_of(first)) == children)
+        wait_for("no zombie of %r" % words, lambda: len(children_of(first)) == children)
         os.kill(first, signal.SIGTERM)
-        check(outside.wait(30) == code, "%r: exit code %r" % (words, outside.returncode))
+        check(outside.wait(PATIENCE_S) == code, "%r: exit code %r" % (words, outside.returncode))

@@ -7,7 +7,8 @@ import subprocess
 import termios
 
 from kit.commands import CHANGEAGENTD
-from kit.harness import check, log_of, must_stay, put_until_done, status, tool, wait_for, wait_leader, wait_up
+from kit.harness import (PATIENCE_S, check, log_of, must_stay, put_until_done, status, tool, wait_for, wait_leader,
+                         wait_up)
 from kit.nodes import cluster_and_leader
 
 
@@ -22,7 +23,7 @@ def kill_child(node, name):
     """Kills a process of the node, and returns when another one has taken its place."""
     victim = node.processes()[name]
     tool.send_signal(victim, signal.SIGKILL)
-    wait_for("another %s" % name, 10, lambda: node.processes().get(name, victim) != victim)
+    wait_for("another %s" % name, lambda: node.processes().get(name, victim) != victim)
     wait_up(node)
 
 
@@ -34,7 +35,7 @@ def must_serve(node, process):
     wait_leader([node])
     put_until_done(node.places()["api"], "hello")
     process.send_signal(signal.SIGTERM)
-    check(process.wait(timeout=20) == 0, "it ended with code %d" % process.returncode)
+    check(process.wait(timeout=PATIENCE_S) == 0, "it ended with code %d" % process.returncode)
 
 
 def test_a_process_comes_back_when_nobody_reads_the_log_any_more(sandbox):
@@ -52,7 +53,7 @@ def test_a_node_does_not_start_with_an_old_sqlite(sandbox):
     subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-", "-o", library], check=True,
                    input=b"int sqlite3_libversion_number(void) { return 3036000; }")
     process = launch(sandbox, node, None, env=dict(os.environ, LD_PRELOAD=library))
-    wait_for("the exit", 20, lambda: process.poll() is not None)
+    wait_for("the exit", lambda: process.poll() is not None)
     check(process.returncode == 100 and "SQLite 3.37 or later" in log_of(node), log_of(node))
 
 
@@ -78,7 +79,7 @@ def test_a_signal_to_all_processes_stops_the_node_in_order(sandbox):
     processes = leader.processes()
     for name in tool.CHILDREN + ("supervisor",):  # as systemd does it, unless its unit says otherwise
         tool.send_signal(processes[name], signal.SIGTERM)
-    wait_for("the end of all", 20, lambda: not any(map(tool.lives, processes.values())))
+    wait_for("the end of all", lambda: not any(map(tool.lives, processes.values())))
     said = log_of(leader)
     check("event=handed_over" in said, "it ended without a hand-over: %s" % said[-2000:])
     check("event=child_died" not in said and "event=child_killed" not in said, "a process was lost: %s" % said[-2000:])
@@ -97,7 +98,7 @@ def must_go_on(node):
         for process in processes.values():
             tool.send_signal(process, number)
     must_stay(0.3, lambda: node.processes() == processes, "a process has ended")
-    check(status(node) is not None, "it does not answer")
+    status(node)  # it still replies
 
 
 def test_sighup_ends_only_a_node_whose_terminal_was_closed(sandbox):
@@ -109,10 +110,10 @@ def test_sighup_ends_only_a_node_whose_terminal_was_closed(sandbox):
         wait_up(node)
         os.close(master)
         if not nohup:
-            check(process.wait(timeout=20) == 0, "it ended with code %d" % process.returncode)
+            check(process.wait(timeout=PATIENCE_S) == 0, "it ended with code %d" % process.returncode)
     must_go_on(node)
     process.send_signal(signal.SIGTERM)
-    check(process.wait(timeout=20) == 0, "it ended with code %d" % process.returncode)
+    check(process.wait(timeout=PATIENCE_S) == 0, "it ended with code %d" % process.returncode)
     launch(sandbox, node, os.setsid)
     wait_up(node)
     must_go_on(node)
@@ -132,7 +133,7 @@ def test_removed_sockets_are_made_anew(sandbox):
         names = sorted(os.listdir(run_dir))
         shutil.rmtree(run_dir)
         kill_child(node, name)
-        wait_for("the sockets", 10, lambda: os.path.exists(run_dir) and sorted(os.listdir(run_dir)) == names)
+        wait_for("the sockets", lambda: os.path.exists(run_dir) and sorted(os.listdir(run_dir)) == names)
         wait_leader([node])
         put_until_done(node.places()["api"], "hello")
     node.stop()

@@ -18,7 +18,7 @@ from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
 from kit.credentials import Authority
 from kit.connections import port_of
 from kit.files import write_file
-from kit.harness import ROOT, check, long_only, tool, wait_for, wait_leader
+from kit.harness import ROOT, check, has_long_form, long_only, tool, wait_for, wait_leader
 from kit.machine import isolate, need_program
 from kit.network import CLIENTS, ip
 from kit.node_library import need_library
@@ -51,7 +51,7 @@ def start_dns(sandbox, *records):
     sandbox.run(["dnsmasq", "-k", "-C", "/dev/null", "--no-resolv", "--no-hosts", "--pid-file=", "--user=root",
                  "--listen-address=127.0.0.53", "--bind-interfaces", "--local=/test/",
                  "--host-record=host.test,127.0.0.1", *words])
-    wait_for("the name server", 30, every=0.02, ask=lambda: execute("getent", "hosts", "host.test").stdout)
+    wait_for("the name server", every=0.02, ask=lambda: execute("getent", "hosts", "host.test").stdout)
 
 
 def run_until(*words, code=0, text="", **environment):
@@ -63,7 +63,7 @@ def run_until(*words, code=0, text="", **environment):
                                   stderr=subprocess.STDOUT, env=dict(os.environ, **environment))]
         return seen[0].returncode == code and text in seen[0].stdout
     try:
-        wait_for("the command", 30, is_done, every=0.02)
+        wait_for("the command", is_done, every=0.02)
     except tool.Failed:
         check(False, "not %d with %r: %r" % (code, text, seen[0]))
 
@@ -122,6 +122,7 @@ class FakeNode:
         self._context.term()
 
 
+@has_long_form
 def test_clients_follow_members_through_many_addresses(sandbox):
     """The first hello names no member, and there are more addresses than a client has slots."""
     need_library()
@@ -137,7 +138,7 @@ def test_clients_follow_members_through_many_addresses(sandbox):
         members[:] = unreachable + [node.endpoint for node in nodes[-2:]]
         if len(nodes) > 2:
             nodes.pop(0).close()
-        wait_for("all clients at port %d" % port, 30, every=0.005,
+        wait_for("all clients at port %d" % port, every=0.005,
                  ask=lambda: clients.count() or len(nodes[-1].greeted) >= len(DRIVERS))
 
 
@@ -146,7 +147,7 @@ def test_clients_keep_writing_while_each_server_gets_a_new_address(sandbox):
     need_library()
     servers, clients = Servers(sandbox, 6, 3), Clients(sandbox)
     servers.start(*servers.founders)
-    servers.wait_voters(servers.founders, 60)
+    servers.wait_voters(servers.founders)
     clients.must("open", endpoints=[servers.endpoint("n1")], credentials=servers.authority.file("operator"))
 
     def write_for_a_moment():
@@ -164,7 +165,7 @@ def test_clients_keep_writing_while_each_server_gets_a_new_address(sandbox):
         servers.kill(name)
         servers.listed[slot] = servers.between.address(place)
         servers.start(name, place=place)
-        wait_for("the new address of " + name, 60, lambda: has_moved(place), every=0.1)
+        wait_for("the new address of " + name, lambda: has_moved(place), every=0.1)
     write_for_a_moment()
 
 
@@ -184,7 +185,7 @@ def test_clients_look_a_name_up_again_while_its_address_is_silent(sandbox):
     clients.must("open", endpoints=["tcp://pod:7600"], timeout_ms=60000)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         counted = pool.submit(clients.count)
-        wait_for("attempts to connect", 30, lambda: count_attempts("198.18.0.9") >= len(DRIVERS), every=0.01)
+        wait_for("attempts to connect", lambda: count_attempts("198.18.0.9") >= len(DRIVERS), every=0.01)
         write_file(os.path.join(sandbox.dir, "hosts"), "127.0.0.1 pod\n")
         counted.result()
 
@@ -218,7 +219,7 @@ def test_clients_use_an_address_again_that_another_cluster_had(sandbox):
     clients.must("open", endpoints=[own.endpoint, "tcp://127.0.0.1:7002"])
     clients.count()
     foreign = FakeNode("tcp://127.0.0.1:7002", cluster="cd" * 16)
-    wait_for("hellos", 30, lambda: clients.count() or len(foreign.greeted) >= len(DRIVERS), every=0.02)
+    wait_for("hellos", lambda: clients.count() or len(foreign.greeted) >= len(DRIVERS), every=0.02)
     clients.count()
     foreign.close()
     own.close()
@@ -235,7 +236,7 @@ def wait_for_reason(clients, endpoint, reason):
         details.update({name: reply.get("detail", "") for name, reply in clients.call("count", tags=[]).items()})
         return all(detail.endswith("%s: %s" % (endpoint, reason)) for detail in details.values())
     try:
-        wait_for(reason, 30, is_given, every=0.01)
+        wait_for(reason, is_given, every=0.01)
     except tool.Failed:
         check(False, "not %r: %r" % (reason, details))
     clients.must("close")
@@ -260,7 +261,7 @@ def test_the_client_prefers_the_srv_record_with_the_lowest_priority(sandbox):
     start_dns(sandbox, ("log", 7001, 20), ("log", 7002, 10), ("log", 7003, 30), ("log", 7004, 0))
     clients = Clients(sandbox, ["c"])
     clients.must("open", endpoints=["srv://log.test"])
-    wait_for("a request at the best node", 30, lambda: clients.count() or nodes[1].reads, every=0.01)
+    wait_for("a request at the best node", lambda: clients.count() or nodes[1].reads, every=0.01)
     nodes[1].close()
     clients.count()
 
@@ -324,11 +325,11 @@ def test_commands_for_single_nodes_and_the_gateway_accept_srv(sandbox):
                 "http://127.0.0.1:8080" + path, timeout=30).read().decode()
         except OSError:
             return ""
-    wait_for("the change at the gateway", 30, lambda: "lamp" in fetch("/changes"), every=0.05)
-    wait_for("a node in the metrics", 30, lambda: any('"%s"' % node.name in fetch("/metrics") for node in nodes),
-             every=0.1)
+    wait_for("the change at the gateway", lambda: "lamp" in fetch("/changes"), every=0.05)
+    wait_for("a node in the metrics", lambda: any('"%s"' % node.name in fetch("/metrics") for node in nodes), every=0.1)
 
 
+@has_long_form
 def test_a_host_with_credentials_is_tried_at_both_ports(sandbox):
     use_own_network(sandbox)
     authority = Authority(sandbox, "n1")

@@ -30,7 +30,7 @@ def trim(node):
     for _ in range(3):
         command(node, "put", "filler")
     command(node, "cluster", "config", "set", "retention.min_records=1")
-    wait_for("a trim", 60, lambda: ask_until(api, "status", "status_is").get("first_id", 0) > last_id + 1, every=0.05)
+    wait_for("a trim", lambda: ask_until(api, "status", "status_is").get("first_id", 0) > last_id + 1, every=0.05)
 
 
 def test_c_library_puts_with_ttl_and_prefix_conditions_and_filters_by_key(sandbox):
@@ -68,7 +68,7 @@ def test_c_library_watch_survives_killed_nodes(sandbox):
     def kill_next():
         if killed:
             killed[-1].start()
-        wait_leader(nodes, 60)
+        wait_leader(nodes)
         killed.append(nodes[len(killed)])
         killed[-1].kill()
 
@@ -82,9 +82,9 @@ def test_c_library_watch_survives_killed_nodes(sandbox):
 def test_c_library_finds_the_upgraded_node_or_asks_for_an_upgrade(sandbox):
     nodes = sandbox.cluster(start=False).nodes
     start_with(older_programs(PREVIOUS), nodes)
-    wait_leader(nodes, 60)
+    wait_leader(nodes)
     play(sandbox, "old", nodes)
     nodes[2].stop()
     nodes[2].start()
-    wait_leader(nodes, 60)
+    wait_leader(nodes)
     play(sandbox, "mixed", nodes, {"kill the new node": nodes[2].kill, "start the new node": nodes[2].start})

@@ -8,7 +8,7 @@ import zmq
 from kit.buffering_proxy import BufferingProxy
 from kit.commands import CHANGEAGENT, cli, command, endpoints_of, execute
 from kit.files import text_of, write_file, write_files
-from kit.harness import Sandbox, check, long_only, tool, wait_for
+from kit.harness import Sandbox, check, has_long_form, long_only, tool, wait_for
 from kit.nodes import Paused, one_node, wait_level
 from kit.slow_link import SlowLink
 from kit.sync import read_tree
@@ -55,10 +55,11 @@ def test_a_node_keeps_a_silent_client_whose_reply_is_in_a_proxy(sandbox: Sandbox
         client.linger = 0
         client.connect(proxy.endpoint)
         client.send(msgpack.packb({"verb": "get", "req": 1, "id": 1}))
-        wait_for("the reply", 60, lambda: client.poll(100) or proxy.connections > 1)
+        wait_for("the reply", lambda: client.poll(100) or proxy.connections > 1)
         check(proxy.connections == 1 and value in client.recv(), "the node has closed the connection")
 
 
+@has_long_form
 def test_c_library_finishes_a_download_that_is_cut_repeatedly(sandbox: Sandbox) -> None:
     link = SlowLink(sandbox, rtt_ms=20, kbit=200 if sandbox.long else 3000)
     nodes, source = near_nodes(link, 1), random_tree(sandbox, 50, 20000)
@@ -68,7 +69,8 @@ def test_c_library_finishes_a_download_that_is_cut_repeatedly(sandbox: Sandbox) 
     sync = sandbox.run(link.command(CHANGEAGENT, "sync", "app/", target, "--once", "-e", endpoints_of(nodes)))
     for cuts in range(1, 10):  # 20 s at 200 kbit/s are 500 KB
         limit = cuts * 500000
-        wait_for("the next cut", 120, lambda: sync.poll() is not None or (link.counters() - before).down > limit)
+        wait_for("the next cut", lambda: sync.poll() is not None or (link.counters() - before).down > limit,
+                 seconds=120)
         if sync.poll() is not None:
             break
         link.cut_connections()
@@ -76,28 +78,30 @@ def test_c_library_finishes_a_download_that_is_cut_repeatedly(sandbox: Sandbox) 
     check(read_tree(os.path.realpath(target)) == read_tree(source), "the files differ")
 
 
+@has_long_form
 def test_c_library_follows_a_large_change_on_a_slow_link(sandbox: Sandbox) -> None:
     link = SlowLink(sandbox, rtt_ms=1500 if sandbox.long else 20, kbit=1500)
     nodes = near_nodes(link, 1)
     output = start_far(sandbox, link, nodes, "follow")
     for word in ("first", "second"):  # the second one comes by the stream
         command(nodes[0], "put", word)
-        wait_for("the change", 60, lambda: count_in(output, word.encode()) > 0)
+        wait_for("the change", lambda: count_in(output, word.encode()) > 0)
     time.sleep(12 if sandbox.long else 0)  # the stream connects later than the first pages arrive
     before = link.counters()
     command(nodes[0], "put", "--file", write_file(os.path.join(sandbox.dir, "value"), os.urandom(700000)))
     command(nodes[0], "put", "the third")
-    wait_for("the large change", 90, lambda: count_in(output, b"the third") > 0)
+    wait_for("the large change", lambda: count_in(output, b"the third") > 0, seconds=90)
     moved = (link.counters() - before).total
     check(moved <= OVERHEAD * 700000, "%d bytes" % moved)
 
 
+@has_long_form
 def test_c_library_watches_with_little_idle_traffic_and_still_fails_over(sandbox: Sandbox) -> None:
     link = SlowLink(sandbox)
     nodes = near_nodes(link, 3)
     command(nodes[0], "put", "on", "--key", "app/flag")
     output = start_far(sandbox, link, nodes, "watch", "app/")
-    wait_for("the first state", 60, lambda: count_in(output, b"synced") > 0)
+    wait_for("the first state", lambda: count_in(output, b"synced") > 0)
     time.sleep(2)  # so that the next 5 s contain one reply
     before, began = link.counters(), time.monotonic()
     time.sleep(5)  # one long poll
@@ -106,7 +110,7 @@ def test_c_library_watches_with_little_idle_traffic_and_still_fails_over(sandbox
     for number, survivor in enumerate(nodes if sandbox.long else nodes[:1]):
         with Paused([node.processes()["api"] for node in nodes if node is not survivor]):
             command(survivor, "put", "on", "--key", "app/after%d" % number)
-            wait_for("the change", 60, lambda: count_in(output, b"app/after%d" % number) > 0)
+            wait_for("the change", lambda: count_in(output, b"app/after%d" % number) > 0)
 
 
 @long_only
@@ -130,10 +134,10 @@ def test_c_library_keeps_its_connection_to_a_node_that_is_only_silent(sandbox: S
     command(node, "put", "old", "--key", "app/a")
     sync = sandbox.run([CHANGEAGENT, "sync", "app/", target, "-e", ",".join(proxy.endpoint for proxy in proxies)],
                        stderr=log)
-    wait_for("the first state", 60, lambda: os.path.exists(target))
+    wait_for("the first state", lambda: os.path.exists(target))
     with Paused([node.processes()["api"]]):
-        wait_for("the node to count as lost", 25, lambda: "no reply" in text_of(log))
+        wait_for("the node to count as lost", lambda: "no reply" in text_of(log), seconds=25)
     command(node, "put", "new", "--key", "app/a")
-    wait_for("the change", 60, lambda: read_tree(target) == {"a": b"new"})
+    wait_for("the change", lambda: read_tree(target) == {"a": b"new"})
     sync.kill()
     check(max(proxy.connections for proxy in proxies) == 1, "sync has connected again")

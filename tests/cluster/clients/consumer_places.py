@@ -37,7 +37,7 @@ def test_consumers_keep_their_places_in_the_cluster(sandbox):
     cluster.up()
     wait_leader(nodes)
     both = {"billing": (100, 600), "late": (300, 0)}
-    wait_for("the places after a restart", 20, lambda: all(places(node) == both for node in nodes), every=0.05)
+    wait_for("the places after a restart", lambda: all(places(node) == both for node in nodes), every=0.05)
     check(place(nodes[1], "billing", 200, hold_s=0)["verb"] == "put_done", "it holds no more")
     wait_first_id(nodes, lambda first: first > 101, "a cut that nothing holds")
     check(ask(api, "consumers")["first_id"] > 101, "the reply has another first id")
@@ -49,12 +49,12 @@ def test_a_linearizable_read_of_places_never_shows_an_older_one(sandbox):
     level_2(cluster.nodes)
     check(put_map(leader.places()["api"], {"changes": [{"data": "x"}] * 9})["verb"] == "put_done", "put")
     check(place(leader, "billing", 4)["verb"] == "put_done", "a place")
-    wait_for("the place at the other node", 10, lambda: places(late) == {"billing": (4, 0)}, every=0.01)
+    wait_for("the place at the other node", lambda: places(late) == {"billing": (4, 0)}, every=0.01)
     consensus = late.processes()["consensus"]
     tool.send_signal(consensus, signal.SIGSTOP)  # so that it learns nothing more
     try:
         check(place(leader, "billing", 9)["verb"] == "put_done", "a later place")
-        answer = ask(late.places()["api"], "consumers", 5, consistency="linearizable")
+        answer = ask(late.places()["api"], "consumers", consistency="linearizable")
     finally:
         tool.send_signal(consensus, signal.SIGCONT)
     check(answer["verb"] == "failed" and answer["retryable"], "%r" % answer)

@@ -13,7 +13,7 @@ from kit.commands import CHANGEAGENT, check_exit
 from kit.consumers import place, places, wait_position
 from kit.credentials import Node, follow_as
 from kit.files import directory_in, text_of
-from kit.harness import ask, ask_until, check, dump, put_map, run_tool, status, wait_for, wait_leader
+from kit.harness import PATIENCE_S, ask, ask_until, check, dump, put_map, run_tool, status, wait_for, wait_leader
 from kit.members import make_node
 from kit.nodes import one_node
 from kit.retention import trim_past
@@ -99,7 +99,7 @@ def test_the_advice_after_a_trim_works(sandbox):
     check(code == 7 and "--oldest" in said and "first_id - 1" in said and "--checkpoint" in said, said)
     for words in (["--oldest"], ["--oldest", "--tag", "a"], ["--oldest", "--consumer", "new"]):
         check(ids_of(follow(node, *words, "--count", "1")[1]) == [first], "%r" % words)
-    done = subprocess.run(follow_command(node, "--", "true"), capture_output=True, text=True, timeout=30)
+    done = subprocess.run(follow_command(node, "--", "true"), capture_output=True, text=True, timeout=PATIENCE_S)
     check(done.returncode == 7 and "--oldest" in done.stderr and "--checkpoint" not in done.stderr, done.stderr)
     code, _, said = follow(node, "--consumer", "c", "--oldest")
     check(code == 7 and "changeagent consumer set" in said, said)
@@ -128,16 +128,16 @@ def test_a_long_poll_outlives_a_trim_of_its_start(sandbox):
     polls = status(node)["processes"]["api"].get("polls", 0)
     consumers = [Consumer(sandbox, [node], "--since", str(start), *words)
                  for words in (["--tag", "quiet/*"], ["--tag", "quiet/*", "--no-tag", "busy"])]
-    wait_for("two long polls", 10, lambda: status(node)["processes"]["api"].get("polls", 0) >= polls + 2, every=0.05)
+    wait_for("two long polls", lambda: status(node)["processes"]["api"].get("polls", 0) >= polls + 2, every=0.05)
     write_many(node, 50, "busy")
     write_many(node, 10, "quiet/2", "busy")
     expected = [list(range(start + 51, start + 61)), []]
-    wait_for("the matches", 20, lambda: ids_of(consumers[0].lines()) == expected[0], every=0.05)
+    wait_for("the matches", lambda: ids_of(consumers[0].lines()) == expected[0], every=0.05)
     write_many(node, 50, "busy")
     trim_past(node, start + 60)
     last = write_many(node, 1, "quiet/3")
     for consumer, earlier in zip(consumers, expected):
-        wait_for("the late change", 20, lambda: ids_of(consumer.lines()) == earlier + [last], every=0.05)
+        wait_for("the late change", lambda: ids_of(consumer.lines()) == earlier + [last], every=0.05)
 
 
 def test_a_trim_of_other_tags_stops_no_reader(sandbox):
@@ -186,7 +186,7 @@ def test_a_quiet_tenant_stores_its_position(sandbox):
     for _ in range(5):
         last = node.operator.put(tags=["pepsi/a"])["id"]
     follow_as(node, "coke", os.path.join(sandbox.dir, "out"), "--consumer", "coke")
-    wait_for("the position to pass the changes of others", 10,
+    wait_for("the position to pass the changes of others",
              lambda: [row["position"] for row in node.operator.ask("consumers")["consumers"]] == [last], every=0.05)
 
 
@@ -198,10 +198,10 @@ def test_a_follower_of_a_path_notices_a_restore_to_an_earlier_change(sandbox):
     last = write_many(node, 10, "a/1")
     other = make_node(sandbox.clusters[0], "r1")
     consumer = Consumer(sandbox, [node, other], "--tag", "a/*")
-    wait_for("all changes", 20, lambda: last in ids_of(consumer.lines()), every=0.05)
+    wait_for("all changes", lambda: last in ids_of(consumer.lines()), every=0.05)
     node.kill()
     launch(sandbox, other, "--restore", saved)
-    check(consumer.process.wait(timeout=20) == 1 and "E_HISTORY" in text_of(consumer.path + ".err"),
+    check(consumer.process.wait(timeout=PATIENCE_S) == 1 and "E_HISTORY" in text_of(consumer.path + ".err"),
           text_of(consumer.path + ".err"))
 
 
@@ -215,7 +215,7 @@ def test_a_consumer_name_that_is_used_twice_is_reported(sandbox):
     check_exit(node, "consumer", "set", "c", "--position", "0", code=0, says=["stop it first"])
     check(text_of(consumer.path + ".err") == "", text_of(consumer.path + ".err"))
     write_many(node, 1)
-    wait_for("a warning", 20, lambda: "another process uses this name" in text_of(consumer.path + ".err"), every=0.05)
+    wait_for("a warning", lambda: "another process uses this name" in text_of(consumer.path + ".err"), every=0.05)
     wait_position(node, "c", 1)
 
     alone = Consumer(sandbox, [node], "--consumer", "d")
@@ -234,17 +234,18 @@ def test_a_command_that_fails_is_not_done_whatever_the_parent_ignores(sandbox):
     write_many(node, 1)
     done = subprocess.run(follow_command(node, "--consumer", "c", "--count", "1", "--retries", "0", "--", "false"),
                           preexec_fn=lambda: signal.signal(signal.SIGCHLD, signal.SIG_IGN), capture_output=True,
-                          timeout=30)
+                          timeout=PATIENCE_S)
     check(done.returncode == 9 and places(node).get("c", [0])[0] == 0, "%r %r" % (done, places(node)))
 
     status_file = os.path.join(sandbox.dir, "status")
     subprocess.run(follow_command(node, "--count", "1", "--", "cp", "/proc/self/status", status_file), env={},
-                   preexec_fn=lambda: signal.signal(signal.SIGPIPE, signal.SIG_IGN), capture_output=True, timeout=30)
+                   preexec_fn=lambda: signal.signal(signal.SIGPIPE, signal.SIG_IGN), capture_output=True,
+                   timeout=PATIENCE_S)
     masks = dict(line.split(":\t") for line in text_of(status_file).splitlines() if line.startswith("Sig"))
     check(masks and not int(masks["SigIgn"], 16) >> (signal.SIGPIPE - 1) & 1, "without PATH: %r" % masks)
 
     closed = shlex.join(follow_command(node, "--consumer", "d", "--count", "1")) + " <&- >&- 2>&-"
-    check(subprocess.run(closed, shell=True, timeout=30).returncode != 0, "it printed into nothing")
+    check(subprocess.run(closed, shell=True, timeout=PATIENCE_S).returncode != 0, "it printed into nothing")
     check(places(node).get("d", [0])[0] == 0, "%r" % places(node))
 
 
@@ -260,6 +261,6 @@ def test_a_client_that_was_idle_for_a_week_can_write(sandbox):
     writer.stdin.write(b"first\n")
     writer.stdin.flush()
     let_a_week_pass(nodes, leader)
-    said = writer.communicate(b"second\n", timeout=40)[1]
+    said = writer.communicate(b"second\n", timeout=PATIENCE_S)[1]
     check(writer.returncode == 0, "%d: %r" % (writer.returncode, said))
     check([row["data"] for row in dump(leader) if row["data"] != "other"] == ["first", "second"], "%r" % dump(leader))

@@ -72,7 +72,7 @@ class Clients:
 
     def wait(self, text):
         for name, has_ended in self.has_ended.items():
-            wait_for("%r from %s" % (text, name), 60, lambda: has_ended() or name in self.having(text), every=0.1)
+            wait_for("%r from %s" % (text, name), lambda: has_ended() or name in self.having(text), every=0.1)
         lacking = set(self.has_ended) - self.having(text)
         check(not lacking, "ended: %r" % {name: text_of(self.path(name))[-100:] for name in lacking})
 
@@ -103,7 +103,7 @@ def test_a_watch_keeps_its_history_while_an_endpoint_serves_it(sandbox):
         right.faults = proxy.Faults([refusal("watch_keys", "E_NOT_READY", True),
                                      refusal("head", "E_NO_LEADER", True, count=2)])
     model.put(node, [("app/b", b"ends the long polls")])
-    wait_for("pages from the stray node", 60, lambda: all(len(pair[1].faults.sent("watch_keys")) > 2 for pair in pairs))
+    wait_for("pages from the stray node", lambda: all(len(pair[1].faults.sent("watch_keys")) > 2 for pair in pairs))
     check(not clients.having("backed up"), "went back to the backup: %r" % clients.having("backed up"))
     for right, _ in pairs:
         right.faults = proxy.Faults([])
@@ -138,7 +138,7 @@ def test_a_watch_that_resumes_at_a_restored_node_finds_the_others(sandbox):
     wait_leader(others)
     check(all(sync(leader, *others) == "moved on" for _ in range(5)), "it went back to the backup")
     others[0].kill()
-    wait_for("the restored state", 60, lambda: sync(leader, *others) == "backed up")
+    wait_for("the restored state", lambda: sync(leader, *others) == "backed up")
 
 
 def test_lasting_clients_wait_for_a_node_to_repair_its_data(sandbox):
@@ -167,6 +167,6 @@ def test_lasting_clients_wait_for_a_node_to_repair_its_data(sandbox):
                "--wait", "60s")
     with changeagent.Client(*endpoints()) as client, client.mirror("app/", consumer="mirror") as mirror:
         mirror.wait_ready(60)
-        wait_for("the end of rollout", 60, others.has_ended["rollout"])
+        wait_for("the end of rollout", others.has_ended["rollout"])
     check(others.having("1 of 1"), text_of(others.path("rollout")))
-    wait_for("the archive", 30, lambda: any("the end" in text_of(path) for path in archive.iterdir()), every=0.1)
+    wait_for("the archive", lambda: any("the end" in text_of(path) for path in archive.iterdir()), every=0.1)

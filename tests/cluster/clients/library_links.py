@@ -85,8 +85,9 @@ def test_library_mirrors_skip_the_states_of_a_node_that_catches_up(sandbox: Sand
         process = sandbox.run([*program, front.api, "states", "0"], env=ENVIRONMENT, stdout=subprocess.PIPE)
         check(process.stdout.readline() == b"first\n", "the %s mirror did not accept a stale first state" % name)
         mark = ".%d." % put("bad")
-        wait_for("the next request", 20,
-                 lambda: any(mark in fields.get("cursor", "") for _, fields in front.faults.sent("watch_keys")))
+        wait_for("the next request",
+                 lambda: any(mark in fields.get("cursor", "") for _, fields in front.faults.sent("watch_keys")),
+                 seconds=20)
         front.faults = proxy.Faults([])
         put("last")
         rest = process.communicate()[0]

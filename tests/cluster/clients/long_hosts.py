@@ -35,7 +35,7 @@ def serve_hosts(sandbox):
         records.append("--host-record=%s,198.18.0.%d" % (host, number))
     sandbox.run(["dnsmasq", "-k", "-C", "/dev/null", "--no-resolv", "--no-hosts", "--pid-file=", "--user=root",
                  "--listen-address=127.0.0.53", "--bind-interfaces", "--local=/test/", *records])
-    wait_for("the name server", 30, lambda: execute("getent", "hosts", HOSTS[0]).stdout, every=0.02)
+    wait_for("the name server", lambda: execute("getent", "hosts", HOSTS[0]).stdout, every=0.02)
     os.environ["no_proxy"] = "*"
     os.chdir(sandbox.dir)
     check(len(HOSTS[0]) == 253, "not the longest name")
@@ -56,7 +56,7 @@ def wait_voters(count):
         rows = json.loads(done.stdout)["members"] if done.returncode == 0 else []
         return sorted((row["peer"], row["api"]) for row in rows if row["state"] == "voter")
     wanted = [("tcp://%s:7602" % host, "tcp://%s:7603" % host) for host in HOSTS[:count]]
-    wait_for("%d voters" % count, 60, lambda: voters() == wanted, every=0.2)
+    wait_for("%d voters" % count, lambda: voters() == wanted, every=0.2)
 
 
 def test_servers_and_clients_use_the_longest_names(sandbox):
@@ -71,7 +71,7 @@ def test_servers_and_clients_use_the_longest_names(sandbox):
     wait_voters(4)
     for endpoints in "srv://all.test", "tcp://%s.:7603" % HOSTS[1]:
         cli("put", "x", "--endpoints", endpoints)
-    wait_for("doctor", 60, lambda: execute(CHANGEAGENT, "doctor").returncode == 0)
+    wait_for("doctor", lambda: execute(CHANGEAGENT, "doctor").returncode == 0)
     run_older(LEVEL7, "put", "old", "--endpoints", "198.18.0.1")
     gateway = Gateway(sandbox, [], "--credentials", authority.file("operator"), api=HOSTS[0])
     gateway.write({"data": "through the gateway"})
@@ -96,7 +96,7 @@ def test_servers_and_clients_use_the_longest_names(sandbox):
         check(client.stdout.readline(), "%s has not learned the other members" % client.args[0])
     check(any("c/after" in line for line in clients[2].stdout), "the C library has not learned the other members")
     start_server(sandbox, 0, "--srv", "all.test", "--expect", "n0,n1,n2")
-    wait_for("the restarted server", 60, lambda: execute(CHANGEAGENT, "get", "--key", "c/after").returncode == 0)
+    wait_for("the restarted server", lambda: execute(CHANGEAGENT, "get", "--key", "c/after").returncode == 0)
 
 
 def test_validators_and_checkpoints_have_the_longest_names(sandbox):
@@ -117,7 +117,7 @@ def test_validators_and_checkpoints_have_the_longest_names(sandbox):
     maker = Maker(sandbox, [node], "maker", os.path.abspath("store"), url=store)
     for key in "first", "second":
         write(node, {"key": key, "data": "1"})
-        wait_for("a checkpoint", 60, lambda: maker.once() and len(listed(node)) == 1 + (key == "second"))
+        wait_for("a checkpoint", lambda: maker.once() and len(listed(node)) == 1 + (key == "second"))
     maker.write(url=store + "/" + "p" * 40)
     check("longer than" in maker.once()[1], "a URL that no client can hold is accepted")
 

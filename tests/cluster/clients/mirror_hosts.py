@@ -101,7 +101,7 @@ def uwsgi(sandbox: Sandbox, api: str, *flags: str, replaces_hook: str = "") -> I
                     workers.update([pid] if text in answer else [])
                     idle.enter_context(socket.create_connection(address))
             return len(workers) == 2
-        wait_for("two workers with %r" % text, 30, both_answer)
+        wait_for("two workers with %r" % text, both_answer)
 
     try:
         yield wait_answers
@@ -181,9 +181,9 @@ def test_named_mirrors_hold_up_a_rollout_until_their_first_callback_returns(sand
         try:
             other.mirror("f/", consumer="python").on_change(lambda keys: gate.wait(60), initial=True)
             front.faults.rules = []
-            wait_for("two mirrors that are starting", 30, lambda: states() == ["behind", "behind"])
+            wait_for("two mirrors that are starting", lambda: states() == ["behind", "behind"])
         finally:
             gate.set()
             write_file(os.path.join(sandbox.dir, "gate"), "")
         in_node.result()
-        wait_for("their reports", 30, lambda: states() == ["has", "has"])
+        wait_for("their reports", lambda: states() == ["has", "has"])

@@ -9,7 +9,7 @@ const nextId = async (follower) => (await follower.next()).value.id;
 
 async function startsAtPositionZero() {
   const first = client.follow({ consumer: "early", now: true }), waiting = first.next();
-  await waitFor("position 0", () => storedPosition("early") === 0, 5000);
+  await waitFor("position 0", () => storedPosition("early") === 0);
   await first.close();
   assert.equal((await waiting).done, true);
   const [id] = await write(client, "early", 2);

@@ -7,8 +7,12 @@ PROGRAM = "clients/node_followers.mjs"
 def test_node_followers_start_where_they_should(sandbox):
     api = plain_node(sandbox).places()["api"]
     run_functions(sandbox, PROGRAM, "startsAtPositionZero", api=api)
-    run_functions(sandbox, PROGRAM, "storesItsStartFirst", "startsNowBeforeItsOwnWrites", "doesNotStoreABadStart",
-                  api=api)
+    run_functions(sandbox, PROGRAM, "storesItsStartFirst", "doesNotStoreABadStart", api=api)
+
+
+def test_node_followers_start_now_before_their_own_writes(sandbox):
+    """This holds only if the node replies before the library repeats its request."""
+    run_functions(sandbox, PROGRAM, "startsNowBeforeItsOwnWrites", api=plain_node(sandbox).places()["api"])
 
 
 def test_node_followers_start_at_the_oldest_change(sandbox):

@@ -62,7 +62,7 @@ def test_node_mirror_follows_a_restore(sandbox):
     node, other = sandbox.clusters[0].nodes[0], make_node(sandbox.clusters[0], "r1")
     with ThreadPoolExecutor() as pool:
         program = pool.submit(run, sandbox, "followsARestore", api=api, restored=other.places()["api"])
-        wait_for("the backup", 60, lambda: program.done() or os.path.exists(sandbox.dir + "/backed-up"), every=0.05)
+        wait_for("the backup", lambda: program.done() or os.path.exists(sandbox.dir + "/backed-up"), every=0.05)
         if not program.done():
             node.kill()
             launch(sandbox, other, "--restore", sandbox.dir + "/backup")

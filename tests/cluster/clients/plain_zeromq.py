@@ -10,12 +10,12 @@ import zmq
 from kit.changes import write
 from kit.credentials import Client, Node, sign
 from kit.files import read_text
-from kit.harness import Sandbox, ask, check, context, log_of, long_only, wait_for, wait_leader
+from kit.harness import PATIENCE_MS, Sandbox, ask, check, context, log_of, long_only, wait_for, wait_leader
 
 
 def subscribe(node: Any, *topics: bytes) -> zmq.Socket:
     made = context.socket(zmq.SUB)
-    made.linger, made.rcvtimeo = 0, 10000
+    made.linger, made.rcvtimeo = 0, PATIENCE_MS
     for topic in topics:
         made.subscribe(topic)
     made.connect(node.places()["stream"])
@@ -51,7 +51,7 @@ def test_a_wrong_topic_is_explained_only_to_its_subscriber(sandbox: Sandbox) -> 
     existing = subscribe(node, b"a", b"h", b"c", b"tred\0")
     receive(existing, b"tred\0", "progress")
     wrong = subscribe(node, b"config")
-    wait_for("the warning", 10, lambda: "event=unknown_topic" in log_of(node) and "topic=config" in log_of(node))
+    wait_for("the warning", lambda: "event=unknown_topic" in log_of(node) and "topic=config" in log_of(node))
     for topic in b"all", b"hello", b"tred\0x":
         wrong.subscribe(topic)
     for topic in b"red", b"t", b"tcoke/*", b"tcoke/*\0", b"*", b"t\xff":
@@ -75,7 +75,7 @@ def test_a_wrong_field_is_named_with_its_remedy(sandbox: Sandbox) -> None:
                                  ("list", {"last": 1}, "last: must be true or false"),
                                  ("get", {"key": b"k"}, "key: must be a string"),
                                  (None, {}, "verb: it is missing")):
-        reply = ask(api, verb, 10, **fields)
+        reply = ask(api, verb, **fields)
         check(advice in reply["detail"], "%r: %r" % (fields, reply))
 
 
@@ -86,7 +86,7 @@ def test_a_wrong_body_is_explained_with_the_fields_that_exist(sandbox: Sandbox) 
                          ([{"key": "k"}], "must be a msgpack map with `changes`"),
                          ({"changes": [{"data": {"color": "blue"}}]}, "data: must be a bin or a string"),
                          ({"changes": [{"key": b"k"}]}, "key: must be a string")):
-        reply = ask(api, "put", 10, txid=os.urandom(16), body=msgpack.packb(body))
+        reply = ask(api, "put", txid=os.urandom(16), body=msgpack.packb(body))
         check(advice in reply["detail"], "%r: %r" % (body, reply))
 
 
@@ -99,13 +99,13 @@ def test_unknown_fields_are_allowed_and_named(sandbox: Sandbox) -> None:
                                           ("list", {"now": True, "block_ms": 20, "": 1}, "list_is", [""]),
                                           ("head", {"é" * n: 1 for n in range(16, 36)}, "head_is", ["é" * 15] * 8),
                                           ("list", {"tags": ["red"]}, "list_is", None)):
-        reply = ask(api, verb, 10, **fields)
+        reply = ask(api, verb, **fields)
         check((reply["verb"], reply.get("ignored")) == (result, ignored), "%r: %r" % (fields, reply))
 
 
 def test_a_request_that_is_too_large_gets_a_reply(sandbox: Sandbox) -> None:
     node, plain = Node(sandbox), context.socket(zmq.REQ)
-    plain.linger, plain.rcvtimeo = 0, 10000
+    plain.linger, plain.rcvtimeo = 0, PATIENCE_MS
     plain.connect(read_text(sandbox.dir, "n1.conf").split("listen = ")[1].split()[0])
     for requests in plain, node.operator.socket:
         for size in (5 << 20) + 100, 6000001, 40 << 20:
@@ -127,7 +127,7 @@ def test_a_client_with_a_certificate_learns_why_it_is_denied(sandbox: Sandbox) -
     check("stream" not in hello and "--read '*'" in hello["no_stream"], "%r" % hello)
     check("no_stream" not in Client(node, "operator").ask("hello"), "an operator has no stream")
     with tenant.connect(zmq.SUB, node.stream):
-        wait_for("the warning", 10, lambda: "event=stream_denied client=coke" in read_text(sandbox.dir, "n1.log"))
+        wait_for("the warning", lambda: "event=stream_denied client=coke" in read_text(sandbox.dir, "n1.log"))
 
 
 @long_only
@@ -144,6 +144,6 @@ def test_a_client_that_leaves_during_its_handshake_is_not_reported(sandbox: Sand
 
     def warnings() -> list[str]:
         return re.findall("strangers_refused.*", read_text(sandbox.dir, "n1.log"))
-    wait_for("a warning for each port", 30, lambda: len(warnings()) == 2)
+    wait_for("a warning for each port", lambda: len(warnings()) == 2)
     check(all(" count=1 " in line and "socket type" in line for line in warnings()), "%s" % warnings())
     check("info process=api event=handshakes_abandoned port=stream" in read_text(sandbox.dir, "n1.log"), "no notice")

@@ -48,7 +48,7 @@ def test_python_follows_from_a_checkpoint_after_a_trim_and_a_restore(sandbox):
             client.put_many(changes[begin:begin + 200])
         checkpoint = make_checkpoint(sandbox, server)
         server.trim(20)
-        wait_for("a trim past the consumer", 60, lambda: server.first_id() > first.id + 1)
+        wait_for("a trim past the consumer", lambda: server.first_id() > first.id + 1)
         client.put("", key="end", tags=["t"])
         wanted["end"] = b""
         for options in ({"cursor": first.cursor}, {"consumer": "c", "tags": ["t"]}):
@@ -120,7 +120,7 @@ def test_python_downloads_checkpoints_from_a_web_server(sandbox):
         check(error.name == "E_VERSION", str(error))
 
         follower = follow(good, "hang")
-        wait_for("a download", 60, lambda: follower.next(0.01) or Store.offsets)
-    wait_for("the end of the download", 60, lambda: all("checkpoint" not in one.name for one in threading.enumerate()))
+        wait_for("a download", lambda: follower.next(0.01) or Store.offsets)
+    wait_for("the end of the download", lambda: all("checkpoint" not in one.name for one in threading.enumerate()))
     check(not os.listdir(temporary), "a copy is left")
     Store.release.set()

@@ -42,7 +42,7 @@ def test_python_client_with_keys_waits_for_a_node_behind_a_forwarder(sandbox):
     node, closer = Node(sandbox), Closer()
 
     def forward_later():
-        wait_for("failed handshakes", 20, lambda: closer.count >= 25)
+        wait_for("failed handshakes", lambda: closer.count >= 25)
         closer.close()
         proxy.Relay(node.api, closer.port, 0, 0)
 
@@ -73,7 +73,7 @@ def test_python_client_closes_after_thousands_of_failed_handshakes(sandbox):
                     listener.accept()[0].close()
             except socket.timeout:
                 pass
-        """, "", seconds=20)
+        """, "")
 
 
 def test_python_client_takes_half_an_event_for_no_failed_handshake(sandbox):

@@ -11,7 +11,7 @@ def test_python_consumer_stores_its_start_before_it_delivers(sandbox):
     server = Server(sandbox)
     with changeagent.Client(server.api) as client:
         follower = client.follow(consumer="empty", now=True)
-        wait_for("position 0", 5, lambda: follower.next(0.05) or server.positions() == {"empty": 0})
+        wait_for("position 0", lambda: follower.next(0.05) or server.positions() == {"empty": 0})
     server.write(3)
     with changeagent.Client(server.api) as client:
         check(client.follow(consumer="empty", now=True).next(5).id == 1, "the stored position did not win")
@@ -32,7 +32,7 @@ def test_python_consumer_of_a_quiet_tenant_advances(sandbox):
         node.operator.put(tags=["other"])
     with changeagent.Client(node.api, credentials=path) as client:
         follower = client.follow(["shop/*"], consumer="shop")
-        wait_for("position 3", 5, lambda: follower.next(0.05) or
+        wait_for("position 3", lambda: follower.next(0.05) or
                  [row.get("position") for row in node.operator.ask("consumers").get("consumers", ())] == [3])
         check(follower.cursor.endswith(".3." + "0" * 64), follower.cursor)
 
@@ -42,7 +42,8 @@ def test_python_consumer_with_a_slow_handler_stores_its_position(sandbox):
     server.write(500)
     with changeagent.Client(server.proxy({"on": "put", "do": "delay", "ms": 100}).api) as client:
         follower = client.follow(consumer="slow")
-        wait_for("a position within the page", 4, lambda: follower.next(5) and server.positions().get("slow"), 0.02)
+        wait_for("a position within the page", lambda: follower.next(5) and server.positions().get("slow"), every=0.02,
+                 seconds=4)
         last = follower.next(5).id
         check(last < 500, "the page is used up")
         time.sleep(1.1)  # the handler
@@ -124,7 +125,7 @@ def test_python_list_in_reverse_ends_at_a_trim(sandbox):
         except changeagent.Truncated as error:
             sys.exit(ids != [200, 199] or error.first_id != int(sys.argv[2]))
         sys.exit("no error")
-        """, server.api, str(server.trim(20)), seconds=10)
+        """, server.api, str(server.trim(20)))
 
 
 def test_python_follower_of_a_path_notices_a_restore_to_a_shorter_log(sandbox):
@@ -144,7 +145,7 @@ def test_python_follower_from_now_gets_the_next_write_also_by_polling(sandbox):
     with changeagent.Client(Server(sandbox).api) as client:
         follower = client.follow(now=True)
         written = client.put("x")
-        check(wait_for("the change", 5, lambda: follower.next(0)).id == written.id, "another change")
+        check(wait_for("the change", lambda: follower.next(0)).id == written.id, "another change")
 
 
 def test_python_follower_loses_nothing_to_cancellation(sandbox):

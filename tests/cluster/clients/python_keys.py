@@ -50,7 +50,7 @@ def test_python_watch_delivers_the_state_and_then_the_difference(sandbox):
         last = client.put("z", key="a/4").id
         server.write(500)
         server.trim(20)
-        wait_for("a trim past the cursor", 60, lambda: server.first_id() > last)
+        wait_for("a trim past the cursor", lambda: server.first_id() > last)
         names = asyncio.run(asyncio.wait_for(resume(synced.cursor), 60))
         check(names == ["-a/1", "a/4", "Synced"], "after a trim: %r" % names)
         error = raised(changeagent.Truncated, client.get, key="a/2", at=1)
@@ -114,7 +114,7 @@ def test_python_rejects_bad_arguments_about_keys(_):
 def test_python_reads_by_key_only_from_upgraded_nodes(sandbox):
     programs, cluster = older_programs(PREVIOUS), sandbox.cluster(start=False)
     start_with(programs, cluster.nodes)
-    wait_leader(cluster.nodes, 60)
+    wait_leader(cluster.nodes)
     endpoints = [node.places()["api"] for node in cluster.nodes]
     reads = (lambda client: list(client.list(prefix="a"))[0].id, lambda client: client.count(key="b").count + 1,
              lambda client: client.follow(key="a").next(60).id, lambda client: client.get(key="a", at=2).id,
@@ -127,7 +127,7 @@ def test_python_reads_by_key_only_from_upgraded_nodes(sandbox):
             check(error.name == "E_UNSUPPORTED" and "upgrade" in error.detail, str(error))
     cluster.nodes[2].stop()
     cluster.nodes[2].start()
-    wait_leader(cluster.nodes, 60)
+    wait_leader(cluster.nodes)
     for number, call in enumerate(reads):
         with changeagent.Client(*endpoints) as client:
             check(client.get(2) and call(client) == 2, "read %d in a mixed cluster" % number)

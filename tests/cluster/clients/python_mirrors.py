@@ -13,7 +13,7 @@ import urllib.request
 
 from kit.backups import restore_in_place
 from kit.files import read_bytes, write_file
-from kit.harness import ask_until, check, long_only, run_tool, wait_for
+from kit.harness import PATIENCE_S, ask_until, check, has_long_form, long_only, run_tool, wait_for
 from kit.machine import need_program
 from kit.manual import blocks
 from kit.python_library import LIBRARY, Server, changeagent, collect_warnings, raised, run_program
@@ -38,6 +38,7 @@ def was_logged(warnings, text):
     return found
 
 
+@has_long_form
 def test_python_mirror_publishes_whole_states(sandbox):
     server, calls, warnings = Server(sandbox), queue.Queue(), collect_warnings()
     with changeagent.Client(server.api) as client:
@@ -93,7 +94,7 @@ def test_python_mirror_without_a_state_does_not_pretend_to_be_empty(_):
                      lambda: list(mirror), mirror.items, mirror.snapshot, lambda: mirror.change("k")):
             check(raised(changeagent.Error, read).name == "E_NOT_READY", "a read")
         raised(changeagent.TimedOut, mirror.wait_ready, 0)
-        check(NOWHERE in wait_for("an error", 60, lambda: mirror.error).detail and mirror.age == float("inf"), "error")
+        check(NOWHERE in wait_for("an error", lambda: mirror.error).detail and mirror.age == float("inf"), "error")
         for options in ({"prefix": b"f"}, {"file": 7}, {"file": ""}, {"consumer": "x" * 129}, {"hold": 5}):
             raised(changeagent.UsageError, client.mirror, **options)
     raised(changeagent.UsageError, mirror.wait_ready)
@@ -133,6 +134,7 @@ def test_python_mirror_with_asyncio(sandbox):
     asyncio.run(asyncio.wait_for(main(), 60))
 
 
+@has_long_form
 def test_python_mirror_ignores_unusable_files(sandbox):
     server, path, warnings = Server(sandbox), os.path.join(sandbox.dir, "cache"), collect_warnings()
     with changeagent.Client(server.api) as client:
@@ -179,8 +181,8 @@ def test_python_mirrors_share_a_file(sandbox):
         client.put("x" * 1000, key="f/large")
         slow, gate, waiting = client.mirror("f/", file=path), threading.Event(), threading.Event()
         slow.on_change(lambda keys: waiting.set() or gate.wait(60), initial=True)
-        check(waiting.wait(60), "no first state")
-        wait_for("the file", 60, lambda: stored(path))
+        check(waiting.wait(PATIENCE_S), "no first state")
+        wait_for("the file", lambda: stored(path))
         inode = os.stat(path).st_ino
         with client.mirror("f/", file=path) as fast:
             fast.wait_for(client.put("1", key="f/brief").id, 60)
@@ -188,7 +190,7 @@ def test_python_mirrors_share_a_file(sandbox):
         last = client.put_many([Change(key="f/brief", delete=True), Change("2", "f/b")]).last_id
         gate.set()  # it never publishes f/brief, and must still delete it from the file
         slow.wait_for(last, 60)
-        wait_for("the second append", 60, lambda: stored(path) == slow)
+        wait_for("the second append", lambda: stored(path) == slow)
         check(os.stat(path).st_ino == inode, "the file was rewritten for a small change")
         slow.close()
         for number in range(8):
@@ -205,7 +207,7 @@ def test_python_mirror_continues_after_trims_and_restores(sandbox):
         last = client.put_many([Change(key="f/a", delete=True), Change("2", "f/b")]).last_id
         server.write(500)
         server.trim(20)
-        wait_for("a trim past the file", 60, lambda: server.first_id() > last + 1)
+        wait_for("a trim past the file", lambda: server.first_id() > last + 1)
         mirror, calls = client.mirror("f/", file=path), queue.Queue()
         mirror.wait_for(last, 60)
         kept = {"f/b": b"2", "f/c": b"1"}
@@ -233,8 +235,8 @@ def test_python_mirror_with_a_callback_that_does_not_return(sandbox):
     with changeagent.Client(server.api) as client:
         mirror = client.mirror("f/", file=os.path.join(sandbox.dir, "cache"))
         mirror.on_change(lambda keys: gate.wait(), initial=True)
-        wait_for("the reason", 30, lambda: "on_change" in str(mirror.error))
-    wait_for("the end of the thread for the file", 30,
+        wait_for("the reason", lambda: "on_change" in str(mirror.error))
+    wait_for("the end of the thread for the file",
              lambda: "changeagent-mirror-file" not in [thread.name for thread in threading.enumerate()])
     gate.set()
 
@@ -269,7 +271,7 @@ def test_python_mirror_file_survives_killed_writers(sandbox):
 
     writers, states, state = [start() for _ in range(4)], {0: {}}, {}
     with changeagent.Client(server.api) as client, changeagent.Client(NOWHERE) as offline:
-        wait_for("the file", 60, lambda: os.path.exists(path))
+        wait_for("the file", lambda: os.path.exists(path))
         for number in range(1000):
             changes = [Change(os.urandom(500), "f/%d" % key) if random.random() < 0.6 else
                        Change(key="f/%d" % key, delete=True) for key in random.sample(range(200), 5)]
@@ -281,7 +283,7 @@ def test_python_mirror_file_survives_killed_writers(sandbox):
             if number % 25 == 0:
                 writers.pop(random.randrange(4)).kill()
                 writers.append(start())
-        wait_for("the last state", 60, lambda: stored(path) == states[max(states)])
+        wait_for("the last state", lambda: stored(path) == states[max(states)])
 
 
 def test_python_named_mirror_reports_states_and_failures(sandbox):
@@ -291,7 +293,7 @@ def test_python_named_mirror_reports_states_and_failures(sandbox):
         def find():
             rows = ask_until(server.api, "consumer_page", "consumer_page_is", pattern=name).get("consumers", ())
             return next((row for row in rows if all(row.get(field) == wanted[field] for field in wanted)), None)
-        return wait_for("a report with %r" % wanted, 60, find, every=0.05)
+        return wait_for("a report with %r" % wanted, find, every=0.05)
 
     def validate(keys):
         if mirror.get("f/a") == b"bad":
@@ -327,7 +329,7 @@ def test_python_named_mirror_continues_if_its_reports_are_rejected(sandbox):
     front = server.proxy({"on": "put", "do": "refuse", "fields": {"error": "E_UNSUPPORTED"}})
     with changeagent.Client(server.api) as client, changeagent.Client(front.api) as other:
         mirror = other.mirror("f/", consumer="c")
-        wait_for("a warning", 60, lambda: "upgrade the servers" in "".join(warnings))
+        wait_for("a warning", lambda: "upgrade the servers" in "".join(warnings))
         mirror.wait_for(client.put("1", key="f/a").id, 60)
         check(mirror["f/a"] == b"1", "the mirror has stopped")
 
@@ -369,7 +371,7 @@ class FlagService:
                     idle.enter_context(socket.create_connection(self.address))
             return len(ages) == 4
 
-        wait_for("four workers with %r" % value, 60, all_have_it, every=0.001)
+        wait_for("four workers with %r" % value, all_have_it, every=0.001)
         return list(ages.values())
 
     def __enter__(self):
@@ -377,7 +379,7 @@ class FlagService:
 
     def __exit__(self, *_):
         self.process.terminate()
-        self.process.wait(60)
+        self.process.wait(PATIENCE_S)
 
 
 def test_python_flag_service_of_the_manual_under_gunicorn(sandbox):
@@ -408,11 +410,11 @@ def test_python_mirror_ages_while_its_node_has_no_leader(sandbox):
     with changeagent.Client(server.api) as client, changeagent.Client(front.api) as other:
         mirror = other.mirror("f/", file=os.path.join(sandbox.dir, "cache"))
         mirror.wait_for(client.put("1", key="f/a").id, 60)
-        wait_for("the reason", 60, lambda: isinstance(mirror.error, changeagent.NoLeader))
+        wait_for("the reason", lambda: isinstance(mirror.error, changeagent.NoLeader))
         check(mirror["f/a"] == b"1" and mirror.age == float("inf"), "a stale state has the age %f" % mirror.age)
         front.faults.rules = []
         mirror.wait_for(client.put("2", key="f/a").id, 60)
-        wait_for("a confirmation", 60, lambda: mirror.age < 60 and mirror.error is None)
+        wait_for("a confirmation", lambda: mirror.age < 60 and mirror.error is None)
 
 
 def test_python_mirror_holds_back_behind_a_marker(sandbox):
@@ -421,7 +423,7 @@ def test_python_mirror_holds_back_behind_a_marker(sandbox):
         base = client.put_many([Change(data, key) for key, data in old.items()]).last_id
         running = client.mirror("f/")
         running.on_change(lambda keys: states.append(dict(running)), initial=True)
-        wait_for("the first state", 60, lambda: states)
+        wait_for("the first state", lambda: states)
         running.wait_for(client.put("{}", key="f//incomplete").id, 10)
         at_claim = client.mirror("f/")
         at_claim.wait_ready(60)
@@ -436,7 +438,7 @@ def test_python_mirror_holds_back_behind_a_marker(sandbox):
         for mirror in (running, at_claim, cold):
             mirror.wait_for(last, 60)
             check(dict(mirror) == new, repr(dict(mirror)))
-        wait_for("the callback", 60, lambda: new in states)
+        wait_for("the callback", lambda: new in states)
         check(states == [old, new], repr(states))
 
 
@@ -451,7 +453,7 @@ def test_python_mirror_reports_a_marker_that_stays_for_a_minute(sandbox):
         mirror = client.mirror("f/", consumer="web.1")
         mirror.wait_ready(60)
         client.put('{"base":0}', key="f//incomplete")
-        wait_for("the report", 120, is_reported, every=0.5)
+        wait_for("the report", is_reported, every=0.5, seconds=120)
         check(mirror.error.name == "E_INCOMPLETE", repr(mirror.error))
         mirror.wait_for(client.put_many([Change(key="f//incomplete", delete=True)]).id, 60)
-        wait_for("the recovery", 60, lambda: mirror.error is None and not is_reported())
+        wait_for("the recovery", lambda: mirror.error is None and not is_reported())

@@ -3,7 +3,7 @@ threads and exit without close()."""
 import copy
 import pickle
 
-from kit.harness import check
+from kit.harness import check, has_long_form
 from kit.python_library import Server, changeagent, raised, run_program
 
 
@@ -90,6 +90,7 @@ def test_python_signal_and_logging_handlers_can_write_and_close(sandbox):
         check(server.positions()["stopped"] == client.head().id, "%r" % server.positions())
 
 
+@has_long_form
 def test_python_client_survives_an_interrupt_at_any_step(sandbox):
     """Each round raises one function call later, while another thread shares the client."""
     run_program("""
@@ -171,7 +172,7 @@ def test_python_program_exits_without_close(sandbox):
         worker = threading.Thread(target=lambda: asyncio.run(other.put("x")))
         worker.start()
         worker.join()
-        """, Server(sandbox).api, seconds=10)
+        """, Server(sandbox).api)
     check(output == ("2\n", ""), "%r, %r" % output)
 
 

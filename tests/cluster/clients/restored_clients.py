@@ -69,7 +69,7 @@ def test_an_idle_follower_notices_a_restore_at_the_same_endpoint(sandbox):
         driver.call("follow", prefix="k")
         check(len(driver.call("take", count=23, ms=20000)["rows"]) == 23, "the whole log")
     restore_in_place(sandbox, node, saved)
-    wait_for("Python to connect again", 60, lambda: has_connection(drivers["python"].process))
+    wait_for("Python to connect again", lambda: has_connection(drivers["python"].process))
     check(run_tool(node, "head")[0] == 0, "the head")  # its handshake begins after that of Python
     replies = {language: driver.call("take", count=1, ms=25000) for language, driver in drivers.items()}
     check(all(reply.get("name") == "E_HISTORY" for reply in replies.values()), "%r" % replies)
@@ -82,7 +82,7 @@ def test_an_idle_client_notices_a_restore_to_a_log_that_has_grown_since(sandbox)
     drivers = open_clients(sandbox, node)
     restore_in_place(sandbox, node, saved)
     write_many(node, 20, "a", key="k")
-    wait_for("Python to connect again", 60, lambda: has_connection(drivers["python"].process))
+    wait_for("Python to connect again", lambda: has_connection(drivers["python"].process))
     expected = json.loads(run_tool(node, "get", "k", "-o", "json")[1])["cursor"]
     cursors = {name: drivers[name].call("get", key="k")["rows"][0]["cursor"] for name in ("python", "node")}
     check(set(cursors.values()) == {expected}, "%r instead of %s" % (cursors, expected))

@@ -12,7 +12,7 @@ const programs = {
   },
   async slowListener() {
     await new Promise((resolve) => client.mirror("f/", { consumer: "node" })
-      .on("change", () => waitFor("the gate", () => existsSync(path), 60000).then(resolve)));
+      .on("change", () => waitFor("the gate", () => existsSync(path)).then(resolve)));
   },
   async puts() {
     for (const changes of JSON.parse(readFileSync(path, "utf8")))

@@ -16,7 +16,8 @@ from kit.checkpoints import begin_record, end_record
 from kit.commands import CHANGEAGENT, execute
 from kit.files import read_text, write_file
 from kit.gateway import JSON, Gateway, Stream, new_token, wait_nodes
-from kit.harness import ROOT, Skipped, check, long_only, put, status, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, ROOT, Skipped, check, has_long_form, long_only, put, status, tool, wait_for,
+                         wait_leader)
 from kit.machine import need_program
 from kit.nodes import cluster_and_leader, level_2
 from kit.releases import older_programs, start_with
@@ -33,7 +34,7 @@ def manual(line):
 
 def shell(sandbox, gateway, line):
     done = subprocess.run(["bash", "-c", "url=%s json='Content-Type: application/json'; %s" % (gateway.url, line)],
-                          cwd=sandbox.dir, capture_output=True, timeout=30, check=False)
+                          cwd=sandbox.dir, capture_output=True, timeout=PATIENCE_S, check=False)
     check(done.returncode == 0, "%s: %s" % (line, done.stderr.decode()))
     return done.stdout
 
@@ -52,7 +53,7 @@ def test_gateway_examples_of_the_manual(sandbox):
     shell(sandbox, gateway, manual('curl -s -T app.json -H "$json" "$url/keys/app/config?tag=app"'))
     shell(sandbox, gateway,
           manual('curl -fsS "$url/keys/app/config?linearizable=1" -o same.json') + " && cmp app.json same.json")
-    wait_for("the event of the key", 10, lambda: stream.ids == [2])
+    wait_for("the event of the key", lambda: stream.ids == [2])
     stream.stopped = True
     original = gateway.json("POST", "/changes", '{"data":{"This":"is","some":"JSON"}}')
     check(gateway.json("GET", "/changes?since=2&limit=100")["changes"][0]["_id"] == original["_id"], "since")
@@ -71,16 +72,16 @@ def test_gateway_long_polls_and_streams_begin_at_once(sandbox):
     polls = [threading.Thread(target=poll, args=(tag, "/changes?since=1&block=30&tag=" + tag)) for tag in ("a", "b")]
     for one in polls:
         one.start()
-    wait_for("two long polls", 10, lambda: gateway.json("GET", "/status")["streams"] == 2)
+    wait_for("two long polls", lambda: gateway.json("GET", "/status")["streams"] == 2)
     gateway.write({"tags": ["a"], "data": 2})
-    polls[0].join(10)
+    polls[0].join(PATIENCE_S)
     check([row["data"] for row in got["a"]["changes"]] == [2] and "b" not in got, "%r" % got)
     after = gateway.json("GET", "/changes?cursor=" + got["a"]["next"])
     check(after["changes"] == [] and after["atEnd"], "the cursor of a long poll")
     back = gateway.json("GET", "/changes?before=" + got["a"]["prev"])
     check([row["_id"] for row in back["changes"]] == [1], "%r" % back)
     gateway.write({"tags": ["b"], "data": 3})
-    polls[1].join(10)
+    polls[1].join(PATIENCE_S)
     check([row["data"] for row in got["b"]["changes"]] == [3], "%r" % got)
     check(gateway.json("GET", "/changes?since=3&block=1")["changes"] == [], "a long poll ends")
 
@@ -169,11 +170,11 @@ def test_gateway_has_a_prefix_and_a_limit_of_connections(sandbox):
     held = [socket.create_connection(("127.0.0.1", gateway.port)) for _ in range(3)]
     for line in held:  # they follow, and read nothing
         line.sendall(b"GET /ca/changes?since=0 HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n")
-    got = wait_for("503", 10, lambda: [reply for reply in [gateway.ask("GET", "/ca/health")] if reply[0] == 503])[0]
+    got = wait_for("503", lambda: [reply for reply in [gateway.ask("GET", "/ca/health")] if reply[0] == 503])[0]
     check(b"too many connections" in got[2] and got[1]["Retry-After"] == "1", "%r" % (got,))
     for line in held:
         line.close()
-    wait_for("room again", 40, lambda: gateway.ask("GET", "/ca/health")[0] == 200, every=0.1)
+    wait_for("room again", lambda: gateway.ask("GET", "/ca/health")[0] == 200, every=0.1)
 
 
 def test_gateway_writes_keys_under_conditions_and_once(sandbox):
@@ -202,6 +203,7 @@ def leading(cluster):
     return leader.name, status(leader)["term"]
 
 
+@has_long_form
 def test_gateway_streams_are_exact_while_gateways_and_nodes_die(sandbox):
     cluster = sandbox.cluster(3)
     gateways = [Gateway(sandbox, cluster.nodes, "--connections", "4000", name="g%d" % turn) for turn in range(2)]
@@ -233,7 +235,7 @@ def test_gateway_streams_are_exact_while_gateways_and_nodes_die(sandbox):
         since = rows[-1][0]
     for turn, stream in enumerate(streams):
         wanted = [row for row, tags in rows if turn % 2 == 0 or "t%d" % (turn % 4) in tags]
-        wait_for("stream %d to have %d changes" % (turn, len(wanted)), 60, lambda: len(stream.ids) >= len(wanted))
+        wait_for("stream %d to have %d changes" % (turn, len(wanted)), lambda: len(stream.ids) >= len(wanted))
         stream.stopped = True
         check(stream.ids == wanted, "stream %d: %d changes, wanted %d" % (turn, len(stream.ids), len(wanted)))
     sandbox.say("%d streams, each had every change once and in order, of %d" % (len(streams), len(rows)))
@@ -273,7 +275,7 @@ def test_gateway_tokens_keep_tenants_apart(sandbox):
     stream.wait_event("live")
     check(stream.ids == [own["_id"], again[0], again[1]], "%r" % stream.ids)
     write_file(path, admin_line)
-    wait_for("the stream to end for good", 7, lambda: stream.status == 401)
+    wait_for("the stream to end for good", lambda: stream.status == 401)
     check(gateway.ask("GET", "/changes", None, coke)[0] == 401, "a token that was removed")
 
 
@@ -301,7 +303,7 @@ def test_gateway_speaks_tls_and_refuses_to_be_open(sandbox):
         context = ssl.create_default_context(cafile=files["ca.pem"])
         if certificate:
             context.load_cert_chain(files["client.pem"], files["client.key"])
-        line = http.client.HTTPSConnection("localhost", gateway.port, timeout=20, context=context)
+        line = http.client.HTTPSConnection("localhost", gateway.port, timeout=PATIENCE_S, context=context)
         line.request("GET", "/changes")
         reply = line.getresponse()
         check(reply.status == wanted, "%s: %d %s" % (certificate, reply.status, reply.read()))
@@ -327,7 +329,7 @@ def test_gateway_says_how_the_cluster_is(sandbox):
     level_2(cluster.nodes)
     validator = Validator()
     set_validator(cluster.nodes[0], url=validator.url, tag="coke/*")
-    wait_for("the validator", 10, lambda: [(row["name"], row["uri"], row["tag"]) for row in gateway.json(
+    wait_for("the validator", lambda: [(row["name"], row["uri"], row["tag"]) for row in gateway.json(
         "GET", "/hooks")] == [("prices", validator.url, "coke/*")])
     refused = gateway.json("POST", "/changes", '{"tags":["coke/a"],"data":{"eur":-1}}', status=422)
     check(refused["code"] == "E_REJECTED" and "validator prices" in refused["error"], "%s" % refused)
@@ -340,17 +342,17 @@ def test_gateway_says_how_the_cluster_is(sandbox):
     check_metrics(gateway)
     for node in cluster.nodes[:2]:
         node.kill()
-    wait_for("no leader", 20, lambda: gateway.ask("GET", "/ready?write=1")[0] == 503)
+    wait_for("no leader", lambda: gateway.ask("GET", "/ready?write=1")[0] == 503)
     check(gateway.ask("GET", "/ready")[0] == 200, "one node replies")
     check_local_reads(gateway)
     cluster.nodes[2].kill()
-    wait_for("503 without nodes", 5, lambda: gateway.ask("GET", "/ready")[0] == 503)
+    wait_for("503 without nodes", lambda: gateway.ask("GET", "/ready")[0] == 503)
     check(gateway.ask("GET", "/health")[0] == 200, "/health looks at the gateway only")
     status, _, text = gateway.ask("GET", "/changes", None, {"Accept": "text/event-stream"})
     check(status == 200 and text.startswith(b"retry: 1000\n\n"),
           "a browser comes back after 200: %d %s" % (status, text))
     gateway.process.send_signal(signal.SIGTERM)
-    check(gateway.process.wait(15) == 0, "the gateway ends")
+    check(gateway.process.wait(PATIENCE_S) == 0, "the gateway ends")
 
 
 def check_local_reads(gateway):
@@ -360,7 +362,7 @@ def check_local_reads(gateway):
                for _ in range(20)]
     for thread in waiting:
         thread.start()
-    wait_for("these reads", 10, lambda: int(re.search(
+    wait_for("these reads", lambda: int(re.search(
         rb"^changeagent_gateway_connections (\d+)", gateway.ask("GET", "/metrics")[2], re.M).group(1)) > len(waiting))
     check(gateway.ask("GET", "/changes")[0] == 200, "a local read fails")
     check(not got, "a local read has waited for the reads that need a majority")
@@ -408,10 +410,10 @@ def test_gateway_writes_once_while_the_leader_dies(sandbox):
     threads = [threading.Thread(target=repeat, args=(gateway,)) for gateway in gateways]
     for thread in threads:
         thread.start()
-    wait_for("some replies", 10, lambda: len(ids) > 20, every=0.001)
+    wait_for("some replies", lambda: len(ids) > 20, every=0.001)
     wait_leader(cluster.nodes).kill()
     for thread in threads:
-        thread.join(60)
+        thread.join(PATIENCE_S)
     check(len(ids) >= 200 and len(set(ids)) == 1, "%d replies with the ids %s" % (len(ids), set(ids)))
     check(len(gateways[0].json("GET", "/changes")["changes"]) == 1, "one change")
 
@@ -440,16 +442,16 @@ def test_gateway_moves_a_quiet_stream_past_the_cut(sandbox):
     stream.wait_event("live")
     before, first = stream.last, cluster.nodes[0].places()["api"]
     put_large(first, 20)
-    wait_for("an id alone", 30, lambda: stream.last != before)
+    wait_for("an id alone", lambda: stream.last != before)
     stream.stopped = True
     check(configure(first, {"retention.min_records": 20})["verb"] == "put_done", "set")
-    wait_for("a cut", 40, lambda: status(cluster.nodes[0])["first_id"] > 20)
+    wait_for("a cut", lambda: status(cluster.nodes[0])["first_id"] > 20)
     truncated = gateway.json("GET", "/changes?cursor=" + before, status=410)
     check(truncated["code"] == "E_TRUNCATED" and truncated["firstId"] > 20, "%r" % truncated)
     resumed = Stream([gateway], "/changes?tag=quiet", {"Last-Event-ID": stream.last})
     resumed.wait_event("live")
     written = gateway.write({"tags": ["quiet"]})["_id"]
-    wait_for("the next change", 10, lambda: resumed.ids == [written])
+    wait_for("the next change", lambda: resumed.ids == [written])
 
 
 def test_gateway_passes_checkpoints_on_to_who_may_see_them(sandbox):
@@ -463,7 +465,7 @@ def test_gateway_passes_checkpoints_on_to_who_may_see_them(sandbox):
         check(begin_record(node, scope, 200)["verb"] == "put_done", "start")
         check(end_record(node, scope, 200)["verb"] == "put_done", "end")
     check(configure(node.places()["api"], {"retention.min_records": 20})["verb"] == "put_done", "set")
-    wait_for("a cut", 20, lambda: status(node)["first_id"] == 201)
+    wait_for("a cut", lambda: status(node)["first_id"] == 201)
     who = {name: new_token(name, "--read", terms) for name, terms in
            (("coke", "coke/*"), ("other", "other/*"), ("admin", "*"))}
     path = write_file(os.path.join(sandbox.dir, "tokens"), "\n".join(line for _, line in who.values()))
@@ -495,7 +497,7 @@ def test_gateway_has_the_rights_of_its_credentials(sandbox):
     stream = Stream([gateway], "/changes?since=0")
     stream.wait_event("live")
     written = gateway.json("POST", "/changes", '{"tags":["shop/eu"]}')["_id"]
-    wait_for("the event", 10, lambda: stream.ids == [written])
+    wait_for("the event", lambda: stream.ids == [written])
 
 
 def test_gateway_serves_older_nodes(sandbox):
@@ -509,27 +511,29 @@ def test_gateway_serves_older_nodes(sandbox):
     check(gateway.json("PUT", "/keys/k?tag=t", "1")["_id"] == 1, "a write")
     refused = gateway.json("PUT", "/keys/k", "2", {"If-Match": '"1"'}, status=501)
     check(refused["code"] == "E_UNSUPPORTED", "%r" % refused)
-    wait_for("the event", 10, lambda: stream.ids == [1])
+    wait_for("the event", lambda: stream.ids == [1])
     check(gateway.json("GET", "/keys")["changes"][0]["data"] == 1 and gateway.ask("GET", "/metrics")[0] == 200, "reads")
 
 
+@has_long_form
 def test_gateway_is_started_by_its_node(sandbox):
     cluster = sandbox.cluster(1, extra={"gateway": {"listen": "127.0.0.1:0"}}, start=False)
     node = cluster.nodes[0]
     node.launch()
-    wait_for("the gateway of the node", 20, lambda: node.recorded().get("gateway"))
+    wait_for("the gateway of the node", lambda: node.recorded().get("gateway"))
     for _ in range(sandbox.times(6, 30)):  # more often than other processes may die
-        victim = wait_for("the gateway", 10, lambda: node.processes().get("gateway"))
+        victim = wait_for("the gateway", lambda: node.processes().get("gateway"))
         tool.send_signal(victim, signal.SIGKILL)
-        wait_for("its end", 5, lambda: node.processes().get("gateway") != victim)
+        wait_for("its end", lambda: node.processes().get("gateway") != victim)
     check("supervisor" in node.processes() and put(node.places()["api"], "x")["verb"] == "put_done", "the node works")
 
     def read():
         """The changes, from the gateway that was announced last, if that is the one that runs."""
         try:
-            line = http.client.HTTPConnection(urllib.parse.urlsplit(node.recorded()["gateway"]).netloc, timeout=20)
+            line = http.client.HTTPConnection(urllib.parse.urlsplit(node.recorded()["gateway"]).netloc,
+                                              timeout=PATIENCE_S)
             line.request("GET", "/changes")
             return json.loads(line.getresponse().read())["changes"]
         except OSError:
             return None
-    check(len(wait_for("the next gateway", 20, read)) == 1, "it found its node")
+    check(len(wait_for("the next gateway", read)) == 1, "it found its node")

@@ -11,7 +11,7 @@ import sys
 from kit.changes import write
 from kit.files import read_text, write_file
 from kit.gateway import EVENTS, Gateway, new_token, token_flags
-from kit.harness import ROOT, Sandbox, check, wait_for
+from kit.harness import PATIENCE_S, ROOT, Sandbox, check, wait_for
 from kit.manual import blocks
 from kit.nodes import level_2
 from kit.retention import trim_with_noise
@@ -60,17 +60,17 @@ def start_nginx(sandbox, nginx, header):
         streams = [event_source, read_text(ROOT, "docs/examples/events.js") + WITH_TOKEN]
         file.write(PAGE + "".join(SCRIPT % (token, *example) for example in enumerate(streams)) + WATCH % watch)
     sandbox.run([nginx, "-p", sandbox.dir, "-c", "nginx.conf", "-e", "nginx.txt"], cwd=sandbox.dir)
-    wait_for("nginx", 10, lambda: os.path.exists(os.path.join(sandbox.dir, "nginx.pid")))
+    wait_for("nginx", lambda: os.path.exists(os.path.join(sandbox.dir, "nginx.pid")))
 
 
 def open_stream(path, headers):
-    line = http.client.HTTPConnection("127.0.0.1", 8080, timeout=10)
+    line = http.client.HTTPConnection("127.0.0.1", 8080, timeout=PATIENCE_S)
     line.request("GET", path, None, dict(EVENTS, **headers))
     return line.getresponse()
 
 
 def ask(method, path, body, headers):
-    line = http.client.HTTPConnection("127.0.0.1", 8080, timeout=10)
+    line = http.client.HTTPConnection("127.0.0.1", 8080, timeout=PATIENCE_S)
     line.request(method, path, body, headers)
     reply = line.getresponse()
     reply.read()
@@ -101,7 +101,7 @@ def wait_shown(sandbox, wanted):
     for example in range(2):
         def shown():
             return re.findall(r"example %d: ([^;]*);" % example, read_text(sandbox.dir, "browser.txt"))
-        wait_for("example %d to show %s" % (example, wanted[-1]), 30, lambda: len(shown()) >= len(wanted))
+        wait_for("example %d to show %s" % (example, wanted[-1]), lambda: len(shown()) >= len(wanted))
         check(shown() == [str(one) for one in wanted], "example %d: %s" % (example, shown()))
 
 
@@ -110,16 +110,15 @@ def check_watch(sandbox, node):
                           ({"key": "flags/b", "data": "2"}, "flags/a,1 flags/b,2"),
                           ({"key": "flags/a", "delete": True}, "flags/b,2")):
         write(node, change)
-        wait_for("the watch to show " + shown, 30,
-                 lambda: "flags: %s;" % shown in read_text(sandbox.dir, "browser.txt"))
+        wait_for("the watch to show " + shown, lambda: "flags: %s;" % shown in read_text(sandbox.dir, "browser.txt"))
 
 
 def stop_until_502(sandbox, gateway):
     """Stops the gateway, and waits until all examples have had a 502 from nginx."""
     before = read_text(sandbox.dir, "access.txt").count('" 502 ')
     gateway.process.terminate()
-    gateway.process.wait(15)
-    wait_for("the 502", 10, lambda: read_text(sandbox.dir, "access.txt").count('" 502 ') >= before + 4)
+    gateway.process.wait(PATIENCE_S)
+    wait_for("the 502", lambda: read_text(sandbox.dir, "access.txt").count('" 502 ') >= before + 4)
 
 
 def check_examples(sandbox, node, gateway, wanted):
@@ -141,7 +140,7 @@ def check_examples(sandbox, node, gateway, wanted):
     gateway.process.wait()
     trim_with_noise(node, write(node, APP))
     gateway.start()
-    wait_for("both examples to report the lost change", 20,
+    wait_for("both examples to report the lost change",
              lambda: read_text(sandbox.dir, "browser.txt").count('"failed: the changes before') == 2)
     wait_shown(sandbox, wanted)
 

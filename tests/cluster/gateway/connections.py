@@ -27,7 +27,7 @@ def test_gateway_serves_a_full_batch_of_connections(sandbox):
     lines = [socket.create_connection(("127.0.0.1", gateway.port), 5) for _ in range(256)]
     for count in (256, 127, 128, 129, 256):
         gateway.process.send_signal(signal.SIGSTOP)
-        wait_for("the gateway to stop", 10, lambda: is_stopped(gateway.process.pid), every=0.002)
+        wait_for("the gateway to stop", lambda: is_stopped(gateway.process.pid), every=0.002)
         for line in lines[:count]:
             line.sendall(b"HEAD /health HTTP/1.1\r\nHost: localhost\r\n\r\n")
         gateway.process.send_signal(signal.SIGCONT)
@@ -61,7 +61,7 @@ def test_gateway_notices_clients_that_have_gone(sandbox):
         wait_consumers(gateway, 8)
         for line in lines:
             line.close()
-        wait_for("the connections of %s to be closed" % path, 5, lambda: gauge(gateway, "connections") == 1)
+        wait_for("the connections of %s to be closed" % path, lambda: gauge(gateway, "connections") == 1, seconds=5)
     with send(gateway, "/changes", EVENTS) as line:
         line.shutdown(socket.SHUT_WR)  # as `nc -N` does; it is still there
         read_until(line, "event: live")

@@ -9,7 +9,7 @@ from kit.changes import write
 from kit.checkpoints import begin_record, end_record
 from kit.consumers import report
 from kit.gateway import Gateway, call, new_token, node_and_gateway, put_keys, send, token_flags, wait_nodes
-from kit.harness import check, long_only, status, wait_for
+from kit.harness import check, has_long_form, long_only, status, wait_for
 from kit.nodes import cluster_and_leader, wait_level
 from kit.releases import PREVIOUS, older_node
 from kit.retention import trim_with_noise
@@ -221,7 +221,7 @@ def wait_verdict(gateway, level, text=""):
     def ask():
         overview = gateway.json("GET", "/overview")
         return overview["verdict"]["level"] == level and text in json.dumps(overview["findings"]) and overview
-    return wait_for("the verdict %s with %r" % (level, text), 60, ask, every=0.1)
+    return wait_for("the verdict %s with %r" % (level, text), ask, every=0.1)
 
 
 def test_gateway_reports_failing_consumers_and_validators(sandbox):
@@ -253,12 +253,13 @@ def test_gateway_reports_failing_consumers_and_validators(sandbox):
         put_once(node, 1, seconds=0.05)
         row, = call(gateway, "GET", "/validators")["validators"]
         return row["state"] == "down" and row["rejected"] > 0 and row["problem"]
-    check("HTTP status 500" in wait_for("the validator to be down", 60, problem, every=0.05), "the reason")
+    check("HTTP status 500" in wait_for("the validator to be down", problem, every=0.05), "the reason")
     findings = wait_verdict(gateway, "bad", "edge.c failed at change 2")["findings"]
     same([row["subject"] for row in findings[:2]], ["prices", "t/"])
     validator.close()
 
 
+@has_long_form
 def test_gateway_verdict_changes_when_a_voter_dies(sandbox):
     cluster, leader = cluster_and_leader(sandbox, 3)
     own, victim = [node for node in cluster.nodes if node is not leader]

@@ -16,7 +16,7 @@ from kit.changes import changes_of
 from kit.commands import command_at
 from kit.consul import Consul
 from kit.gateway import Gateway
-from kit.harness import check, long_only, wait_for, wait_leader
+from kit.harness import check, has_long_form, long_only, wait_for, wait_leader
 from kit.lock_writers import PrefixWriters
 from kit.nodes import PAUSE_S, Paused, cluster_and_leader, wait_caught_up
 from kit.validators import StatusValidator
@@ -99,11 +99,11 @@ class Contest:
 
     def order(self, order: str) -> None:
         self.orders.append(order)
-        wait_for("a holder to " + order, 90, lambda: not self.orders or self.over.is_set())
+        wait_for("a holder to " + order, lambda: not self.orders or self.over.is_set(), seconds=90)
 
     def wait_holders(self, more: int) -> None:
         wanted = len(self.holders()) + more
-        wait_for("%d more holders" % more, 90, lambda: len(self.holders()) >= wanted or self.over.is_set())
+        wait_for("%d more holders" % more, lambda: len(self.holders()) >= wanted or self.over.is_set(), seconds=90)
 
 
 def holders_in_log(node) -> list[str | None]:
@@ -146,6 +146,7 @@ def cluster_and_gateways(sandbox):
     return cluster, [Gateway(sandbox, cluster.nodes, name="gateway%d" % i) for i in range(2)]
 
 
+@has_long_form
 def test_consul_lock_never_has_two_holders_or_an_early_takeover(sandbox):
     cluster, gateways = cluster_and_gateways(sandbox)
     rounds = [("die", "gateway"), ("release", "leader")]
@@ -154,7 +155,7 @@ def test_consul_lock_never_has_two_holders_or_an_early_takeover(sandbox):
         for order, victim in rounds:
             contest.order(order)
             time.sleep(random.uniform(0, sandbox.times(0.1, 3)))  # the moment of the fault is random
-            killed = {"gateway": random.choice(gateways), "leader": wait_leader(cluster.nodes, 60)}.get(victim)
+            killed = {"gateway": random.choice(gateways), "leader": wait_leader(cluster.nodes)}.get(victim)
             if killed:
                 (killed.process if victim == "gateway" else killed).kill()
             contest.wait_holders(3)
@@ -162,6 +163,7 @@ def test_consul_lock_never_has_two_holders_or_an_early_takeover(sandbox):
                 killed.start()
 
 
+@has_long_form
 def test_consul_lock_is_not_freed_by_the_writers_of_its_prefix(sandbox):
     cluster, gateways = cluster_and_gateways(sandbox)
     writers = PrefixWriters(sandbox, cluster.nodes, "service/")

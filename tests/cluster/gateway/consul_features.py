@@ -101,7 +101,7 @@ def test_validators_check_consul_writes(sandbox: Sandbox) -> None:
     validator, session = StatusValidator(), consul.session()
     set_validator(node, "keys", url=validator.url, prefix="prices/", timeout_ms=3000)
     set_validator(node, "tags", url=validator.url, tag="prices", timeout_ms=3000)
-    wait_for("the validator process", 30, lambda: consul.ask("PUT", "kv/prices/7", "1").status == 200)
+    wait_for("the validator process", lambda: consul.ask("PUT", "kv/prices/7", "1").status == 200)
 
     validator.status = 422
     before = consul.json("GET", "kv/?recurse")

@@ -3,7 +3,7 @@ import concurrent.futures
 import time
 
 from kit.commands import command
-from kit.harness import Sandbox, check, long_only, must_stay, wait_leader
+from kit.harness import PATIENCE_S, Sandbox, check, long_only, must_stay, wait_leader
 from kit.lock_site import MACHINES, PREFIX, SERVERS, ConsulSite, Contender, GatewaySite, NativeSite
 from kit.lock_writers import PrefixWriters
 from kit.real_consul import enter_namespace
@@ -71,10 +71,10 @@ def test_holders_learn_of_a_loss_although_the_node_of_their_gateway_is_behind(sa
         holder = Contender(site, 0)
         holder.wait_running()
         site.network.part([node.name], [name for name in SERVERS if name != node.name])
-        command(wait_leader([other for other in site.nodes if other is not node], 60), "delete", PREFIX + ".lock")
-        holder.process.wait(60)  # its blocking query would last 5 minutes
+        command(wait_leader([other for other in site.nodes if other is not node]), "delete", PREFIX + ".lock")
+        holder.process.wait(PATIENCE_S)  # its blocking query would last 5 minutes
         site.network.heal()
-        wait_leader(site.nodes, 60)
+        wait_leader(site.nodes)
 
 
 def lose_the_validator(site: NativeSite) -> None:

@@ -10,7 +10,7 @@ from kit.backups import backup, restore_in_place
 from kit.consul import Consul
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.gateway import Gateway, new_token, token_flags, wait_consumers
-from kit.harness import check, must_stay, status, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, must_stay, probe_status, wait_for, wait_leader
 from kit.keys import expect, rows_of_keys, set_settings, trim, try_put
 from kit.nodes import cluster_and_leader, one_node
 from kit.releases import LEVEL5, older_node
@@ -28,7 +28,7 @@ def same(found, wanted) -> None:
 
 
 def begin(gateway, path: str, index: int, token=None):
-    line = http.client.HTTPConnection("127.0.0.1", gateway.port, timeout=60)
+    line = http.client.HTTPConnection("127.0.0.1", gateway.port, timeout=PATIENCE_S)
     line.request("GET", "/v1/kv/%s&index=%d" % (path, index), headers=token or {})
     return line
 
@@ -92,7 +92,7 @@ def test_consul_index_ignores_other_keys_and_survives_a_trim(sandbox):
     write(node, {"last": b""})
     trim(node)
     set_settings(node, deleted_s=1, min_records=1000)
-    wait_for("forgotten deletions", 60, lambda: rows_of_keys(node) == 2)
+    wait_for("forgotten deletions", lambda: rows_of_keys(node) == 2)
     same([consul.index("kv/" + path) for path in ("app/gone", "app/?keys")], [1, seen])
 
 
@@ -116,7 +116,7 @@ def test_consul_queries_wait_for_their_keys(sandbox):
     same(finish(key), (404, index, b""))
     gateway.process.send_signal(signal.SIGTERM)
     same(finish(absent), (404, 1, b""))
-    same(gateway.process.wait(30), 0)
+    same(gateway.process.wait(PATIENCE_S), 0)
 
 
 def test_consul_queries_follow_a_writer_through_a_gateway_with_limited_credentials(sandbox):
@@ -164,17 +164,17 @@ def test_consul_queries_survive_an_election_and_stale_reads_need_no_leader(sandb
     wait_consumers(gateway, 1)
     check(Consul(gateway).get("a"), "the key is absent")
     leader.kill()
-    leader = wait_leader([node for node in cluster.nodes if node is not leader], 60)
+    leader = wait_leader([node for node in cluster.nodes if node is not leader])
     index = write(leader, {"a": b"2"})
     same(finish(line), (200, index, b"2"))
-    wait_for("the change on both nodes", 30,
-             lambda: sum((status(node) or {}).get("last_id") == index - 1 for node in cluster.nodes) == 2)
+    wait_for("the change on both nodes",
+             lambda: sum(probe_status(node).get("last_id") == index - 1 for node in cluster.nodes) == 2)
     leader.kill()
 
     def without_leader():
         reply = Consul(gateway).ask("GET", "kv/a?stale")
         return reply.headers["X-Consul-KnownLeader"] == "false" and reply
-    reply = wait_for("a read without a leader", 60, without_leader)
+    reply = wait_for("a read without a leader", without_leader)
     same(base64.b64decode(json.loads(reply.body)[0]["Value"]), b"2")
     check(int(reply.headers["X-Consul-LastContact"]) > 0, "%r" % reply.headers.items())
 
@@ -191,16 +191,16 @@ def test_consul_queries_fail_without_a_leader_unless_they_are_stale(sandbox):
     for node in others:
         node.kill()
     for line in lines:
-        line.sock.settimeout(30)
+        line.sock.settimeout(PATIENCE_S)
         same(finish(line)[0], 500)
     for gateway in gateways:
         Consul(gateway).fails("GET", "kv/lock/0", 500, "No cluster leader")
     for node in others:
         node.start()
-    index = write(wait_leader(cluster.nodes, 60), {"a": b"1"})
+    index = write(wait_leader(cluster.nodes), {"a": b"1"})
     same(finish(stale), (200, index, b"1"))
     for gateway in gateways:
-        wait_for("a read", 30, lambda gateway=gateway: Consul(gateway).ask("GET", "kv/a?raw").body == b"1")
+        wait_for("a read", lambda gateway=gateway: Consul(gateway).ask("GET", "kv/a?raw").body == b"1")
 
 
 def test_consul_reads_name_a_revoked_gateway_and_not_a_lost_leader(sandbox):
@@ -269,7 +269,7 @@ def test_consul_listings_show_only_what_a_token_may_read(sandbox):
     same((code, newer, [entry["Key"] for entry in json.loads(body)]), (200, index, ["app/a", "app/x/b", "web/a/c"]))
     gateway.process.send_signal(signal.SIGTERM)
     same(finish(foreign), (404, 1, b""))
-    gateway.process.wait(30)
+    gateway.process.wait(PATIENCE_S)
     gateway.start()
     tagged.fails("GET", "kv/?recurse", 403, "--read-keys")
     consul.fails("PUT", "txn", 403, "Permission denied", [{"KV": {"Verb": "get-tree", "Key": "web/"}}])

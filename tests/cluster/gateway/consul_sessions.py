@@ -53,7 +53,7 @@ def test_consul_session_is_created_shown_renewed_and_destroyed(sandbox):
     check(consul.index("session/list") == index, "a renewal moved the index")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         waiting = pool.submit(listed, consul, "list?index=%d" % index)
-        wait_for("the blocking query", 10, lambda: gauge(gateway, "streams") == 1)
+        wait_for("the blocking query", lambda: gauge(gateway, "streams") == 1)
         check(consul.json("PUT", "session/destroy/" + first) and waiting.result() == [second], "it did not wake")
     consul.fails("PUT", "session/renew/" + first, 404, "not found")
     check(all(consul.json("PUT", "session/destroy/" + one) for one in (first, second, UNKNOWN)), "destroy failed")
@@ -123,7 +123,7 @@ def test_consul_cleanup_and_deletion_of_a_tree_fit_into_the_limits_of_a_put(sand
         lock(consul, "t/expired/%d" % number, expired, "v" * 20000)
     consul.json("PUT", "session/destroy/" + destroyed)
     write(node, deletion("_consul/alive/" + expired))
-    wait_for("the cleanup", 30, lambda: set(own_keys(node)) <= {"delay"}, every=0.1)
+    wait_for("the cleanup", lambda: set(own_keys(node)) <= {"delay"}, every=0.1)
     check([entry.get("Session") for entry in consul.json("GET", "kv/t/?recurse")] == [None] * 24, "a key is locked")
     check(consul.json("DELETE", "kv/t/?recurse") and consul.get("t/?recurse") is None, "keys are left")
     check("session_cleanup_failed" not in gateway.said(), gateway.said())
@@ -136,10 +136,10 @@ def test_consul_session_that_expires_without_a_gateway_is_cleaned_by_the_next(sa
     session = consul.session(TTL="2s", LockDelay=0)
     lock(consul, "k", session)
     gateway.process.kill()
-    wait_for("the expiry", 30, lambda: own_keys(node) == ["held", "session"], every=0.1)
+    wait_for("the expiry", lambda: own_keys(node) == ["held", "session"], every=0.1)
     check(time.monotonic() - began >= 4, "the session did not last twice its TTL")
     gateway.start()
-    wait_for("the cleanup", 30, lambda: own_keys(node) == [])
+    wait_for("the cleanup", lambda: own_keys(node) == [])
     check("Session" not in consul.get("k"), "the key is still locked")
     consul.fails("PUT", "session/renew/" + session, 404, "not found")
 
@@ -153,7 +153,7 @@ def test_consul_session_gets_its_whole_time_again_from_a_new_leader(sandbox):
     time.sleep(10)  # the outage takes a part of the session's time
     began = time.monotonic()
     node.start()
-    wait_for("the expiry", 90, lambda: "alive" not in own_keys(node), every=0.2)
+    wait_for("the expiry", lambda: "alive" not in own_keys(node), every=0.2, seconds=90)
     check(time.monotonic() - began >= 40, "the session ended %.1f s after the election" % (time.monotonic() - began))
 
 
@@ -166,7 +166,7 @@ def test_consul_cleanup_continues_after_a_restore(sandbox):
 
     def expire():
         write(node, deletion("_consul/alive/" + session))
-        wait_for("the cleanup", 60, lambda: own_keys(node) == [])
+        wait_for("the cleanup", lambda: own_keys(node) == [])
     expire()
     restore_in_place(sandbox, node, directory)
     check(own_keys(node) == ["alive", "held", "session"], own_keys(node))
@@ -179,18 +179,18 @@ def test_consul_cleanup_that_a_validator_rejects_is_logged_and_repeated(sandbox)
     write(node, keyed("k", "checked"))
     set_validator(node, url=validator.url, tag="checked", timeout_ms=3000)
     session = consul.session(LockDelay=0)
-    wait_for("the lock", 30, lambda: consul.ask("PUT", "kv/k?acquire=" + session, "v").body == b"true")
+    wait_for("the lock", lambda: consul.ask("PUT", "kv/k?acquire=" + session, "v").body == b"true")
     for number in range(5):
         lock(consul, "other/%d" % number, session)
     validator.status = 422
     consul.fails("PUT", "session/destroy/" + session, 400, "too cheap")
     consul.fails("PUT", "session/renew/" + session, 404, "not found")
     check(listed(consul) == [] and consul.get("k")["Session"] == session, "the session lives, or the key is free")
-    wait_for("the warning", 30, lambda: "session_cleanup_failed" in gateway.said())
-    wait_for("the other keys", 30, lambda: not any("Session" in entry for entry in consul.json("GET", "kv/o?recurse")))
+    wait_for("the warning", lambda: "session_cleanup_failed" in gateway.said())
+    wait_for("the other keys", lambda: not any("Session" in entry for entry in consul.json("GET", "kv/o?recurse")))
     check(consul.get("k")["Session"] == session, "the validator was bypassed")
     validator.status = 204
-    wait_for("the cleanup", 30, lambda: own_keys(node) == [])
+    wait_for("the cleanup", lambda: own_keys(node) == [])
 
 
 def test_consul_cleanup_is_not_held_up_by_a_validator_that_hangs(sandbox):
@@ -203,12 +203,12 @@ def test_consul_cleanup_is_not_held_up_by_a_validator_that_hangs(sandbox):
     validator.gate.clear()
     set_validator(node, url=validator.url, prefix="shop/", timeout_ms=3000)
     write(node, *(deletion("_consul/alive/" + session) for session in sessions.values()))
-    wait_for("the first failure", 30, lambda: "session_cleanup_failed" in gateway.said())
+    wait_for("the first failure", lambda: "session_cleanup_failed" in gateway.said())
     write(node, deletion("_consul/alive/" + leader))
-    wait_for("the other lock", 30, lambda: "Session" not in consul.get("db/leader"))
+    wait_for("the other lock", lambda: "Session" not in consul.get("db/leader"))
     check("Session" in consul.get("shop/0"), "the validator was bypassed")
     validator.gate.set()
-    wait_for("the cleanup", 60, lambda: own_keys(node) == [], every=0.2)
+    wait_for("the cleanup", lambda: own_keys(node) == [], every=0.2)
 
 
 def test_consul_session_belongs_to_its_token(sandbox):
@@ -235,11 +235,11 @@ def test_consul_gateway_with_limited_credentials_needs_the_keys_of_sessions(sand
     tenant = Tenant(sandbox)
     gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
     consul = Consul(gateway)
-    wait_for("the denial", 30, lambda: consul.ask("PUT", "session/create").status == 403)
+    wait_for("the denial", lambda: consul.ask("PUT", "session/create").status == 403)
     tenant.run("authority", "sign", "ca", "client", "web", *key_flags("shop/", "_consul/"))
     session = consul.session(TTL="2s")
     lock(consul, "shop/lock", session)
-    wait_for("the cleanup", 30, lambda: "Session" not in consul.get("shop/lock"), every=0.1)
+    wait_for("the cleanup", lambda: "Session" not in consul.get("shop/lock"), every=0.1)
     check("session" not in gateway.said(), gateway.said())
 
 
@@ -248,7 +248,7 @@ def test_consul_gateway_without_the_keys_of_sessions_serves_locked_keys(sandbox)
     sign(node, "app", *key_flags("app/"))
     full, limited = (Consul(Gateway(sandbox, [], "--credentials", node.authority.file(name), name=name, api=node.api))
                      for name in ("operator", "app"))
-    wait_for("the cluster", 30, lambda: full.ask("PUT", "kv/app/a").status == 200)
+    wait_for("the cluster", lambda: full.ask("PUT", "kv/app/a").status == 200)
     session = full.session()
     for key in "app/a", "app/b":
         lock(full, key, session)

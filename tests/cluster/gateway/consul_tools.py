@@ -16,7 +16,7 @@ from typing import Any, Iterator
 from kit.commands import endpoints_of, execute
 from kit.consul_clients import run_node_client, run_python_client
 from kit.files import text_of
-from kit.harness import Sandbox, check, long_only, must_stay, tool, wait_for
+from kit.harness import PATIENCE_S, Sandbox, check, long_only, must_stay, tool, wait_for
 from kit.manual import blocks
 from kit.nodes import cluster_and_leader
 from kit.real_consul import enter_namespace, one_consul
@@ -97,7 +97,7 @@ def consul(*words: str, code: int = 0) -> str:
 
 
 def wait_lines(path: str, *lines: str) -> None:
-    wait_for("the lines %r in %s" % (lines, path), 60, lambda: text_of(path).count("\n") >= len(lines))
+    wait_for("the lines %r in %s" % (lines, path), lambda: text_of(path).count("\n") >= len(lines))
     same(text_of(path).splitlines(), list(lines))
 
 
@@ -150,7 +150,7 @@ def use_lock_command(sandbox: Sandbox, name: str, limit: int) -> None:
         wait_lines(name, *["start"] * limit, "end", "start")
         for number in range(limit + 1):
             Path("%s.%d" % (name, number)).touch()
-        same([process.wait(60) for process in (*holders, waiter)], [0] * (limit + 1))
+        same([process.wait(PATIENCE_S) for process in (*holders, waiter)], [0] * (limit + 1))
 
 
 def lose_lock(sandbox: Sandbox, name: str) -> None:
@@ -159,7 +159,7 @@ def lose_lock(sandbox: Sandbox, name: str) -> None:
     with process_group(sandbox, name, "consul", "lock", "-verbose", name, child) as holder:
         wait_lines(name, "start")
         consul("kv", "delete", name + "/.lock")
-        holder.wait(60)
+        holder.wait(PATIENCE_S)
         check("Lock lost" in text_of(name + ".log"), text_of(name + ".log"))
 
 
@@ -201,7 +201,7 @@ def held_apply(sandbox: Sandbox) -> Iterator[tuple["subprocess.Popen[bytes]", st
     Path("applying").unlink(missing_ok=True)
     Path("hold").touch()
     with process_group(sandbox, "apply", "tofu", "apply", "-auto-approve", "-no-color") as apply:
-        wait_for("the provisioner", 120, lambda: os.path.exists("applying") or apply.poll() is not None)
+        wait_for("the provisioner", lambda: os.path.exists("applying") or apply.poll() is not None, seconds=120)
         check(apply.poll() is None, "apply has exited: " + text_of("apply.log")[-2000:])
         refusal = tofu("plan", "-no-color", code=1)
         lock = re.search(r"Error acquiring the state lock.*ID: +(\S+)", refusal, re.S)
@@ -214,7 +214,7 @@ def use_tofu(sandbox: Sandbox) -> None:
         pass
     tofu("force-unlock", "-force", killed_lock)
     Path("hold").unlink()
-    wait_for("the end of the lock delay", 60, lambda: execute("tofu", "plan").returncode == 0, every=1)
+    wait_for("the end of the lock delay", lambda: execute("tofu", "plan").returncode == 0, every=1)
 
     with held_apply(sandbox) as (apply, _):
         Path("hold").unlink()
@@ -238,7 +238,7 @@ class Vault:
         path = Path("vault-%d.hcl" % self.port)
         path.write_text(sample("storage", address) + VAULT_SERVER % {"port": self.port, "cluster_port": cluster_port})
         self.process = sandbox.run(["vault", "server", "-config", path], stdout=self.log, stderr=self.log)
-        wait_for("Vault to listen", 120, self.health, every=0.1)
+        wait_for("Vault to listen", self.health, every=0.1, seconds=120)
 
     def call(self, path: str, body: object = None) -> Any:
         """Sends a POST if there is a body, and a GET otherwise."""
@@ -258,7 +258,7 @@ class Vault:
             return error.code if isinstance(error, urllib.error.HTTPError) else 0
 
     def wait_active(self) -> None:
-        wait_for("Vault to be active (%s)" % self.log, 180, lambda: self.health() == 200, every=0.1)
+        wait_for("Vault to be active (%s)" % self.log, lambda: self.health() == 200, every=0.1, seconds=180)
 
     def unseal(self, secrets: dict[str, Any]) -> "Vault":
         self.token = secrets["root_token"]
@@ -269,7 +269,7 @@ class Vault:
 def fail_over(sandbox: Sandbox, first: Vault, address: str, secrets: dict[str, Any]) -> None:
     """A standby takes over from a killed server. It stores its address in a secret, and stops."""
     standby = Vault(sandbox, address).unseal(secrets)
-    wait_for("the standby to find the leader", 60,
+    wait_for("the standby to find the leader",
              lambda: standby.call("sys/leader")["leader_address"].endswith(":%d" % first.port), every=0.1)
     standby.call("secret/forwarded", {"address": address})
     must_stay(20, lambda: (first.health(), standby.health()) == (200, 429), "the lock moved although it was renewed")
@@ -279,7 +279,7 @@ def fail_over(sandbox: Sandbox, first: Vault, address: str, secrets: dict[str, A
     standby.call("secret/last", {"address": address})
     same(standby.call("secret/?list=true")["data"]["keys"], ["forwarded", "last"])
     standby.process.terminate()
-    same(standby.process.wait(60), 0)
+    same(standby.process.wait(PATIENCE_S), 0)
 
 
 @long_only

@@ -107,15 +107,15 @@ def test_consul_writes_that_share_a_put_are_validated_one_by_one(sandbox: Sandbo
 
     def write(eur: int) -> int:
         return consul.ask("PUT", "kv/price", {"eur": eur}).status
-    wait_for("the validator process", 30, lambda: write(1) == 200)
+    wait_for("the validator process", lambda: write(1) == 200)
     for prices in ([2, 3, 4, 5], [6, 7, -8, 9]):
         validator.gate.clear()
         asked = validator.asked
         with ThreadPoolExecutor(4) as pool:
             first = pool.submit(write, prices[0])
-            wait_for("the first write", 10, lambda asked=asked: validator.asked > asked)
+            wait_for("the first write", lambda asked=asked: validator.asked > asked)
             others = pool.map(write, prices[1:])
-            wait_for("the other writes", 10, lambda: gauge(gateway, "connections") == 5)
+            wait_for("the other writes", lambda: gauge(gateway, "connections") == 5)
             validator.gate.set()
             statuses = [first.result(), *others]
         check(statuses == [200 if eur > 0 else 400 for eur in prices], str(statuses))

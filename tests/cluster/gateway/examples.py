@@ -8,7 +8,7 @@ import subprocess
 from kit.changes import write
 from kit.commands import execute
 from kit.files import read_text
-from kit.harness import TESTS, Skipped, check, tool, wait_for
+from kit.harness import PATIENCE_S, TESTS, Skipped, check, tool, wait_for
 from kit.manual import blocks
 from kit.nodes import wait_level
 from kit.retention import trim_with_noise
@@ -29,14 +29,14 @@ def test_gateway_shell_example_runs_on_a_trimmed_log(sandbox):
         shell = subprocess.Popen(["bash", "-ec", script], cwd=sandbox.dir, stdout=file, stderr=subprocess.DEVNULL,
                                  env=dict(os.environ, PATH=tool.BIN + ":" + os.environ["PATH"]), start_new_session=True)
     try:
-        wait_for("the stream", 20, lambda: "event: live" in printed() or shell.poll() is not None)
+        wait_for("the stream", lambda: "event: live" in printed() or shell.poll() is not None)
         check(shell.poll() is None and '"error"' not in printed(), "exit code %s: %s" % (shell.poll(), printed()))
         check('{"changes":[{"_id":%d,' % first in printed(), "the long poll: %s" % printed())
         check(filecmp.cmp(*[os.path.join(sandbox.dir, name) for name in ("app.json", "same.json")], False), "the file")
         write(node, *[{"tags": ["app"], "data": "burst"}] * 1000)
         subprocess.run(["curl", "-fsS", "-X", "DELETE", "http://%s/keys/app/config" % address], check=True,
-                       stdout=subprocess.DEVNULL, timeout=20)
-        wait_for("the deletion", 10, lambda: '"delete":true' in printed())
+                       stdout=subprocess.DEVNULL, timeout=PATIENCE_S)
+        wait_for("the deletion", lambda: '"delete":true' in printed())
         check(printed().count("burst") == 1000, "the burst")
     finally:
         os.killpg(shell.pid, signal.SIGKILL)

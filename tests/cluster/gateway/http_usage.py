@@ -11,7 +11,7 @@ import warnings
 
 from kit.commands import execute
 from kit.gateway import JSON, Gateway, new_token, token_flags
-from kit.harness import check, tool, wait_for
+from kit.harness import PATIENCE_S, check, tool, wait_for
 from kit.machine import need_program
 from kit.nodes import one_node
 
@@ -146,7 +146,7 @@ def test_gateway_lets_a_client_that_sends_too_much_read_413(sandbox):
     before = sockets()
     for method, path in (("PUT", "/keys/k"), ("POST", "/changes")) * 4:
         check(gateway.json(method, path, b"1" * (16 << 20), status=413)["code"] == "E_LIMIT", path)
-    wait_for("the sockets to be closed", 10, lambda: sockets() < before + 4)
+    wait_for("the sockets to be closed", lambda: sockets() < before + 4, seconds=10)
 
 
 def test_gateway_allows_the_listed_origins(sandbox):
@@ -195,7 +195,7 @@ def start_with_tls(sandbox):
             warnings.simplefilter("ignore", DeprecationWarning)
             context.minimum_version = context.maximum_version = ssl.TLSVersion[version]
         context.load_cert_chain(*[os.path.join(sandbox.dir, purpose + end) for end in (".pem", ".key")])
-        line = http.client.HTTPSConnection("127.0.0.1", gateway.port, timeout=20, context=context)
+        line = http.client.HTTPSConnection("127.0.0.1", gateway.port, timeout=PATIENCE_S, context=context)
         try:
             line.request("POST", "/changes", body or "1", JSON)
             return line.getresponse().status
@@ -225,9 +225,9 @@ def test_gateway_serves_the_diagnostics_of_the_go_program(sandbox):
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     for path in ("/ca", "/ca/diagnostics"):
         for url in gateway.json("GET", path).values():
-            check(url.startswith(gateway.url + "/") and direct.open(url, timeout=20).status == 200, url)
+            check(url.startswith(gateway.url + "/") and direct.open(url, timeout=PATIENCE_S).status == 200, url)
     check(gateway.json("GET", "/ca/")["changes"] == "changes", "the links of the root stay relative")
-    page = direct.open(urllib.request.Request(gateway.url, headers={"Accept": "text/html"}), timeout=20)
+    page = direct.open(urllib.request.Request(gateway.url, headers={"Accept": "text/html"}), timeout=PATIENCE_S)
     check(page.url == gateway.url + "/" and b"page.js" in page.read(), page.url)
     (node, address), = gateway.json("GET", "/ca/cluster/members").items()
     raft = gateway.json("GET", "/ca/diagnostics/raft")

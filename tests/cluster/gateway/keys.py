@@ -6,9 +6,9 @@ import subprocess
 
 from kit.backups import backup, restore_in_place
 from kit.commands import execute
-from kit.gateway import (EVENTS, PATIENCE_S, Gateway, Tenant, body_of, call, gauge, ids_of, new_token, node_and_gateway,
+from kit.gateway import (EVENTS, Gateway, Tenant, body_of, call, gauge, ids_of, new_token, node_and_gateway,
                          put_keys, read_until, send, token_flags)
-from kit.harness import check, long_only, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, has_long_form, long_only, tool, wait_for, wait_leader
 from kit.nodes import wait_level
 from kit.releases import PREVIOUS, older_node, older_programs
 from kit.retention import trim_with_noise
@@ -20,7 +20,7 @@ class Watch:
     def __init__(self, gateway, query, headers=None, copy=None):
         self.copy, self.id, self.cursor, self.resets, self.changes = dict(copy or {}), 0, "", [], []
         self.is_stale = False
-        self.first = wait_for("the first event", PATIENCE_S, lambda: self.connect(gateway, query, headers))
+        self.first = wait_for("the first event", lambda: self.connect(gateway, query, headers))
 
     def connect(self, gateway, query, headers):
         """A watch that cannot begin for the moment ends without an event."""
@@ -102,6 +102,7 @@ def test_gateway_watch_sends_the_state_and_resumes_with_the_difference(sandbox):
     check("cluster" in call(gateway, "GET", "/watch?cursor=" + foreign, status=410)["error"], "another cluster")
 
 
+@has_long_form
 def test_gateway_watch_is_never_synced_inside_a_put(sandbox):
     _, gateway = node_and_gateway(sandbox)
     ends = {put_keys(gateway, {"sum/a": 0, "sum/b": 0})}
@@ -175,7 +176,7 @@ def test_gateway_filters_changes_by_key(sandbox):
     for line in (poll, stream):
         line.settimeout(PATIENCE_S)
     read_until(stream, "data: {}\n\n")
-    wait_for("both consumers", PATIENCE_S, lambda: gauge(gateway, "streams") == 2)
+    wait_for("both consumers", lambda: gauge(gateway, "streams") == 2)
     put_keys(gateway, {"b": 5, "a/": 6, "a/10": 7})
     last = put_keys(gateway, {"a/1": 8})
     check(ids_of(body_of(poll)) == [last], "the long poll")
@@ -216,7 +217,7 @@ def test_gateway_reads_the_past_and_writes_with_ttl_and_prefix_condition(sandbox
     call(gateway, "PUT", "/keys/up/stays?ttl=2d", "1")
     call(gateway, "PUT", "/keys/up/1?ttl=1", "1")
     last = call(gateway, "POST", "/changes?ttl=1s", '{"changes":[{"key":"up/2","data":1},{"key":"x","delete":true}]}')
-    wait_for("the expiry", PATIENCE_S, lambda: watch.sync(last["lastId"]) == {"up/stays": 1})
+    wait_for("the expiry", lambda: watch.sync(last["lastId"]) == {"up/stays": 1})
     check(call(gateway, "GET", "/history/up/stays")["changes"][0]["headers"] == {"changeagent-ttl": "172800"}, "2d")
     trim_with_noise(node, watch.id)
     gone = call(gateway, "GET", "/keys/f/a?at=%d" % one, status=410)

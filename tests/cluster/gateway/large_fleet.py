@@ -63,7 +63,7 @@ def test_views_of_a_large_fleet_are_bounded_and_say_so(sandbox: Sandbox) -> None
     check("ageMs" in kept and (kept["puts"][0]["lastId"] == second or not kept["complete"]), kept)
     check(call(gateway, "GET", "/rollout?change=%d" % second)["behind"] == count, "the route of one rollout")
 
-    wait_for("the warning about retention", 30, lambda: any(
+    wait_for("the warning about retention", lambda: any(
         finding["kind"] == "reports_unlimited" for finding in call(gateway, "GET", "/overview")["findings"]))
     scrape_until(gateway, "the setting", lambda found: found.all("retention_min_age_seconds") == [0])
     lines = run_on_terminal(sandbox, node, "machines")

@@ -29,7 +29,7 @@ def test_gateway_keeps_quiet_consumers_across_a_trim(sandbox):
     trim_with_noise(node, write(node, {"tags": ["noise"]}))
     wanted = [write(node, OWN)]
     for stream, poll, start, who in zip(streams, polls, starts, (admin, shop)):
-        wait_for("the change", 10, lambda: stream.ids == wanted)
+        wait_for("the change", lambda: stream.ids == wanted)
         with poll:
             check(ids_of(body_of(poll)) == wanted, "a long poll")
         resumed = ids_until_live(gateway, "/changes?tag=shop/*", dict(who, **{"Last-Event-ID": start}))
@@ -63,8 +63,8 @@ def test_gateway_goes_on_after_a_restore(sandbox):
         with poll:
             check(body_of(poll)["code"] in ("E_HISTORY", "E_AHEAD"), "a long poll")
     written = gateway.json("POST", "/changes", '{"tags":["shop/eu"]}', dict(admin, **{"Idempotency-Key": "k"}))["_id"]
-    wait_for("the changes of the restored log", 10, lambda: fresh.ids == [kept, written])
-    wait_for("the status page", 10, lambda: ids_of(gateway.json("GET", "/status", None, admin)) == [written, kept])
+    wait_for("the changes of the restored log", lambda: fresh.ids == [kept, written])
+    wait_for("the status page", lambda: ids_of(gateway.json("GET", "/status", None, admin)) == [written, kept])
 
 
 def test_gateway_notices_a_restore_while_it_reads_from_a_cursor_without_a_hash(sandbox):

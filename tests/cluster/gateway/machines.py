@@ -9,7 +9,7 @@ from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.consumers import report, report_many
 from kit.files import read_text, write_file, write_files
 from kit.gateway import Gateway, body_of, call, new_token, node_and_gateway, open_release, send, token_flags
-from kit.harness import check, wait_for, wait_leader
+from kit.harness import check, has_long_form, wait_for, wait_leader
 from kit.machine import isolate
 from kit.metrics import Metrics, Prometheus, scrape_until
 from kit.nodes import Paused, wait_level
@@ -25,7 +25,7 @@ def states(gateway, query="", token=None):
 
 
 def wait_states(gateway, wanted):
-    wait_for("the states %r" % wanted, 90, lambda: states(gateway) == wanted, every=0.5)
+    wait_for("the states %r" % wanted, lambda: states(gateway) == wanted, every=0.5, seconds=90)
 
 
 def run(nodes, *words):
@@ -132,13 +132,14 @@ def test_gateway_filters_machines_and_shows_a_token_only_its_own(sandbox):
 def test_gateway_does_not_blame_the_machines_of_an_older_node(sandbox):
     nodes = sandbox.cluster(1, start=False).nodes
     start_with(older_programs(PREVIOUS), nodes)
-    write(wait_leader(nodes, 60), {"data": "x"})
+    write(wait_leader(nodes), {"data": "x"})
     gateway = Gateway(sandbox, nodes)
     scrape_until(gateway, "a complete scrape", lambda found: found.one("scrape_complete"))
     kinds = [finding["kind"] for finding in call(gateway, "GET", "/overview")["findings"]]
     check("machines_unknown" not in kinds and states(gateway) == {}, kinds)
 
 
+@has_long_form
 def test_machine_metrics_have_no_series_for_a_host(sandbox):
     node, gateway = node_and_gateway(sandbox)
     count = sandbox.times(200, 9000)
@@ -177,7 +178,7 @@ def test_gateway_shows_delivery_after_the_log_was_trimmed(sandbox):
     check(get("/puts?prefix=web/")["firstId"] > last and get("/history?prefix=web/")["atEnd"], "the history")
     check(get("/value?key=web/app.conf")["_id"] == last and get("/tree?prefix=web/"), "the keys")
     check(get("/rollouts")["complete"], "the rollouts")
-    wait_for("a healthy verdict", 30, lambda: get("/overview")["verdict"]["level"] == "ok")
+    wait_for("a healthy verdict", lambda: get("/overview")["verdict"]["level"] == "ok")
     scrape_until(gateway, "the machines", lambda found: found.all("machines", state="ok") == [2])
 
     _, release = open_release(sandbox, node, gateway, "web/", {"app.conf": b"newer"}, "--expect", "9")

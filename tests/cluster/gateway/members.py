@@ -4,18 +4,19 @@ import socket
 
 from kit.commands import command
 from kit.gateway import Gateway, Tenant, wait_nodes
-from kit.harness import check, status, wait_for, wait_leader
+from kit.harness import check, has_long_form, status, wait_for, wait_leader
 from kit.members import make_node, row_of
 from kit.nodes import cluster_and_leader
 
 
+@has_long_form
 def test_gateway_follows_members_that_come_and_go(sandbox):
     cluster, first = cluster_and_leader(sandbox, 1)
     gateway = Gateway(sandbox, [first])
     wait_nodes(gateway, "one member", lambda nodes: list(nodes) == ["n1"])
     remote = make_node(cluster, "remote", first, {"node": {"role": "replica"}})
     remote.start()
-    wait_for("the replica", 60, lambda: row_of(first, remote).get("state") == "replica", every=0.05)
+    wait_for("the replica", lambda: row_of(first, remote).get("state") == "replica", every=0.05)
 
     def change(*words):
         command(first, "member", *words)
@@ -28,7 +29,7 @@ def test_gateway_follows_members_that_come_and_go(sandbox):
         wait_nodes(gateway, "only the replica", lambda nodes: not nodes["n1"]["up"] and nodes["remote"]["replied"])
         check(gateway.ask("GET", "/ready")[0] == 503, "/ready is about the endpoints, which serve the requests")
         first.start()
-        wait_leader([first], 60)
+        wait_leader([first])
     remote.kill()
     change("set", "remote", "api=" + first.places()["api"].replace("127.0.0.1", "localhost"))
     nodes = wait_nodes(gateway, "the new address", lambda nodes: "localhost" in nodes["remote"]["endpoint"])
@@ -39,7 +40,7 @@ def test_gateway_follows_members_that_come_and_go(sandbox):
 
 def test_gateway_without_a_key_leaves_encrypted_ports_alone(sandbox):
     tenant = Tenant(sandbox)
-    node = wait_leader([tenant.node], 60)
+    node = wait_leader([tenant.node])
     with socket.create_server(("127.0.0.1", 0)) as port:
         address = "tcp://127.0.0.1:%d" % port.getsockname()[1]
         command(node, "member", "set", status(node)["node"], "api=" + address)

@@ -10,7 +10,7 @@ from kit.commands import execute, make_certificate
 from kit.consumers import report, report_many
 from kit.files import read_text
 from kit.gateway import Gateway, Tenant
-from kit.harness import ROOT, check, tool, wait_for, wait_leader
+from kit.harness import ROOT, check, has_long_form, tool, wait_for, wait_leader
 from kit.machine import need_program
 from kit.metrics import ALERTS, scrape_until
 from kit.nodes import one_node
@@ -87,7 +87,7 @@ def test_monitoring_has_every_metric_that_rules_and_dashboard_use(sandbox):
     report(node, "search", position=2)
     validator = Validator()
     set_validator(node, "prices.v2", url=validator.url, tag="coke/*")
-    wait_for("a rejection", 60, lambda: "E_REJECTED" in price(node, -1)[2])
+    wait_for("a rejection", lambda: "E_REJECTED" in price(node, -1)[2])
     validator.status = 500
     price(node, 1, "coke/prices", "--timeout", "300")
     metrics = scrape_until(gateway, "a failure of the validator",
@@ -120,7 +120,7 @@ def test_monitoring_shows_when_certificates_expire(sandbox):
         text = execute("curl", "-sS", "--noproxy", "*", "--cacert", pem, gateway.url + "/metrics", code=0).stdout
         found = re.search(r"^changeagent_%s_expiry_timestamp_seconds\S* (\d+)$" % name, text, re.M)
         return found and round((int(found.group(1)) - began) / DAY)
-    check(wait_for("the certificate of the node", 60, lambda: days_left("certificate"), every=0.1) > 300, "of the node")
+    check(wait_for("the certificate of the node", lambda: days_left("certificate"), every=0.1) > 300, "of the node")
     check(days_left("gateway_tls") == 2 and days_left("gateway_certificate") == 3, "of the gateway")
     tenant.run("authority", "sign", "ca", "client", "web", "--for", "30d")
     check(days_left("gateway_certificate") == 30, "after a renewal")
@@ -154,6 +154,7 @@ def test_monitoring_counts_the_largest_number_of_validators(sandbox):
         check(done.stdout.count('.asked"') == 64, "%s: %s" % (programs, done.stderr))
 
 
+@has_long_form
 def test_monitoring_has_few_series_for_many_consumers(sandbox):
     node, count = one_node(sandbox), sandbox.times(200, 10000)
     write(node, {"key": "a/1", "data": "x"})
@@ -166,7 +167,7 @@ def test_monitoring_has_few_series_for_many_consumers(sandbox):
 def test_monitoring_omits_what_an_older_node_lacks(sandbox):
     cluster = sandbox.cluster(1, start=False)
     start_with(older_programs(PREVIOUS), cluster.nodes)
-    write(wait_leader(cluster.nodes, 60), {"data": "x"})
+    write(wait_leader(cluster.nodes), {"data": "x"})
     metrics = scrape_until(Gateway(sandbox, cluster.nodes), "the node", lambda found: found.one("scrape_complete"))
     check(metrics.one("changes_total") == metrics.one("member_up") == 1, "what it has")
     for name in ("disk_free_bytes", "log_bytes", "write_duration_seconds_count"):

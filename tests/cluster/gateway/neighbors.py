@@ -56,18 +56,18 @@ class Neighbors(contextlib.ExitStack):
         def ask():
             reply = self.gateway.ask(method, path, body, {**JSON, **self.coke, **(headers or {})}, seconds=5)
             return reply[0] == 429 and reply
-        _, fields, text = wait_for("429 because of %s" % name, 10, ask)
+        _, fields, text = wait_for("429 because of %s" % name, ask)
         check(fields["Retry-After"] == "1" and b" %s=N" % name.encode() in text, "%s %s" % (fields, text))
 
     def limit_coke(self, changes_s):
         check(set_rule(self.node.places()["api"], "coke/*", changes_s=changes_s)["verb"] == "put_done", "the rule")
-        wait_for("the rule", 10, lambda: rules_of(self.node))
+        wait_for("the rule", lambda: rules_of(self.node))
 
     def stall_validator_of_coke(self):
         validator = Validator()
         self.callback(validator.close)
         set_validator(self.node, url=validator.url, tag="coke/*", timeout_ms=3000)
-        wait_for("the validator", 10, lambda: self.gateway.write({"tags": ["coke/a"], "data": {"eur": 1}}, **self.coke)
+        wait_for("the validator", lambda: self.gateway.write({"tags": ["coke/a"], "data": {"eur": 1}}, **self.coke)
                  and validator.asked)
         validator.gate.clear()
         validator.asked = 0
@@ -79,7 +79,7 @@ def test_gateway_token_over_its_quota_delays_no_other(sandbox):
         both.limit_coke(1)
         both.gateway.write({"changes": [{"tags": ["coke/a"]}] * 8}, **both.coke)
         waiting = both.begin_write_of_coke()
-        wait_for("a write over the quota", 10, lambda: over_quota(both.node) > 0)
+        wait_for("a write over the quota", lambda: over_quota(both.node) > 0)
         both.check_pepsi_overtakes(waiting)
 
 
@@ -99,7 +99,7 @@ def test_gateway_token_with_a_slow_validator_delays_no_other(sandbox):
     with Neighbors(sandbox, "--client-writes", "5", limit="writes_in_flight=2") as both:
         validator = both.stall_validator_of_coke()
         waiting = [both.begin_write_of_coke() for _ in range(5)]
-        wait_for("the requests to the validator", 10, lambda: validator.asked >= 2)
+        wait_for("the requests to the validator", lambda: validator.asked >= 2)
         both.check_limited("writes", "POST", "/changes", "not JSON")
         both.check_pepsi_overtakes(*waiting)
         must_stay(0.2, lambda: validator.asked == 2, "more than two writes are in flight")
@@ -113,7 +113,7 @@ def test_gateway_token_cannot_use_up_the_limits_of_the_gateways_key(sandbox):
     with Neighbors(sandbox, *tenant.flags, "--client-writes-in-flight", "2", tenant=tenant) as both:
         validator = both.stall_validator_of_coke()
         waiting = [both.begin_write_of_coke() for _ in range(10)]
-        wait_for("the requests to the validator", 10, lambda: validator.asked >= 2)
+        wait_for("the requests to the validator", lambda: validator.asked >= 2)
         both.check_pepsi_overtakes(*waiting)
         validator.gate.set()
         check(all("_id" in body_of(line) for line in waiting), "the writes of coke are done in the end")
@@ -152,7 +152,7 @@ def test_gateway_limits_streams_and_long_polls_until_the_token_file_raises_them(
         check(len(rejected) == 1 and "long_polls=N" in body_of(rejected[0])["error"], "the second long poll")
         both.stream(both.pepsi)
         token_flags(sandbox, both.lines[0] + " streams=2", both.lines[1])
-        wait_for("the new limit", 10, lambda: "tokens_read" in both.gateway.said())
+        wait_for("the new limit", lambda: "tokens_read" in both.gateway.said())
         both.stream(both.coke)
         both.check_limited("streams", "GET", "/changes", None, EVENTS)
         read_until(first, '"_id":%d' % both.gateway.write({"tags": ["coke/a"]}, **both.coke)["_id"])
@@ -166,7 +166,7 @@ def test_gateway_limits_the_bodies_that_a_token_is_uploading(sandbox):
         both.check_limited("body_bytes", "PUT", path, [body])  # chunked
         both.check_pepsi_overtakes(slow)
         slow.close()
-        wait_for("room for a body", 10, lambda: both.gateway.ask("PUT", path, body, both.coke)[0] == 200)
+        wait_for("room for a body", lambda: both.gateway.ask("PUT", path, body, both.coke)[0] == 200)
 
 
 def test_gateway_token_with_slow_reads_leaves_threads_to_others(sandbox):
@@ -201,7 +201,7 @@ def test_gateway_keeps_the_idempotency_keys_of_tokens_apart(sandbox):
         key, change = {"Idempotency-Key": "k"}, {"tags": ["pepsi/a"]}
         validator = both.stall_validator_of_coke()
         waiting = both.begin_write_of_coke(headers="Idempotency-Key: k\r\n")
-        wait_for("the request to the validator", 10, lambda: validator.asked)
+        wait_for("the request to the validator", lambda: validator.asked)
         written = both.gateway.write(change, **both.pepsi, **key)["_id"]
         validator.gate.set()
         check(body_of(waiting)["_id"] == written + 1, "coke has a write of its own")

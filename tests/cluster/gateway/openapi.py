@@ -6,7 +6,7 @@ import urllib.parse
 from kit.checkpoints import begin_record, end_record
 from kit.commands import execute
 from kit.consumers import report
-from kit.gateway import PATIENCE_S, Gateway, new_token, node_and_gateway, open_release, send, token_flags
+from kit.gateway import Gateway, new_token, node_and_gateway, open_release, send, token_flags
 from kit.harness import TESTS, check, put_map, status, wait_for
 from kit.node_library import need_node_tools
 from kit.retention import trim_with_noise
@@ -44,7 +44,7 @@ class Client:
         def attempt():
             reply = self.gateway.ask(method.upper(), path + "?" + urllib.parse.urlencode(query, True), body, headers)
             return reply[0] not in (503, 504) and reply
-        got, reply_headers, text = wait_for("a reply to " + path, PATIENCE_S, attempt)
+        got, reply_headers, text = wait_for("a reply to " + path, attempt)
         check(got == expected, "%s: %d %s" % (name, got, text[:300]))
         content = operation["responses"].get(str(got), operation["responses"]["default"]).get("content", ["*/*"])
         check("*/*" in content or reply_headers.get_content_type() in content, "the type of " + name)
@@ -92,7 +92,7 @@ def test_gateway_replies_match_its_openapi_description(sandbox):
     report(node, "edge.release", prefix=".release/a//plan", position=1)
     check(client.call("release", prefix="a/")["machines"], "no machines")
     client.call("release_diff", prefix="a/", release=release)
-    wait_for("the release in the overview", PATIENCE_S, lambda: client.call("overview").get("unfinished"))
+    wait_for("the release in the overview", lambda: client.call("overview").get("unfinished"))
     client.call("release_abort", prefix="a/", release=release)
     client.call("release", prefix="a/", release=release)
     check(client.call("releases", prefix="a/")["releases"], "no releases")
@@ -114,7 +114,7 @@ def test_gateway_replies_match_its_openapi_description(sandbox):
         if name not in client.succeeded and "{file}" not in path:
             reply = client.call(name)
             check(not isinstance(reply, bytes) or not reply.startswith(b"{"), "%s needs a schema" % name)
-    wait_for("the holder", PATIENCE_S, lambda: client.call("overview")["retention"]["holders"])
+    wait_for("the holder", lambda: client.call("overview")["retention"]["holders"])
 
     recorded = json.dumps({"description": client.description, "bodies": client.bodies})
     execute("node", os.path.join(TESTS, "gateway", "openapi.mjs"), input=recorded, code=0)

@@ -9,7 +9,7 @@ from kit.commands import CHANGEAGENT, endpoints_of, execute, run_cli
 from kit.consumers import report
 from kit.files import write_files
 from kit.gateway import Gateway, call, new_token, node_and_gateway, open_release, put_keys, token_flags
-from kit.harness import check, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, wait_for, wait_leader
 from kit.nodes import wait_level
 from kit.retention import trim_with_noise
 
@@ -37,7 +37,7 @@ def failed_releases(gateway):
 def test_lost_publishers_are_reported_until_their_work_has_ended(sandbox):
     node, = sandbox.cluster(1, start=False).nodes
     start_with_clock(node, 0)
-    gateway = Gateway(sandbox, [wait_level(wait_leader([node], 60))])
+    gateway = Gateway(sandbox, [wait_level(wait_leader([node]))])
     publisher, release = open_release(sandbox, node, gateway, "web/", {str(name): bytes(600000) for name in range(3)})
     publisher.kill()
     marker = {"base": 1, "tree": "x"}
@@ -47,22 +47,22 @@ def test_lost_publishers_are_reported_until_their_work_has_ended(sandbox):
     report(node, "edge", prefix="zone/", position=head)
     report(node, "edge.release", prefix=".release/web//plan", position=1, failure="unhealthy", failed_at=head)
     publishes = [("web/", "release"), ("apps/geo/", "large"), ("zone/", "large")]
-    wait_for("three publishes", 30, lambda: lost_publishers(gateway) == dict.fromkeys(publishes, False))
+    wait_for("three publishes", lambda: lost_publishers(gateway) == dict.fromkeys(publishes, False))
     check(problems(node) == {}, "too early: %r" % problems(node))
     check(b'changeagent_consumers{group="edge"} 1\n' in gateway.ask("GET", "/metrics")[2], "a machine counts twice")
 
     set_clock(node, 900)
     put_keys(gateway, {"unrelated": 1})
     gateway = Gateway(sandbox, [node], name="later")  # the first one would notice the jump only after a minute
-    wait_for("three lost publishers", 30, lambda: lost_publishers(gateway) == dict.fromkeys(publishes, True))
+    wait_for("three lost publishers", lambda: lost_publishers(gateway) == dict.fromkeys(publishes, True))
     check(problems(node) == {"web/": "warn", "apps/geo/": "bad", "zone/": "bad"}, "%r" % problems(node))
     check(call(gateway, "GET", "/release?prefix=web/")["publisherLost"], "the view of the release")
-    wait_for("the overview", 30,
+    wait_for("the overview",
              lambda: [row["publisherLost"] for row in call(gateway, "GET", "/overview")["unfinished"]] == [True] * 3)
 
     call(gateway, "POST", "/release/abort?prefix=web/&release=" + release)
     put_keys(gateway, {"apps/geo//incomplete": None, "zone//incomplete": None})
-    wait_for("no publishes", 30, lambda: lost_publishers(gateway) == {})
+    wait_for("no publishes", lambda: lost_publishers(gateway) == {})
     check(problems(node) == {}, "afterwards: %r" % problems(node))
 
 
@@ -99,7 +99,7 @@ def test_gateway_shows_and_aborts_a_release_within_the_permissions_of_a_token(sa
     check(call(gateway, "GET", "/release?prefix=web/")["state"] == "calling", "a rejected request has aborted it")
     for _ in range(2):
         call(guarded, "POST", abort, None, owner)
-    check(publisher.wait(60) == 1, "the exit code of the publisher")
+    check(publisher.wait(PATIENCE_S) == 1, "the exit code of the publisher")
     check("token owner" in call(gateway, "GET", "/release?prefix=web/")["reason"], "the reason")
     check(not call(gateway, "GET", "/keys?prefix=.release/web//body/&linearizable=1")["changes"], "the body remains")
     after = call(guarded, "GET", diff, None, reader)
@@ -111,7 +111,7 @@ def test_gateway_shows_and_aborts_a_release_within_the_permissions_of_a_token(sa
 def test_a_release_that_waits_for_an_approval_is_not_abandoned(sandbox):
     node, = sandbox.cluster(1, start=False).nodes
     start_with_clock(node, 0)
-    gateway = Gateway(sandbox, [wait_level(wait_leader([node], 60), 9)])
+    gateway = Gateway(sandbox, [wait_level(wait_leader([node]), 9)])
     put_keys(gateway, {"web/a": 1})
     sandbox.run([CHANGEAGENT, "sync", "web/", "live", "--consumer", "edge.1", "--health", "true", "--health-interval",
                  "1s", "--endpoints", endpoints_of([node])], cwd=sandbox.dir, stderr=os.path.join(sandbox.dir, "sync"))
@@ -121,7 +121,7 @@ def test_a_release_that_waits_for_an_approval_is_not_abandoned(sandbox):
     set_clock(node, 900)
     put_keys(gateway, {"unrelated": 1})
     gateway = Gateway(sandbox, [node], name="later")
-    rows = wait_for("the overview", 30, lambda: call(gateway, "GET", "/overview").get("unfinished"))
+    rows = wait_for("the overview", lambda: call(gateway, "GET", "/overview").get("unfinished"))
     check([(row["message"], row["awaitsApproval"], row["passed"], row["publisherLost"], row["idleS"] > 800)
            for row in rows] == [("two", True, False, False, True)], rows)
     check(lost_publishers(gateway) == {("web/", "release"): False}, lost_publishers(gateway))
@@ -141,7 +141,7 @@ def test_gateway_shows_machines_that_are_unaffected_have_left_or_are_back(sandbo
         "--stages", "100%,approve", "--bake", "0s", "--expect", "3")
 
     def wait_machines(field, **wanted):
-        wait_for("%r" % wanted, 30, lambda: wanted == {
+        wait_for("%r" % wanted, lambda: wanted == {
             row["name"]: row.get(field) for row in call(gateway, "GET", "/release?prefix=web/")["machines"]
             if row["name"] in wanted})
     wait_machines("state", stays="passed", leaves="passed", other="unaffected")
@@ -158,7 +158,7 @@ def test_gateway_lists_failed_releases_until_they_are_superseded(sandbox):
     for prefix, message in ("web/", "first"), ("db/", "second"), ("web/", "third"):
         run(node, "publish", source, prefix, "--stages", "1", "--wait", "1s", "--message", message, code=3)
     both = [("web/", "third"), ("db/", "second")]
-    wait_for("two failures", 30, lambda: failed_releases(gateway) == both)
+    wait_for("two failures", lambda: failed_releases(gateway) == both)
     page = call(gateway, "GET", "/releases?prefix=web/&limit=1")
     rest = call(gateway, "GET", "/releases?prefix=web/&before=%d" % page["next"])
     new, old = page["releases"] + rest["releases"]
@@ -166,18 +166,18 @@ def test_gateway_lists_failed_releases_until_they_are_superseded(sandbox):
     check(call(gateway, "GET", "/release?prefix=web/&release=" + old["id"]) == old and "too few" in old["reason"], old)
 
     put_keys(gateway, {"db/a": None})
-    wait_for("one failure", 30, lambda: failed_releases(gateway) == both[:1])
+    wait_for("one failure", lambda: failed_releases(gateway) == both[:1])
     trim_with_noise(node, write(node, {"data": "later"}))
     page = call(gateway, "GET", "/releases?prefix=web/")
     check([row["id"] for row in page["releases"]] == [new["id"]] and page["trimmed"], page)
     call(gateway, "GET", "/release/diff?prefix=web/&release=" + new["id"], status=409)
     gateway = Gateway(sandbox, [node], name="later")
-    wait_for("the failure after the trim", 30, lambda: failed_releases(gateway) == both[:1])
+    wait_for("the failure after the trim", lambda: failed_releases(gateway) == both[:1])
 
     publisher, release = open_release(sandbox, node, gateway, "web/", {"a": b"newer"})
-    wait_for("no failure", 30, lambda: failed_releases(gateway) == [])
+    wait_for("no failure", lambda: failed_releases(gateway) == [])
     call(gateway, "POST", "/release/abort?prefix=web/&release=" + release)
-    wait_for("no open release", 30, lambda: call(gateway, "GET", "/overview")["unfinished"] == [])
+    wait_for("no open release", lambda: call(gateway, "GET", "/overview")["unfinished"] == [])
     check(failed_releases(gateway) == [], "an abort on request is no failure")
 
 
@@ -203,7 +203,7 @@ def test_gateway_rollback_aborts_an_open_release_if_the_token_may(sandbox):
     points = [put_keys(gateway, {"web/a": value}) for value in range(3)]
     publisher, _ = open_release(sandbox, node, gateway, "web/", {"a": b"new"})
     publisher.kill()  # it would abort the release itself when the prefix changes
-    publisher.wait(60)
+    publisher.wait(PATIENCE_S)
     for token, point, state in (editor, points[0], "calling"), (owner, points[1], "aborted"):
         path = "/rollback?prefix=web/&to=%d" % point
         preview = call(guarded, "GET", path, None, token)

@@ -11,7 +11,7 @@ from kit.commands import CHANGEAGENT, execute
 from kit.consumers import report as report_directly, report_many
 from kit.files import write_file
 from kit.gateway import JSON, Gateway, Tenant, call, new_token, node_and_gateway, put_keys, token_flags
-from kit.harness import Sandbox, Skipped, check, tool, wait_for
+from kit.harness import PATIENCE_S, Sandbox, Skipped, check, tool, wait_for
 from kit.manual import blocks
 from kit.nodes import counter, wait_level
 from kit.shell import same
@@ -48,12 +48,12 @@ def test_gateway_watcher_of_the_manual_takes_part_in_a_rollout(sandbox: Sandbox)
     shell = subprocess.Popen(["sh", "-c", script], cwd=sandbox.dir, stdout=subprocess.DEVNULL, start_new_session=True,
                              env=dict(os.environ, url=gateway.url, token=token["Authorization"].split()[1]))
     try:
-        wait_for("the first report", 30, lambda: consumers(gateway, token))
+        wait_for("the first report", lambda: consumers(gateway, token))
         check("1 of 1" in publish("on", 0), "the first rollout")
         check("the flag is wrong" in publish("wrong", 1), "the reason of the failure")
         check("1 of 1" in publish("off", 0), "the correction")
         os.killpg(shell.pid, signal.SIGTERM)
-        shell.wait(30)
+        shell.wait(PATIENCE_S)
         same(consumers(gateway, token), [])
     finally:
         if shell.poll() is None:
@@ -101,7 +101,7 @@ def test_gateway_stores_only_the_reports_that_a_token_permits(sandbox: Sandbox) 
         call(gateway, "DELETE", "/consumers/web.1", None, web)
     report("web.2")
     same(consumers(gateway, admin), [("web", "behind"), ("web.2", "has")])
-    wait_for("the limit of the rate", 30, lambda: gateway.ask("DELETE", "/consumers/slow", None, slow)[0] == 429)
+    wait_for("the limit of the rate", lambda: gateway.ask("DELETE", "/consumers/slow", None, slow)[0] == 429)
 
 
 def test_gateway_does_not_list_a_large_fleet_for_each_new_name(sandbox: Sandbox) -> None:
@@ -138,7 +138,7 @@ def test_gateway_lets_the_name_of_a_silent_watcher_expire(sandbox: Sandbox) -> N
     row = call(gateway, "GET", "/consumers")["consumers"][0]
     same((row["flags"], row["detail"]), (4, "down"))
     call(gateway, "PUT", path + "&expire=3")
-    wait_for("the name to expire", 60, lambda: not consumers(gateway, {}))
+    wait_for("the name to expire", lambda: not consumers(gateway, {}))
 
 
 def test_gateway_lists_puts_and_their_rollouts(sandbox: Sandbox) -> None:
@@ -176,7 +176,7 @@ def test_gateway_with_credentials_names_writers_and_counts_rejected_reports(sand
     wait_level(tenant.node, 7)
     gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
     written = call(gateway, "PUT", "/keys/app/a", "1")
-    wait_for("the name", 30, lambda: call(gateway, "GET", "/puts?prefix=app/")["puts"][0]["writerName"] == "web")
+    wait_for("the name", lambda: call(gateway, "GET", "/puts?prefix=app/")["puts"][0]["writerName"] == "web")
     for name, status in (("web.1", 200), ("web.2", 413)):
         call(gateway, "PUT", "/consumers/%s?prefix=app/&cursor=%s" % (name, written["cursor"]), status=status)
     page = call(gateway, "GET", "/rollout?prefix=app/&change=%d" % written["lastId"])
@@ -195,7 +195,7 @@ def test_gateway_shows_private_values_only_on_request(sandbox: Sandbox) -> None:
     public = put("app/env", "old")
     put("app/env", "hunter2", headers=mark)
     secret = put("app/tls", "-----BEGIN EC PRIVATE KEY-----\nhunter3\n-----END EC PRIVATE KEY-----\n")
-    wait_for("the status", 30, lambda: len(call(gateway, "GET", "/status")["changes"]) == 3)
+    wait_for("the status", lambda: len(call(gateway, "GET", "/status")["changes"]) == 3)
     diffs = ["/diff?prefix=app/&from=%d&to=%d" % points for points in ((public, secret), (secret, public))]
     for path in (*diffs, "/rollback?prefix=app/&to=%d" % public, "/status", "/search?text=app", "/tree?prefix=app/",
                  "/history?prefix=app/", "/puts?prefix=app/"):
@@ -223,10 +223,10 @@ def test_gateway_takes_a_large_post_through_the_nginx_of_the_manual(sandbox: San
     location, = blocks("docs/gateway.md", "nginx")
     write_file(os.path.join(sandbox.dir, "nginx.conf"), NGINX % (port, location.replace("7680", str(gateway.port))))
     sandbox.run([nginx, "-p", sandbox.dir, "-c", "nginx.conf", "-e", "nginx.txt"], cwd=sandbox.dir)
-    wait_for("nginx", 30, lambda: os.path.exists(os.path.join(sandbox.dir, "nginx.pid")))
+    wait_for("nginx", lambda: os.path.exists(os.path.join(sandbox.dir, "nginx.pid")))
     for size in (2_000_000, 6 << 20):
         body = json.dumps({"changes": [{"data": "x" * 400_000}] * 4}).ljust(size)
-        line = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
+        line = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
         line.request("POST", "/ca/changes", body, JSON)
         same(line.getresponse().status, 200)
         line.close()

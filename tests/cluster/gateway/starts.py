@@ -5,7 +5,7 @@ import time
 from kit.changes import write
 from kit.gateway import (EVENTS, Stream, body_of, ids_of, ids_until_live, last_event_id, node_and_gateway, read_until,
                          send, wait_consumers)
-from kit.harness import check, wait_for
+from kit.harness import PATIENCE_S, check, wait_for
 from kit.retention import trim_with_noise
 
 
@@ -32,7 +32,7 @@ def test_gateway_keeps_to_a_time_in_the_future(sandbox):
     with send(gateway, path + "&block=1") as line:
         wait_consumers(gateway, 3)
         write(node, {"data": "too early"})
-        wait_for("the change", 10, lambda: every.ids)
+        wait_for("the change", lambda: every.ids)
         check('"changes":[]' in read_until(line, "firstId") and not early.ids, "a change before since-time")
 
 
@@ -69,11 +69,11 @@ def test_gateway_lets_a_browser_resume_after_a_restart(sandbox):
     with send(gateway, "/changes", EVENTS) as line:
         start = last_event_id(read_until(line, "event: live").partition("event: live")[0])
     gateway.process.send_signal(signal.SIGTERM)
-    wait_for("the gateway to stop", 10, lambda: gateway.ask("GET", "/ready")[0] == 503, every=0.002)
+    wait_for("the gateway to stop", lambda: gateway.ask("GET", "/ready")[0] == 503, every=0.002)
     code, _, text = gateway.ask("GET", "/changes", None, EVENTS)
     check(code == 200 and text.startswith(b"retry: "), "a browser gives up after %d %s" % (code, text))
     missed = write(node, {"data": "while the gateway is away"})
-    gateway.process.wait(15)
+    gateway.process.wait(PATIENCE_S)
     gateway.start()
     check(ids_until_live(gateway, "/changes", last_event_id(text.decode())) == [missed], "after %s" % text)
     check(ids_until_live(gateway, "/changes", start) == [missed], "a stream that was cut before `live`")

@@ -25,16 +25,16 @@ def test_gateway_of_a_tenant_delivers_changes_whose_ids_have_gaps(sandbox):
     tenant, gateway = start(sandbox)
     stream = live_stream(gateway)
     wanted = [write(tenant.node, OWN)]
-    wait_for("the first change", 10, lambda: stream.ids == wanted)
+    wait_for("the first change", lambda: stream.ids == wanted)
     with send(gateway, "/changes?since=1&block=20") as line:
         wait_consumers(gateway, 2)
         wanted.append(write(tenant.node, OTHER, OWN))
         page = body_of(line)
     check(ids_of(page) == wanted[1:], "%r" % page)
-    wait_for("the change after a gap", 10, lambda: stream.ids == wanted)
+    wait_for("the change after a gap", lambda: stream.ids == wanted)
     after_gap = stream.last
     wanted += [write(tenant.node, *[OTHER] * gap, OWN) for gap in (0, 1000, 1000, 5)]
-    wait_for("all changes", 10, lambda: stream.ids == wanted)
+    wait_for("all changes", lambda: stream.ids == wanted)
     check(gateway.process.poll() is None, gateway.said())
     check(ids_until_live(gateway, "/changes", {"Last-Event-ID": after_gap}) == wanted[2:], "a resumed stream")
     check(ids_of(gateway.json("GET", "/changes?cursor=" + page["next"])) == wanted[2:], "the cursor of the long poll")
@@ -56,7 +56,7 @@ def test_gateway_of_a_tenant_keeps_quiet_consumers_across_a_trim(sandbox):
         wanted = [write(tenant.node, OWN)]
         page = body_of(line)
     check("changes" in page and ids_of(page) == wanted, "%r" % page)
-    wait_for("the change", 10, lambda: stream.ids or stream.events[1:])
+    wait_for("the change", lambda: stream.ids or stream.events[1:])
     check(stream.ids == wanted and stream.turn == 1, "%r %r" % (stream.ids, stream.events))
 
 
@@ -64,15 +64,15 @@ def test_gateway_follows_the_permissions_of_a_renewed_certificate(sandbox):
     tenant, gateway = start(sandbox)
     shop = live_stream(gateway, "/changes?tag=shop/eu")
     own = write(tenant.node, OWN)
-    wait_for("a change", 10, lambda: shop.ids == [own])
+    wait_for("a change", lambda: shop.ids == [own])
     tenant.sign("shop/*", "bank")
     bank = live_stream(gateway, "/changes?tag=bank&since=%d" % own)
     last = write(tenant.node, OTHER, OWN)
-    wait_for("both changes", 5, lambda: (bank.ids, shop.ids) == ([last - 1], [own, last]))
+    wait_for("both changes", lambda: (bank.ids, shop.ids) == ([last - 1], [own, last]), seconds=5)
     tenant.sign("bank")
     check("E_DENIED" in shop.wait_event("end")[0], "%r" % shop.events)
     later = write(tenant.node, OTHER)
-    wait_for("the stream that is still permitted", 10, lambda: bank.ids == [last - 1, later])
+    wait_for("the stream that is still permitted", lambda: bank.ids == [last - 1, later])
     check(bank.turn == 1, "it was not interrupted")
 
 
@@ -93,9 +93,9 @@ def test_gateway_delivers_although_its_follower_cannot_start(sandbox):
     os.remove(tenant.flags[1])
     stream = live_stream(gateway)
     with send(gateway, "/changes?block=60") as line:
-        wait_for("the failure of the follower", 10, lambda: "follower_restarts" in gateway.said())
+        wait_for("the failure of the follower", lambda: "follower_restarts" in gateway.said())
         wanted = [write(tenant.node, OWN)]
-        wait_for("the change", 5, lambda: stream.ids == wanted)
+        wait_for("the change", lambda: stream.ids == wanted, seconds=5)
         check(ids_of(body_of(line)) == wanted, "the long poll")
 
 

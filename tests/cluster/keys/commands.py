@@ -35,9 +35,9 @@ def test_key_commands_watch_and_filter(sandbox):
     def events():
         with open(path) as file:
             return [json.loads(line) for line in file if line.endswith("\n")]
-    wait_for("the first synced", 60, events)
+    wait_for("the first synced", events)
     shell.put("f/up", "x", "--ttl", "1s")
-    wait_for("the key to expire", 60, lambda: any(row.get("delete") for row in events()))
+    wait_for("the key to expire", lambda: any(row.get("delete") for row in events()))
     same([row.get("headers") for row in events() if "id" in row][0], {"changeagent-ttl": "1"})
 
 

@@ -9,7 +9,7 @@ from typing import Any
 from kit.backups import backup, restore_in_place
 from kit.files import write_files
 from kit.gateway import Gateway, call, send
-from kit.harness import Sandbox, check
+from kit.harness import PATIENCE_S, Sandbox, check
 from kit.node_library import need_library, run_functions
 from kit.nodes import wait_level
 from kit.python_library import changeagent, raised
@@ -97,7 +97,7 @@ def test_a_restore_between_the_diff_and_the_put_is_a_conflict(sandbox: Sandbox) 
     def ask_to_delete() -> None:
         same(shell.ask_on_terminal(["delete", "--prefix", "limits/"], b"y\n", restore.run)[0], 10)
     same(shell.ask_on_terminal(["rollback", "limits/", "--to", "1"], b"y\n", ask_to_delete)[0], 10)
-    said = publish.communicate(timeout=60)[1]
+    said = publish.communicate(timeout=PATIENCE_S)[1]
     check(publish.returncode == 10 and b"was restored" in said, said)
     restore.check_edit_is_kept()
 
@@ -110,7 +110,7 @@ def test_a_lock_does_not_release_the_holder_that_got_its_id_after_a_restore(sand
     lock.stdout.readline()
     restore.run()
     same(shell.put("job", "the next holder", "--ttl", "1h"), 3)
-    lock.communicate(timeout=60)
+    lock.communicate(timeout=PATIENCE_S)
     same((lock.returncode, shell.run("get", "job", "--raw")), (4, "the next holder"))
 
 
@@ -118,7 +118,7 @@ def test_a_consul_write_does_not_rely_on_a_read_from_before_a_restore(sandbox: S
     shell = (restore := Restore(sandbox)).shell
     gateway = Gateway(sandbox, [shell.node])
     with socket.create_server(("127.0.0.1", 0)) as validator:  # it holds the put, and is not in the backup
-        validator.settimeout(60)
+        validator.settimeout(PATIENCE_S)
         url = "http://127.0.0.1:%d/" % validator.getsockname()[1]
         shell.run("validator", "set", "v", "--url", url, "--prefix", "limits/")
         with send(gateway, "/v1/kv/limits/rate?flags=1&cas=3", method="PUT") as line, validator.accept()[0]:

@@ -11,7 +11,7 @@ from kit.commands import execute
 from kit.consumers import NamedWatch, check_states, consumer_rows, report, report_many, try_report
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.disks import verify
-from kit.harness import check, run_tool, tool, wait_for, wait_leader
+from kit.harness import check, has_long_form, run_tool, tool, wait_for, wait_leader
 from kit.keys import Model, expect, request, rows_of_keys, set_settings, trim, try_put
 from kit.members import add_node, words_to_add
 from kit.nodes import feature_level, one_node, wait_level
@@ -63,12 +63,13 @@ def test_a_forgotten_deletion_leaves_a_watcher_behind(sandbox):
     for change in ("a/2", None), ("", b"x"), ("", b"x"):
         model.put(node, [change])
     trim(node)
-    wait_for("the rows of both keys", 60, lambda: rows_of_keys(node) == 2, every=0.1)
+    wait_for("the rows of both keys", lambda: rows_of_keys(node) == 2, every=0.1)
     set_settings(node, deleted_s=1)
-    wait_for("the removal of the deleted key's row", 60, lambda: rows_of_keys(node) == 1, every=0.1)
+    wait_for("the removal of the deleted key's row", lambda: rows_of_keys(node) == 1, every=0.1)
     check_states(node, 5, away="behind")
 
 
+@has_long_form
 def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
     cluster, model, count = sandbox.cluster(1), Model(), 30000 if sandbox.long else 1200
     node = wait_level(wait_leader(cluster.nodes))
@@ -99,7 +100,7 @@ def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
         model.fill_segment(node)
         model.put(node, [("", b"in the second segment")])
         trim(node)
-        wait_for("the deletion of a segment", 60, lambda: len(segments(node)) == 1)
+        wait_for("the deletion of a segment", lambda: len(segments(node)) == 1)
         newcomer = add_node(cluster)
         check(run_tool(node, "member", *words_to_add(newcomer), "--block", "40000")[0] == 0, "it is not added")
         check(consumer_rows(newcomer) == rows, "the rows differ after a snapshot")
@@ -115,7 +116,7 @@ def test_the_limit_of_10000_consumers_ends_when_the_last_server_is_upgraded(sand
     old, new = cluster.nodes[:2]
     start_with(older_programs(LEVEL7), [old])
     start_with(tool.BIN, cluster.nodes[1:])
-    wait_leader(cluster.nodes, 60)
+    wait_leader(cluster.nodes)
     for node in cluster.nodes:
         wait_level(node, 7)
     names = ["edge.%d" % number for number in range(10000)]
@@ -170,8 +171,8 @@ def test_a_follower_finds_its_position_while_processes_of_a_node_differ_in_relea
     def restart(name):
         process = node.processes()[name]
         tool.send_signal(process, signal.SIGKILL)
-        wait_for("a new " + name, 60, lambda: node.processes().get(name, process) != process, every=0.02)
-        wait_leader([node], 60)
+        wait_for("a new " + name, lambda: node.processes().get(name, process) != process, every=0.02)
+        wait_leader([node])
 
     def check_follower(expected):
         code, out, error = run_tool(node, "follow", "--consumer", "billing", "--count", "1", "-o", "ndjson")
@@ -182,7 +183,7 @@ def test_a_follower_finds_its_position_while_processes_of_a_node_differ_in_relea
         node.stop()
         install(older)
         start_with(programs, [node])
-        wait_for("feature level 2", 60, lambda: feature_level(node) == 2, every=0.02)
+        wait_for("feature level 2", lambda: feature_level(node) == 2, every=0.02)
         if name == "api":
             Model().put(node, [(key, b"x") for key in "abcd"])
             report(node, "billing", position=1)
@@ -190,7 +191,7 @@ def test_a_follower_finds_its_position_while_processes_of_a_node_differ_in_relea
         restart(name)
         check_follower(expected)
     restart("consensus")
-    wait_for("feature level 5 or higher", 60,
+    wait_for("feature level 5 or higher",
              lambda: re.search("event=feature_level level=([5-9]|[1-9][0-9])", harness.log_of(node)), every=0.02)
     check_follower(4)
 
@@ -220,6 +221,7 @@ def test_a_certificate_limits_the_number_of_consumers_and_who_sees_them(sandbox)
     check(len(names(edge)) == 130 and len(names(node.operator)) == 132, "%r" % names(edge))
 
 
+@has_long_form
 def test_a_c_watch_reports_states_and_failures_but_not_idle_events(sandbox):
     node, model = one_node(sandbox), Model()
     model.put(node, [("a/1", b"x")])
@@ -240,7 +242,7 @@ def test_a_c_watch_reports_states_and_failures_but_not_idle_events(sandbox):
     watch.run(b"next %d" % fixed, b"ack")
     watch.process.stdin.write(b"next 1000\n")  # the report is sent while the program waits for an event
     watch.process.stdin.flush()
-    wait_for("the report", 60, lambda: consumer_rows(node)[0]["position"] == fixed, every=0.05)
+    wait_for("the report", lambda: consumer_rows(node)[0]["position"] == fixed, every=0.05)
     check("failure" not in consumer_rows(node)[0], "the failure has stayed")
 
 
@@ -250,14 +252,14 @@ def test_positions_move_to_feature_level_5_and_long_names_wait_for_it(sandbox):
     start_with(older_programs(PREVIOUS), [old])
     start_with(tool.BIN, [new])
     wait_leader(cluster.nodes)
-    wait_for("feature level 2", 60, lambda: feature_level(new) == 2)
+    wait_for("feature level 2", lambda: feature_level(new) == 2)
     Model().put(new, [("a", b"1"), ("b", b"2")])
     report(new, "billing", position=1, hold_s=600)
     for name, fields in ("n" * 33, {"position": 1}), ("edge", {"prefix": ""}):
         check(try_report(new, name, **fields)["error"] == "E_UNSUPPORTED", "%s below level 5" % name)
     rows = consumer_rows(new)
     for node in old, new:
-        wait_for("the list", 60, lambda node=node: "billing" in listed(node, "bill*"), every=0.05)
+        wait_for("the list", lambda node=node: "billing" in listed(node, "bill*"), every=0.05)
         check("billing" not in listed(node, "x*"), "the pattern is ignored")
     old.stop()
     old.start()

@@ -15,7 +15,8 @@ from kit.commands import CHANGEAGENT, cli
 from kit.credentials import Client, Node
 from kit.files import directory_in, write_file
 from kit.gateway import Gateway, new_token, token_flags
-from kit.harness import ask, ask_until, check, put_map, run_tool, status, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, ask, ask_until, check, has_long_form, put_map, run_tool, status, tool, wait_for,
+                         wait_leader)
 from kit.manual import blocks
 from kit.nodes import leader_and_others, now_at, wait_level
 from kit.releases import PREVIOUS, older_node
@@ -45,7 +46,7 @@ def test_a_plain_deletion_reaches_the_followers_of_its_key(sandbox):
     check(run_tool(node, "delete", "lamp/7", "bare", "absent")[0] == 0, "delete failed")
     tags = [tags_of(node, number) for number in (5, 6, 7)]
     check(tags == [["lamps", "floor/1"], [], []], "the deletions have the tags %r" % tags)
-    check(json.loads(follower.communicate(timeout=10)[0]).get("delete"), "the follower missed the deletion")
+    check(json.loads(follower.communicate(timeout=PATIENCE_S)[0]).get("delete"), "the follower missed the deletion")
 
     writer.write(deletion("lamp/7"))
     latest = [(row["key"], row.get("delete")) for row in changes_of(node, tags=["floor/1"], latest=True)]
@@ -92,10 +93,10 @@ def test_a_plain_deletion_is_a_write_like_any_other(sandbox):
         check(Connection(node).write(deletion("k"), txid=txid) == first, "a retry at %s" % node.name)
         check(Connection(node).ask(deletion("k", tags=["a"]), txid=txid).get("error") == "E_TXID_REUSED",
               "another body")
-    outcome = ask(leader.places()["api"], "outcome", 10, txid=txid, born=writer.born, abort=True)
+    outcome = ask(leader.places()["api"], "outcome", txid=txid, born=writer.born, abort=True)
     check(outcome.get("id") == first, "%r" % outcome)
     txid = os.urandom(16)
-    ask(leader.places()["api"], "outcome", 10, txid=txid, born=writer.born, abort=True)
+    ask(leader.places()["api"], "outcome", txid=txid, born=writer.born, abort=True)
     for error, more in (("E_ABORTED", {"txid": txid}), ("E_ABORTED", {"deadline": now_at(leader) - 10**9}),
                         ("E_PRECONDITION", {"expect": [{"key": "k", "id": 1}]}),
                         ("E_UNSUPPORTED", {"inherit": bytes(38)})):
@@ -150,6 +151,7 @@ def write_at_random(node, seed, count):
     check(ids == sorted(ids), "the puts of one connection were reordered")
 
 
+@has_long_form
 def test_deletions_keep_their_order_while_others_write_the_same_keys(sandbox):
     leader, followers = leader_and_others(sandbox, 3)
     count = sandbox.times(500, 20000)
@@ -171,7 +173,7 @@ def test_a_write_that_ends_out_of_turn_lets_no_put_pass_a_deletion(sandbox):
     for between in keyed("other", "a"), deletion("other"):
         for more in {"attempt": 2}, {"deadline": now_at(node) + 10**10}:
             txid = os.urandom(16)
-            ask(node.places()["api"], "outcome", 10, txid=txid, born=writer.born, abort=True)
+            ask(node.places()["api"], "outcome", txid=txid, born=writer.born, abort=True)
             os.kill(api, signal.SIGSTOP)  # so that all writes go into one round
             try:
                 # The first put fails, so the deletion of k is proposed with the wrong tags, and repeated.
@@ -184,12 +186,13 @@ def test_a_write_that_ends_out_of_turn_lets_no_put_pass_a_deletion(sandbox):
             check(writer.done(numbers[2]) < writer.done(numbers[4]), "%r: the deletion removed a later put" % more)
 
 
+@has_long_form
 def test_deletions_keep_their_order_when_the_leader_dies(sandbox):
     leader, followers = leader_and_others(sandbox, 3)
     count = sandbox.times(1000, 10000)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         results = [pool.submit(write_at_random, node, seed, count) for seed, node in enumerate(followers)]
-        wait_for("some changes", 10, lambda: status(leader)["last_id"] > 50, every=0.005)
+        wait_for("some changes", lambda: status(leader)["last_id"] > 50, every=0.005)
         leader.kill()
         for result in results:
             result.result()
@@ -247,7 +250,7 @@ def test_the_validator_of_a_key_is_asked_about_its_deletion(sandbox):
     # While the validator holds the deletion, another client gives the key other tags.
     guard.gate.clear()
     numbers = [writer.send(deletion("k")), writer.send(keyed("k", "free"))]
-    wait_for("the request to the validator", 5, lambda: guard.seen[-1]["key"] == "k" and guard.seen[-1].get("delete"))
+    wait_for("the request to the validator", lambda: guard.seen[-1]["key"] == "k" and guard.seen[-1].get("delete"))
     between = other.write(keyed("k", "moved"))
     guard.gate.set()
     ids = [writer.done(number) for number in numbers]
@@ -257,7 +260,7 @@ def test_the_validator_of_a_key_is_asked_about_its_deletion(sandbox):
     # A deletion must not pass the put of its key, which waits for the validator.
     guard.gate.clear()
     numbers = [writer.send(keyed("kept2", "guarded")), writer.send(deletion("kept2"))]
-    wait_for("the request to the validator", 5, lambda: guard.seen[-1]["key"] == "kept2")
+    wait_for("the request to the validator", lambda: guard.seen[-1]["key"] == "kept2")
     other.write(keyed("unrelated"))
     guard.gate.set()
     ids = [writer.done(number) for number in numbers]
@@ -290,7 +293,7 @@ def test_the_validator_of_the_manual_accepts_a_deletion(sandbox):
     sandbox.run([sys.executable, "-c", blocks("docs/validators.md", "python")[0].replace("9000", port)],
                 stderr=subprocess.DEVNULL)
     set_validator(node, url="http://127.0.0.1:%s/" % port, tag="prices")
-    wait_for("the deletion", 10, lambda: writer.ask(deletion("price/7"))["verb"] == "put_done", every=0.05)
+    wait_for("the deletion", lambda: writer.ask(deletion("price/7"))["verb"] == "put_done", every=0.05)
 
 
 def test_a_tenant_deletes_its_keys_without_naming_tags(sandbox):

@@ -9,7 +9,7 @@ import msgpack
 import zmq
 from kit import slow_fleet
 from kit.credentials import Pipeline, expect_denied, expect_done, patient_node, sign
-from kit.harness import ask, ask_until, check, log_of, status, wait_for
+from kit.harness import PATIENCE_MS, ask, ask_until, check, log_of, status, wait_for
 from kit.keys import Watcher, expect, node_and_model
 from kit.nodes import Paused
 from kit.stalls import excused_if, repeated_if_disturbed
@@ -82,7 +82,7 @@ def test_clients_that_do_not_read_neither_fill_the_node_nor_stop_the_others(sand
     api, before = node.places()["api"], status(node)["processes"]["api"]["reads"]
     request = {"verb": "watch_keys", "req": 1, "prefix": "large/", "bytes": 4 << 20}
     stalled = [request_without_reading(api, request) for _ in range(100)]
-    wait_for("the requests", 30, lambda: status(node)["processes"]["api"]["reads"] >= before + 100)
+    wait_for("the requests", lambda: status(node)["processes"]["api"]["reads"] >= before + 100)
     check(ask_until(api, "watch_keys", "watch_page", prefix="small/")["synced"], "a small page has to wait")
     check(Watcher("large/").sync(node) == model.state(prefix="large/"), "the state differs")
     check_peak(node, 200)
@@ -143,7 +143,7 @@ def test_slow_readers_of_one_value_share_it_and_hold_up_nobody(sandbox):
     requests = [{"verb": "watch_keys", "prefix": "large/"}, {"verb": "scan", "prefix": "large/"},
                 {"verb": "get", "key": "large/000"}, {"verb": "list", "limit": 1}, {"verb": "scan_at", "id": 1}]
     slow = SlowReaders(node, requests * 80)
-    page = ask(node.places()["api"], "watch_keys", 30, prefix="other/")
+    page = ask(node.places()["api"], "watch_keys", prefix="other/")
     check([row["data"] for row in page.get("changes", [])] == list(other.values()), "%.200r" % page)
     check_peak(node, 200)
     served = [number for number, size in enumerate(slow.sizes) if size > len(value)]
@@ -165,7 +165,7 @@ def test_slow_watchers_do_not_keep_a_page_of_another_prefix_waiting(sandbox):
         groups.append(SlowReaders(node, [{"verb": "watch_keys", "prefix": "large/"}] * 16))
         for group in groups:
             group.show_life()
-    page = ask(node.places()["api"], "watch_keys", 30, prefix="other/")
+    page = ask(node.places()["api"], "watch_keys", prefix="other/")
     check([row["data"] for row in page.get("changes", [])] == list(other.values()), "%.200r" % page)
     for group in groups:
         group.finish([])
@@ -215,7 +215,7 @@ def test_storage_drops_no_reply_while_the_api_falls_behind(sandbox):
         dealer.linger, dealer.rcvhwm = 0, 1
         dealer.connect(node.places()["api"])
         dealer.send(msgpack.packb({"verb": "batch", "requests": [msgpack.packb(request) for request in requests]}))
-        check(dealer.poll(30000), "there is no first reply")
+        check(dealer.poll(PATIENCE_MS), "there is no first reply")
         begin = time.monotonic()
         with Paused([api]):
             time.sleep(0.7)  # storage gives up a process that is silent for a second

@@ -28,7 +28,7 @@ def test_a_key_expires_with_its_tags_unless_it_was_written_again(sandbox):
     put(leader, with_ttl("renewed", 1), with_ttl("renewed", 3600), with_ttl("permanent", 1), {"key": "permanent"})
     put(leader, with_ttl("later", 3600))
     written = put(leader, with_ttl("first", 1, tags=["t", "u"]))
-    wait_for("the expiry", 30, lambda: not exists(leader, "first"), every=0.05)
+    wait_for("the expiry", lambda: not exists(leader, "first"), every=0.05)
     deletion = history(leader, "first")[0]
     check(deletion.get("delete") and deletion["tags"] == ["t", "u"], "%r" % deletion)
     check(deletion["ts"] >= written["ts"] + 10 ** 9, "it expired early")
@@ -36,7 +36,7 @@ def test_a_key_expires_with_its_tags_unless_it_was_written_again(sandbox):
     put(leader, with_ttl("later", 2))
     leader.kill()
     node = next(node for node in cluster.nodes if node is not leader)
-    wait_for("the expiry under a new leader", 60, lambda: not exists(node, "later"), every=0.05)
+    wait_for("the expiry under a new leader", lambda: not exists(node, "later"), every=0.05)
     check(exists(node, "renewed") and exists(node, "permanent"), "a key expired that was written again")
 
 
@@ -64,7 +64,7 @@ def test_a_cluster_with_an_older_node_rejects_what_needs_feature_level_4(sandbox
     old.stop()
     old.start()
     put(wait_level(new), with_ttl("k", 1))
-    wait_for("the expiry", 60, lambda: not exists(new, "k"), every=0.05)
+    wait_for("the expiry", lambda: not exists(new, "k"), every=0.05)
     check(exists(new, "only a header"), "a TTL from below the feature level has counted")
 
 
@@ -77,7 +77,7 @@ def test_nothing_expires_after_a_restore_until_a_put_arrives(sandbox):
     if exists(new, "k"):  # unless the backup was very slow
         must_stay(3.5, lambda: expect(new, "head")["id"] == written["id"], "a key expired")
     put(new, {})
-    wait_for("the expiry", 60, lambda: not exists(new, "k"), every=0.05)
+    wait_for("the expiry", lambda: not exists(new, "k"), every=0.05)
 
 
 def test_a_condition_on_a_prefix_sees_stored_and_recent_keys(sandbox):
@@ -107,7 +107,7 @@ def test_the_second_million_expired_keys_need_no_more_space(sandbox):
             if first % 2000 == 0:
                 put(node, *[{"key": key, "delete": True} for key in keys])
             if first % 100000 == 99000:
-                wait_for("the keys to go", 300, lambda: put(node, {}) and rows_of_keys(node) < 1000, every=0.5)
+                wait_for("the keys to go", lambda: put(node, {}) and rows_of_keys(node) < 1000, every=0.5, seconds=300)
         sizes.append(os.path.getsize(os.path.join(node.data, "state.db")))
     sandbox.say("state.db has %d bytes after the first million, and %d after the second" % tuple(sizes))
     check(sizes[1] <= 1.1 * sizes[0], "state.db has grown")

@@ -1,7 +1,7 @@
 """What `watch`, `lock` and conditions on prefixes report when they cannot do their job."""
 import os
 
-from kit.harness import check
+from kit.harness import PATIENCE_S, check
 from kit.locks import start_lock, touch, wait_error, wait_file
 from kit.shell import Shell
 
@@ -22,7 +22,7 @@ def test_lock_fails_if_its_key_was_deleted_after_the_last_renewal(sandbox):
     wait_file(sandbox, "held")
     shell.run("delete", "job")
     touch(sandbox, "finish")
-    check(holder.wait(60) == 4, "lock exited with %r" % holder.returncode)
+    check(holder.wait(PATIENCE_S) == 4, "lock exited with %r" % holder.returncode)
     wait_error(sandbox, "another client has changed it")
 
 

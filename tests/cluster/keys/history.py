@@ -7,7 +7,7 @@ from kit.backups import backup, restored
 from kit.clocks import set_clock
 from kit.commands import cli, command
 from kit.credentials import Node, Patient, expect_done, sign, start_keyed_nodes
-from kit.harness import check, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, wait_for, wait_leader
 from kit.nodes import counter, wait_caught_up, wait_level
 from kit.releases import LEVEL5, older_programs
 from kit.retention import configure, put_large, trim_with_noise
@@ -61,7 +61,7 @@ def writers_of(text):
 def test_a_tenant_sees_only_its_own_name_and_those_of_operators(sandbox):
     node = Node(sandbox)
     node.operator = Patient(node, "operator")
-    wait_for("feature level 7", 60, lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
+    wait_for("feature level 7", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
     shared = ["--read-keys", "app/", "--write-keys", "app/"]
     old_key = sign(node, "ci", *shared)
     expect_done(old_key.put(key="app/a"))
@@ -94,15 +94,15 @@ def test_the_name_of_a_writer_outlives_its_certificate_a_snapshot_and_a_restore(
     shutil.move(authority.dir, os.path.join(sandbox.dir, "away"))
     for node in (leader, follower):
         set_clock(node, 7200)
-    wait_for("the certificate to expire", 60, lambda: ci.ask("head").get("error") == "E_DENIED", every=0.1)
+    wait_for("the certificate to expire", lambda: ci.ask("head").get("error") == "E_DENIED", every=0.1)
     check_name(leader)
     shutil.move(os.path.join(sandbox.dir, "away"), authority.dir)
     api = leader.places()["api"]
     put_large(api, 18)
-    sandbox.load([leader, follower], clients=8, count=150).wait(60)
+    sandbox.load([leader, follower], clients=8, count=150).wait(PATIENCE_S)
     expect_done(configure(api, {"retention.min_records": 20, "retention.peer_records": 1000}))
     for node in (leader, follower):
-        wait_for("the deletion of a segment", 60, lambda node=node: counter(node, "storage", "segments_cut"))
+        wait_for("the deletion of a segment", lambda node=node: counter(node, "storage", "segments_cut"))
     follower.stop()
     follower.start()
     late.start()

@@ -39,15 +39,15 @@ def test_an_upgrade_frees_a_prefix_of_its_deleted_keys(sandbox):
     old, new = cluster.nodes
     start_with(older_programs(LEVEL5), [old])
     new.start()
-    wait_level(wait_leader(cluster.nodes, 60))
+    wait_level(wait_leader(cluster.nodes))
     point = fill_prefix(new, model, "app/", 1, b"x")
     fill_prefix(new, model, "app/", 21, None)
     last = model.put(new, [("app/index", b"x")])
     for node in old, new:
         check(put_if(node, "app/", last)[0] == "E_LIMIT", "%s does not keep the limit of its level" % node.name)
     old.restart()
-    wait_for("the limit to end", 60, lambda: put_if(old, "app/", last) == (None, 0))
-    wait_for("the deletions to move", 60, lambda: put_if(old, "app/", last) and count_rows(old, "keys") == 1, every=0.2)
+    wait_for("the limit to end", lambda: put_if(old, "app/", last) == (None, 0))
+    wait_for("the deletions to move", lambda: put_if(old, "app/", last) and count_rows(old, "keys") == 1, every=0.2)
     for verb, fields in ("scan", {}), ("scan_at", {"id": last}):
         check(expect(old, verb, prefix="app/", **fields)["at_end"], "%s spends a page on deleted keys" % verb)
     check(scan_at(old, id=point, prefix="app/")[1] == model.state(point), "the past lacks keys that were deleted")

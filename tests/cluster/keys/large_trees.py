@@ -13,7 +13,7 @@ from typing import Any
 
 from kit.files import write_files
 from kit.gate import Gate
-from kit.harness import Sandbox, check
+from kit.harness import PATIENCE_S, Sandbox, check
 from kit.keys import trim
 from kit.nodes import wait_level
 from kit.releases import LEVEL5, older_programs
@@ -212,7 +212,7 @@ def test_large_publish_keeps_an_edit_that_follows_its_diff(sandbox: Sandbox) -> 
                           stderr=subprocess.PIPE)
     process.stdout.read(1)
     shell.put("app/z", "meanwhile")
-    _, err = process.communicate(timeout=60)
+    _, err = process.communicate(timeout=PATIENCE_S)
     check(process.returncode == 10 and b"run the command again" in err, err)
     same(list(shell.state("--prefix", "app/")), ["app/z"])
 

@@ -170,7 +170,7 @@ def test_a_claim_holds_no_machine_back(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     fleet.run("put", fleet.marker_key, "{}")
     fleet.run("put", "app/note", "edit")
-    wait_for("the edit", 10, lambda: "note" in fleet.machines[0].files())
+    wait_for("the edit", lambda: "note" in fleet.machines[0].files(), seconds=10)
     fleet.machines[0].check_reloads("v1", "v1")
 
 
@@ -179,7 +179,7 @@ def test_a_claim_does_not_end_a_trial(sandbox: Sandbox) -> None:
     fleet.publish(version("v2"), "--large", "--no-promote", *staged(1))
     fleet.run("put", fleet.marker_key, "{}")
     runs = len(fleet.machines[0].noted("healthy"))
-    wait_for("more health runs", 60, lambda: len(fleet.machines[0].noted("healthy")) > runs + 2)
+    wait_for("more health runs", lambda: len(fleet.machines[0].noted("healthy")) > runs + 2)
     fleet.release("promote", "--wait-for", "edge.*")
     fleet.machines[0].check_reloads("v1", "v2")
 

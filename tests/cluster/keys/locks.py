@@ -9,7 +9,7 @@ import signal
 from kit.commands import CHANGEAGENT, cli, execute
 from kit.credentials import Node
 from kit.files import read_bytes
-from kit.harness import check, leader_of, long_only, run_tool, wait_for
+from kit.harness import PATIENCE_S, check, has_long_form, leader_of, long_only, run_tool, wait_for
 from kit.locks import start_lock, touch, wait_error, wait_file
 from kit.nodes import counter, one_node
 
@@ -33,7 +33,7 @@ def next_turn(sandbox, after=0, meanwhile=lambda: None):
     def newest():
         meanwhile()
         return next((turn for turn in turns(sandbox)[-1:] if turn.fence > after), None)
-    return wait_for("a fence above %d" % after, 60, newest)
+    return wait_for("a fence above %d" % after, newest)
 
 
 def processes():
@@ -48,7 +48,7 @@ def processes():
 
 
 def wait_gone(group):
-    wait_for("the end of group %d" % group, 30, lambda: all(one != group for _, _, one in processes()))
+    wait_for("the end of group %d" % group, lambda: all(one != group for _, _, one in processes()), seconds=30)
 
 
 def signal_with_guard(holder, turn, number):
@@ -86,8 +86,8 @@ def test_lock_runs_a_command_and_releases_the_key(sandbox):
     check(code == 10 and not out and "held" in err, "--no-wait: %d %r %s" % (code, out, err))
     waiter = start_lock(sandbox, nodes, "kill -USR1 $$", "--ttl", "1h")
     holder.terminate()
-    check(holder.wait(60) == 7, "SIGTERM was not passed on: %r" % holder.returncode)
-    check(waiter.wait(60) == 128 + signal.SIGUSR1, "the status of a signal: %r" % waiter.returncode)
+    check(holder.wait(PATIENCE_S) == 7, "SIGTERM was not passed on: %r" % holder.returncode)
+    check(waiter.wait(PATIENCE_S) == 128 + signal.SIGUSR1, "the status of a signal: %r" % waiter.returncode)
 
     holder = start_lock(sandbox, nodes, JOB, "--ttl", "1h")
     turn = next_turn(sandbox)
@@ -105,17 +105,17 @@ def test_lock_passes_on_the_signals_of_a_service_manager(sandbox):
     wait_file(sandbox, "held")
     before = counter(node, "api", "puts_refused")
     waiter = start_lock(sandbox, [node], "true", "--ttl", "1h")
-    wait_for("the first attempt", 60, lambda: counter(node, "api", "puts_refused") > before)
+    wait_for("the first attempt", lambda: counter(node, "api", "puts_refused") > before)
     for number in harmless:
         waiter.send_signal(number)
     holder.send_signal(signal.SIGSTOP)  # so that the signals arrive together
     for number in sorted(numbers, key=lambda number: number == signal.SIGCONT):
         holder.send_signal(number)
     for number in numbers:
-        wait_for("signal %d" % number, 60, lambda number=number: holder.poll() is not None or
+        wait_for("signal %d" % number, lambda number=number: holder.poll() is not None or
                  os.path.exists(os.path.join(sandbox.dir, "got.%d" % number)))
     touch(sandbox, "finish")
-    codes = [holder.wait(60), waiter.wait(60)]
+    codes = [holder.wait(PATIENCE_S), waiter.wait(PATIENCE_S)]
     check(codes == [0, 0], "the holder and the waiter exited with %r" % codes)
 
 
@@ -129,7 +129,7 @@ def test_lock_is_acquired_by_a_client_that_cannot_see_its_release(sandbox):
     before = failed_puts()
     waiter = sandbox.run([CHANGEAGENT, "lock", "jobs/a", "--ttl", "1h", "-e", node.api,
                           "--credentials", node.authority.file("web"), "--", "true"])
-    wait_for("the first attempt", 60, lambda: failed_puts() > before)
+    wait_for("the first attempt", lambda: failed_puts() > before)
     node.run("operator", "delete", "jobs/a")
     check(waiter.wait(25) == 0, "the lock was not acquired")  # a client that sees the key tries again after 30 s
 
@@ -147,7 +147,7 @@ def test_lock_gives_its_command_the_terminal(sandbox):
         check(select.select([master], [], [], 60)[0], "the command cannot read the terminal: %r" % shown)
         shown += os.read(master, 1000)
     os.write(master, b"\x1a\x03")  # Ctrl-Z, Ctrl-C
-    check(holder.wait(60) == 128 + signal.SIGINT, "Ctrl-C: %r" % holder.returncode)
+    check(holder.wait(PATIENCE_S) == 128 + signal.SIGINT, "Ctrl-C: %r" % holder.returncode)
     os.close(master)
     os.close(slave)
 
@@ -157,7 +157,7 @@ def test_lock_stops_its_command_when_it_is_lost(sandbox):
     holder = start_lock(sandbox, nodes, JOB, "--ttl", "2s")
     turn = next_turn(sandbox)
     check(run_tool(nodes[0], "put", "taken", "--key", "job")[0] == 0, "no put")
-    check(holder.wait(60) == 4, "a key that was overwritten: %r" % holder.returncode)
+    check(holder.wait(PATIENCE_S) == 4, "a key that was overwritten: %r" % holder.returncode)
     wait_gone(turn.group)
     check(run_tool(nodes[0], "get", "job", "--raw")[1] == "taken", "it released the key of another client")
 
@@ -169,7 +169,7 @@ def test_lock_lets_its_command_clean_up_when_the_cluster_is_gone(sandbox):
                         "(trap 'sleep 0.2; touch cleaned; exit' TERM; touch held; sleep 600 & wait) & wait")
     wait_file(sandbox, "held")
     nodes[0].kill()
-    check(holder.wait(60) == 4, "it exited with %r" % holder.returncode)
+    check(holder.wait(PATIENCE_S) == 4, "it exited with %r" % holder.returncode)
     wait_file(sandbox, "cleaned")
     wait_error(sandbox, "waits: " + nodes[0].places()["api"])
 
@@ -199,7 +199,7 @@ def contend(sandbox, cluster, faults, network=None):
         elif fault == "cut":
             network.part([known[0].name], [node.name for node in nodes if node is not known[0]])
         elif fault == "leader":
-            leader = wait_for("a leader", 60, lambda: leader_of(nodes))
+            leader = wait_for("a leader", lambda: leader_of(nodes))
             leader.kill()
             leader.start()
         if fault in ("leader", "finish"):
@@ -210,7 +210,7 @@ def contend(sandbox, cluster, faults, network=None):
             network.heal()
         holder.send_signal(signal.SIGCONT)
         if fault in ("stop", "stop both", "cut"):
-            check(holder.wait(60) == 4, "%s: the holder exited with %r" % (fault, holder.returncode))
+            check(holder.wait(PATIENCE_S) == 4, "%s: the holder exited with %r" % (fault, holder.returncode))
     seen = turns(sandbox)
     fences = [one.fence for one in seen]
     check(fences == sorted(fences), "commands overlapped, or a fence fell")
@@ -218,6 +218,7 @@ def contend(sandbox, cluster, faults, network=None):
     sandbox.say("%d holders" % len(set(fences)))
 
 
+@has_long_form
 def test_lock_has_one_holder_among_ten_contenders(sandbox):
     cluster = sandbox.cluster()
     faults = ["kill both", "finish", "stop both", "leader"]

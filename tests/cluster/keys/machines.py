@@ -3,11 +3,13 @@ import json
 import os
 import signal
 
+import msgpack
+import zmq
 from kit.backups import backup, restore_in_place
 from kit.commands import CHANGEAGENT, endpoints_of, execute
-from kit.consumers import report
+from kit.consumers import report, report_many
 from kit.files import write_files
-from kit.harness import check, status, wait_for, wait_leader
+from kit.harness import PATIENCE_MS, check, context, status, wait_for, wait_leader
 from kit.keys import expect
 from kit.members import make_node
 from kit.nodes import cluster_and_leader, wait_level
@@ -26,7 +28,7 @@ def machine(fleet, name):
 
 
 def wait_state(fleet, name, state):
-    wait_for("%s to be %s" % (name, state), 60, lambda: machine(fleet, name).get("state") == state, every=0.5)
+    wait_for("%s to be %s" % (name, state), lambda: machine(fleet, name).get("state") == state, every=0.5)
     return machine(fleet, name)
 
 
@@ -57,13 +59,34 @@ def check_dead_members(fleet, cluster, replica):
     says(fleet.run("machines", "edge.dead", code=4), "unknown", "remote does not reply")
     replica.kill()
     replica.start()
-    wait_for("the new replica", 60, lambda: machine(fleet, "edge.dead")["detail"] == "remote has just started")
+    wait_for("the new replica", lambda: machine(fleet, "edge.dead")["detail"] == "remote has just started")
     for node in cluster.nodes:
         if node is not fleet.node:
             node.kill()
-    wait_for("the loss of the leader", 60, lambda: (status(fleet.node) or {}).get("leader") == "")
+    wait_for("the loss of the leader", lambda: status(fleet.node).get("leader") == "")
     found = states(fleet, None)
     check((found["edge.live"], found["edge.dead"]) == ("ok", "unknown"), repr(found))
+
+
+def test_the_heartbeats_of_more_machines_than_a_page_holds_are_read(sandbox):
+    """The first name and the last one are clones, which only their heartbeats show."""
+    fleet = start_fleet(sandbox, [])
+    names = ["edge.%04d" % number for number in range(2100)]
+    report_many(fleet.node, names, prefix=fleet.prefix)
+    beats = [(name, 1) for name in names] + [(names[0], 2), (names[-1], 2)]
+    with context.socket(zmq.DEALER) as client:
+        client.linger, client.rcvtimeo = 0, PATIENCE_MS
+        client.connect(fleet.endpoint)
+
+        def shows_first_clone():
+            for name, process in beats[::-1] + beats[-3:]:  # the last name is heard before and after the first
+                client.send(msgpack.packb({"verb": "heartbeat", "consumer": name, "prefix": fleet.prefix,
+                                           "process": process}))
+                client.recv()
+            found = states(fleet, None)
+            return found[names[0]] == "failed" and found
+        found = wait_for("the first clone", shows_first_clone, every=0.5)
+    check(found[names[-1]] == "failed", "the last clone is %s" % found[names[-1]])
 
 
 def test_dead_and_cloned_machines_are_found(sandbox):
@@ -188,7 +211,7 @@ def test_a_certificate_finds_all_members_and_shows_only_its_machines(sandbox):
         return (rows == [(each + ".1", each) for each in seen] and
                 all(gap["reason"] == "has just started" for gap in found["unanswered"]))
     for name, seen in (("operator", ["db", "web"]), ("web", ["web"])):
-        wait_for("%s to reach all members and to see %s" % (name, seen), 30, lambda: shows(name, seen), every=0.5)
+        wait_for("%s to reach all members and to see %s" % (name, seen), lambda: shows(name, seen), every=0.5)
     sites.kill("n4")
     gaps = json.loads(run("web", "machines", "-o", "json"))["unanswered"]
     check({"member": "n4", "reason": "does not reply"} in gaps, repr(gaps))
@@ -198,7 +221,7 @@ def test_members_of_an_earlier_release_make_no_machine_silent(sandbox):
     nodes = sandbox.cluster(3, start=False).nodes
     start_with(older_programs(LEVEL7), nodes[:1])
     start_with(os.path.dirname(CHANGEAGENT), nodes[1:])
-    wait_level(wait_leader(nodes, 60), 7)
+    wait_level(wait_leader(nodes), 7)
     fleet = Fleet(sandbox, nodes[0])
     fleet.publish(version("v1"))
     fleet.add("edge.new").start()

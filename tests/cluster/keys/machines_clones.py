@@ -15,7 +15,7 @@ def test_a_machine_restores_its_report_and_an_idle_one_writes_nothing(sandbox: S
             machines = json.loads(fleet.run("machines", "-o", "json", code=None).stdout)["machines"]
             states = {machine["name"]: machine["state"] for machine in machines}
             return all(states.get("edge." + name) == state for name, state in wanted.items())
-        wait_for("the states %s" % wanted, 90, has_states, every=1)
+        wait_for("the states %s" % wanted, has_states, every=1, seconds=90)
 
     def idle_rows() -> list:
         listed = json.loads(fleet.run("consumer", "list", "-o", "json").stdout)

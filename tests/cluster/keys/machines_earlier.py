@@ -69,7 +69,7 @@ def states_of(fleet: Fleet) -> dict[str, str]:
 
 def wait_states(fleet: Fleet, expected: dict[str, str]) -> None:
     try:
-        wait_for("the states %r" % expected, 90, lambda: expected.items() <= states_of(fleet).items(), every=1)
+        wait_for("the states %r" % expected, lambda: expected.items() <= states_of(fleet).items(), every=1, seconds=90)
     except Failed as failed:
         raise Failed("%s; they are %r" % (failed, states_of(fleet))) from failed
 
@@ -79,7 +79,7 @@ def start_nodes(sandbox: Sandbox, earlier: int) -> list[tool.Node]:
     nodes = sandbox.cluster(3, start=False).nodes
     start_with(older_programs(LEVEL7), nodes[:earlier])
     start_with(tool.BIN, nodes[earlier:])
-    wait_level(wait_leader(nodes, 60), LEVELS[LEVEL7] if earlier else LEVEL)
+    wait_level(wait_leader(nodes), LEVELS[LEVEL7] if earlier else LEVEL)
     return nodes
 
 
@@ -93,7 +93,7 @@ def test_earlier_machines_are_not_silent_at_new_nodes(sandbox: Sandbox) -> None:
         states = states_of(fleet.publisher)
         check(all(states["old." + kind] == "ok" for kind in KINDS), "%r" % states)
         return all(states["new." + kind] == "silent" for kind in KINDS)
-    wait_for("the killed machines to be silent", 90, are_silent, every=1)
+    wait_for("the killed machines to be silent", are_silent, every=1, seconds=90)
 
 
 def test_no_machine_is_silent_at_earlier_nodes(sandbox: Sandbox) -> None:
@@ -118,7 +118,7 @@ def test_running_machines_report_their_states_after_an_upgrade_of_the_nodes(sand
     (fleet.publisher.home / "down").touch()
     for node in nodes:
         node.restart()
-        wait_leader(nodes, 60)
+        wait_leader(nodes)
         fleet.watch(1, "ok", "unknown", "unhealthy")
     wait_level(nodes[0], LEVEL)
     wait_states(fleet.publisher, dict.fromkeys(fleet.processes, "ok") | {"new.sync": "unhealthy"})

@@ -27,14 +27,14 @@ def test_no_machine_is_silent_right_after_a_long_outage(sandbox):
     fleet.publish(version("v1"))
     machine = fleet.add("edge.a").start()
     report(node, "edge.http", prefix=fleet.prefix, position=2)
-    wait_for("the machines", 60, lambda: states(fleet.run) == {"edge.a": "ok", "edge.http": "ok"}, every=0.2)
+    wait_for("the machines", lambda: states(fleet.run) == {"edge.a": "ok", "edge.http": "ok"}, every=0.2)
     machine.process.send_signal(signal.SIGSTOP)
     node.stop()
     start_with_clock(node, DAY)
     wait_leader([node])
     check(states(fleet.run) == {"edge.a": "unknown", "edge.http": "unknown"}, states(fleet.run))
     machine.process.send_signal(signal.SIGCONT)
-    wait_for("its return", 60, lambda: states(fleet.run)["edge.a"] == "ok", every=0.2)
+    wait_for("its return", lambda: states(fleet.run)["edge.a"] == "ok", every=0.2)
 
 
 def test_a_name_with_dots_gives_no_rights_over_its_neighbors(sandbox):
@@ -83,10 +83,10 @@ def test_no_machine_is_silent_when_its_member_is_removed_or_its_site_is_lost(san
         found = json.loads(sites.run("machines", "-o", "json", code=None).stdout)
         check(found["counts"]["silent"] == found["counts"]["failed"] == 0, found)
         return found["counts"]["ok"] == 4 and not found["unanswered"]
-    wait_for("all members to have listened", 90, is_settled, every=1)
+    wait_for("all members to have listened", is_settled, every=1, seconds=90)
     sites.run("member", "remove", "n3")
     sites.operator["CHANGEAGENT_ENDPOINTS"] = sites.endpoints("n1", "n4")
-    wait_for("the machine of n3 at another member", 60, is_settled, every=0.2)
+    wait_for("the machine of n3 at another member", is_settled, every=0.2)
     sites.kill("n1", "n2", "n3")
     sites.force("n4")
-    wait_for("the second site", 90, is_settled, every=1)
+    wait_for("the second site", is_settled, every=1, seconds=90)

@@ -59,11 +59,11 @@ def test_the_past_is_exact_across_trims_restarts_and_a_snapshot(sandbox):
     model.fill_segment(node)
     boundary = model.put(node, [("", b"in the second segment")])
     write_some(node, model, rng, 20, KEYS[::2])  # these values are replaced before their segment is deleted
-    wait_for("a sealed file", 60, lambda: sealed_files(node))
+    wait_for("a sealed file", lambda: sealed_files(node))
     check_filters(node, model)
     check_past(node, model, rng)
     trim(node, len(model.changes) - boundary + 1)
-    wait_for("the deletion of a segment", 60, lambda: len(segments(node)) == 1)
+    wait_for("the deletion of a segment", lambda: len(segments(node)) == 1)
     write_some(node, model, rng, 30)  # and these afterwards
     check_filters(node, model, check_past(node, model, rng))
     keep = len(model.changes) - model.put_ends[-20]
@@ -118,14 +118,14 @@ def test_segments_of_the_previous_release_get_a_key_section(sandbox):
     write_some(node, model, rng, 40)
     model.fill_segment(node)
     write_some(node, model, rng, 10)
-    wait_for("a sealed file", 60, lambda: sealed_files(node))
+    wait_for("a sealed file", lambda: sealed_files(node))
     check("key" not in expect(node, "list", key="a/1", limit=1), "an older node echoes the filter")
     check(request(node, "watch_keys", prefix="a")["error"] == "E_UNKNOWN_VERB", "an older node knows watches")
     node.stop()
     cluster.up()
     wait_level(node)
     check(list_ids(node, prefix="a/") == model.ids(lambda key: key.startswith("a/")), "list before the section exists")
-    wait_for("the key section", 60, lambda: "event=keys_indexed" in log_of(node))
+    wait_for("the key section", lambda: "event=keys_indexed" in log_of(node))
     check_filters(node, model)
     check_past(node, model, rng)
     purge(node, model)
@@ -141,7 +141,7 @@ def test_a_corrupt_key_section_is_rebuilt_from_its_segment(sandbox):
     write_some(node, model, rng, 20)
     model.fill_segment(node)
     model.put(node, [("", b"in the second segment")])
-    path = wait_for("a sealed file", 60, lambda: sealed_files(node))[0] + ".index"
+    path = wait_for("a sealed file", lambda: sealed_files(node))[0] + ".index"
     for count, table in enumerate(["keys", "key_summary"], 1):
         node.stop()
         index = sqlite3.connect(path, isolation_level=None)
@@ -150,7 +150,7 @@ def test_a_corrupt_key_section_is_rebuilt_from_its_segment(sandbox):
         check(verify(node.data) != 0, "verify does not find it in %s" % table)
         cluster.up()
         request(node, "list", prefix="a", limit=1)  # the error starts a scrub
-        wait_for("the key section", 60, lambda: log_of(node).count("event=keys_indexed") == count or
+        wait_for("the key section", lambda: log_of(node).count("event=keys_indexed") == count or
                  "event=index_d" in log_of(node))
         check("event=index_d" not in log_of(node), "the whole index was dropped for %s" % table)
         check_filters(node, model)
@@ -166,7 +166,7 @@ def test_a_search_that_was_too_slow_succeeds_once_the_keys_are_indexed(sandbox):
         model.put(node, [("k%d" % number, b"") for number in range(1000)])
     model.put(node, [("late", b"")])
     model.fill_segment(node)
-    wait_for("a sealed file", 60, lambda: sealed_files(node))
+    wait_for("a sealed file", lambda: sealed_files(node))
     node.stop()
     cluster.up()
     check(scan_at(node, key="late", id=0) == (0, {}), "the key existed")

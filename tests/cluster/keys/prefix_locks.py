@@ -6,7 +6,7 @@ from typing import Any
 from kit.commands import CHANGEAGENT
 from kit.consul import Consul
 from kit.gateway import call, node_and_gateway
-from kit.harness import Sandbox, check
+from kit.harness import PATIENCE_S, Sandbox, check
 from kit.shell import Shell, same
 from kit.stages import Fleet, staged, version
 
@@ -108,7 +108,7 @@ def test_a_lock_that_is_taken_after_the_diff_is_kept(sandbox: Sandbox) -> None:
         process.stdout.read(1)
         scene.acquire(key)
         scene.consul.put("app/released?release=" + scene.holder)
-        said = process.communicate(timeout=60)[1]
+        said = process.communicate(timeout=PATIENCE_S)[1]
         check(process.returncode == code, said)
         scene.check_held(key)
 

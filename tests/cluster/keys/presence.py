@@ -55,7 +55,7 @@ def statuses(node):
 
 
 def wait_statuses(node, /, **wanted):
-    wait_for("the statuses %r" % wanted, 60, lambda: statuses(node) == wanted, every=0.1)
+    wait_for("the statuses %r" % wanted, lambda: statuses(node) == wanted, every=0.1)
 
 
 def heard(node, pattern=""):
@@ -64,7 +64,7 @@ def heard(node, pattern=""):
 
 def wait_heard_for(node, name, span_ms):
     """Waits until the first and the last request of one process are this far apart."""
-    wait_for("heartbeats of " + name, 60,
+    wait_for("heartbeats of " + name,
              lambda: any(row["known_ms"] - row["age_ms"] >= span_ms for row in heard(node, name)), every=0.2)
 
 
@@ -109,7 +109,7 @@ def test_mirrors_restore_their_reports_and_workers_leave_a_shared_one_alone(sand
     for position in 1, 2:
         for language, start in starts.items():
             start(sandbox, api, language + ".shared")
-        wait_for("the workers", 60, lambda: [row["position"] for row in shared_rows()] == [position] * 2, every=0.1)
+        wait_for("the workers", lambda: [row["position"] for row in shared_rows()] == [position] * 2, every=0.1)
         model.put(node, [("b/1", b"x")])
     before = shared_rows()
     for language, start in starts.items():
@@ -121,8 +121,9 @@ def test_mirrors_restore_their_reports_and_workers_leave_a_shared_one_alone(sand
         check(run_tool(node, "consumer", "set", language + ".moved", "--position", "0")[0] == 0, "set")
         report(node, language + ".overwritten", prefix="a/", position=3, flags=EDITED)
         check(run_tool(node, "consumer", "remove", language + ".removed")[0] == 0, "remove")
-    wait_for("the reports", 90,
-             lambda: statuses(node) == wanted and all(row["position"] for row in consumer_rows(node)), every=1)
+    wait_for("the reports",
+             lambda: statuses(node) == wanted and all(row["position"] for row in consumer_rows(node)), every=1,
+             seconds=90)
     check(shared_rows() == before, "the workers have reported again")
 
 
@@ -145,10 +146,10 @@ def test_watchers_are_heard_while_they_are_busy_and_not_while_they_are_paused(sa
     check([row["name"] for row in heard(node)] == ["c", "c", "listener", "node", "python"], heard(node))
     for process in processes:
         process.send_signal(signal.SIGSTOP)
-    wait_for("silence", 60, lambda: all(row["age_ms"] > 7000 for row in heard(node)), every=0.2)
+    wait_for("silence", lambda: all(row["age_ms"] > 7000 for row in heard(node)), every=0.2)
     for process in processes:
         process.send_signal(signal.SIGCONT)
-    wait_for("their return", 60, lambda: sum(row["age_ms"] < 7000 for row in heard(node)) == 4, every=0.2)
+    wait_for("their return", lambda: sum(row["age_ms"] < 7000 for row in heard(node)) == 4, every=0.2)
 
 
 def test_a_node_program_exits_cleanly_from_a_listener_that_has_blocked(sandbox):
@@ -157,8 +158,8 @@ def test_a_node_program_exits_cleanly_from_a_listener_that_has_blocked(sandbox):
     need_library()
     process = sandbox.run(["node", "--input-type=module", "-e", NODE_READER, NODE_LIBRARY, node.api,
                            node.authority.file("edge")], stdin=subprocess.PIPE, stderr=subprocess.PIPE)
-    wait_for("heartbeats", 60, lambda: any(row["known_ms"] - row["age_ms"] > 6000
-                                           for row in node.operator.ask("presence_page")["watchers"]), every=0.2)
+    wait_for("heartbeats", lambda: any(row["known_ms"] - row["age_ms"] > 6000
+                                       for row in node.operator.ask("presence_page")["watchers"]), every=0.2)
     errors = process.communicate(b"x", 60)[1]
     check((process.returncode, errors) == (7, b""), (process.returncode, errors))
 
@@ -187,11 +188,11 @@ def test_watchers_are_heard_by_another_node_when_theirs_stops_responding(sandbox
     for name in "sync", "python", "node":
         def users(among, name=name):
             return [node for node in among if any(row["age_ms"] < 1000 for row in heard(node, name))]
-        first = wait_for("a node that hears " + name, 60, lambda: users(nodes), every=0.1)[0]
+        first = wait_for("a node that hears " + name, lambda: users(nodes), every=0.1)[0]
         process, api = heard(first, name)[0]["process"], first.processes()["api"]
         tool.send_signal(api, signal.SIGSTOP)
         others = [node for node in nodes if node is not first]
-        second = wait_for("another node to hear " + name, 25, lambda others=others: users(others), every=0.1)[0]
+        second = wait_for("another node to hear " + name, lambda others=others: users(others), every=0.1, seconds=25)[0]
         tool.send_signal(api, signal.SIGCONT)
         check([row["process"] for row in heard(second, name)] == [process], "it looks like another process")
 
@@ -213,7 +214,7 @@ def test_a_client_is_heard_only_under_its_names_and_sees_only_its_prefixes(sandb
 def test_the_status_arrives_by_itself_after_a_rolling_upgrade(sandbox):
     nodes = sandbox.cluster(3, start=False).nodes
     start_with(older_programs(LEVEL7), nodes)
-    Model().put(wait_level(wait_leader(nodes, 60), 7), [("a/1", b"x")])
+    Model().put(wait_level(wait_leader(nodes), 7), [("a/1", b"x")])
     watches = [NamedWatch(sandbox, node, name, "a/", "600") for node, name in zip(nodes, ("early", "late"))]
     watches[1].run(b"status 4 down", b"next 1", b"ack", b"flush")
     nodes[0].stop()

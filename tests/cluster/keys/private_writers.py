@@ -13,7 +13,7 @@ from kit.consul import Consul
 from kit.credentials import Node
 from kit.files import write_files
 from kit.gateway import Gateway, call, new_token, token_flags
-from kit.harness import wait_for
+from kit.harness import PATIENCE_S, wait_for
 from kit.keys import trim
 from kit.nodes import cluster_and_leader, kill_process, wait_level
 from kit.outbox import Postgres, Relay
@@ -149,7 +149,7 @@ def test_lines_keep_their_order_and_the_private_mark(sandbox):
             time.sleep(0.005)
         flips.result()
     lines.stdin.close()
-    same(lines.wait(60), 0)
+    same(lines.wait(PATIENCE_S), 0)
     rows = shell.rows("list", "--key", "a", "--all")
     same([str(row["data"]) for row in rows if row["data"] != "flip"], [str(number) for number in range(count)])
     same([row["id"] for before, row in zip(rows, rows[1:])
@@ -164,7 +164,7 @@ def test_the_private_mark_survives_expiry_a_trim_and_a_restore(sandbox):
     shell.run("delete", "deleted")
     shell.run("delete", "tagged", "--tag", "t")
     shell.put("expired", "old", "--ttl", "1s")
-    wait_for("the expiry", 60, lambda: "expired" not in shell.state())
+    wait_for("the expiry", lambda: "expired" not in shell.state())
     shell.put("plain", "old")
     trim(shell.node)
     same(backup(shell.node, sandbox.dir + "/backup")[0], 0)
@@ -206,7 +206,7 @@ def test_the_private_mark_is_kept_at_a_follower_whose_storage_restarts(sandbox):
     def write(number):
         if number == 20:
             kill_process(follower, "storage")
-        wait_for("the write", 60, lambda: gateway.ask("PUT", "/keys/a", "", {"Idempotency-Key": str(number)})[0] == 200)
+        wait_for("the write", lambda: gateway.ask("PUT", "/keys/a", "", {"Idempotency-Key": str(number)})[0] == 200)
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(write, range(60)))
     rows = cli("list", "--key", "a", "--all", "-o", "ndjson", "--linearizable", "-e", leader.places()["api"])
@@ -224,7 +224,7 @@ def test_a_token_without_read_permission_keeps_the_private_mark(sandbox):
 
 def test_a_certificate_without_read_permission_keeps_the_private_mark(sandbox):
     node = Node(sandbox)
-    wait_for("level 9", 60, lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 9)
+    wait_for("level 9", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 9)
     cli("authority", "sign", node.authority.dir, "client", "reader", "--read-keys", "t/", "--write-keys", "t/")
     cli("authority", "sign", node.authority.dir, "client", "rotator", "--write-keys", "t/")
     node.run("reader", "put", "t/a", "old", "--header", MARK + "=true")
@@ -242,7 +242,7 @@ def test_the_outbox_keeps_the_private_mark(sandbox):
         def insert(key):
             count = len(marks(shell, key))
             postgres.sql("INSERT INTO changeagent.outbox (key, data) VALUES ('%s', 'new')" % key)
-            wait_for("the row", 30, lambda: len(marks(shell, key)) > count)
+            wait_for("the row", lambda: len(marks(shell, key)) > count)
         check_writers(shell, {"outbox": insert})
 
 

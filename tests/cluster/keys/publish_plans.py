@@ -4,7 +4,7 @@ from typing import Any
 
 from kit.consumers import report
 from kit.files import write_files
-from kit.harness import check
+from kit.harness import PATIENCE_S, check
 from kit.shell import Shell, head, publish, same
 from kit.validators import StatusValidator
 
@@ -27,7 +27,7 @@ def test_publish_leaves_keys_with_a_ttl_alone(sandbox: Any) -> None:
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     process.stdout.read(1)
     shell.put("t/leader", "job", "--ttl", "1h")
-    err = process.communicate(timeout=60)[1]
+    err = process.communicate(timeout=PATIENCE_S)[1]
     check(process.returncode == 0, err)
 
 

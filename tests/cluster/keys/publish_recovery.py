@@ -59,7 +59,7 @@ def forget_a_deletion(shell, key):
     trim(shell.node)
     set_settings(shell.node, deleted_s=1)
     body = {"expect": [{"prefix": "unused/", "id": before}], "changes": [{"data": "x"}]}
-    wait_for("a forgotten deletion", 60, lambda: try_put(shell.node, body).get("error") == "E_PRECONDITION", every=0.2)
+    wait_for("a forgotten deletion", lambda: try_put(shell.node, body).get("error") == "E_PRECONDITION", every=0.2)
 
 
 def test_a_forgotten_deletion_elsewhere_is_not_a_conflict(sandbox):
@@ -83,7 +83,7 @@ def test_a_base_older_than_the_known_deletions_brings_no_key_back(sandbox):
     model.changes = [None] * base
     model.fill_segment(shell.node)
     forget_a_deletion(shell, "app/b")
-    wait_for("the deletion of the index", 60, lambda: request(shell.node, "list", since=base, prefix="quiet/").get(
+    wait_for("the deletion of the index", lambda: request(shell.node, "list", since=base, prefix="quiet/").get(
         "error") == "E_TRUNCATED", every=0.1)
     write_files(source, {"a": "2"})
     publish(shell, source, "quiet/", "--base", base)

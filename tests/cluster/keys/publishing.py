@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 from kit.files import write_files
-from kit.harness import ROOT, check
+from kit.harness import PATIENCE_S, ROOT, check
 from kit.keys import trim
 from kit.shell import Shell, head, publish
 
@@ -128,14 +128,14 @@ def test_publish_keeps_an_edit_that_follows_its_diff(sandbox):
     process = sandbox.run(shell.argv + ["publish", source, "t/"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     process.stdout.read(1)
     edit = shell.put("t/z", "meanwhile")
-    _, err = process.communicate(timeout=60)
+    _, err = process.communicate(timeout=PATIENCE_S)
     check(process.returncode == 10 and b"run the command again" in err and head(shell) == edit, err)
 
     write_files(source, {"b": "old"})
     process = sandbox.run(shell.argv + ["publish", source, "t/"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     process.stdout.read(1)
     write_files(source, {"a": "newer", "b": "newer"})
-    _, err = process.communicate(timeout=60)
+    _, err = process.communicate(timeout=PATIENCE_S)
     check(process.returncode == 1 and b"source/a changed while" in err and head(shell) == edit, err)
 
 

@@ -5,7 +5,7 @@ import subprocess
 import msgpack
 import zmq
 from kit.commands import CHANGEAGENT
-from kit.harness import check, context, status, wait_for
+from kit.harness import PATIENCE_MS, check, context, status, wait_for
 from kit.keys import Watcher, node_and_model, trim
 from kit.python_library import Server, changeagent
 
@@ -18,11 +18,11 @@ def start_poll(node, client, **fields):
     client.linger = 0
     client.connect(node.places()["api"])
     client.send(msgpack.packb(dict(watcher.position, verb="watch_keys", prefix="a/", push=True, **fields)))
-    wait_for("the poll", 30, lambda: status(node)["processes"]["api"]["polls"] > polls)
+    wait_for("the poll", lambda: status(node)["processes"]["api"]["polls"] > polls)
 
 
 def receive(client):
-    check(client.poll(60000), "no reply")
+    check(client.poll(PATIENCE_MS), "no reply")
     return msgpack.unpackb(client.recv())
 
 

@@ -10,7 +10,7 @@ V2, V3 = version("v2"), version("v3")
 def add(fleet: Fleet, name: str, expire: str = "1h") -> Machine:
     machine = fleet.add(name).start("--expire", expire)
     machine.check_reloads("v1")
-    wait_for("it to watch the plan", 60, lambda: name + ".release" in consumers(fleet))
+    wait_for("it to watch the plan", lambda: name + ".release" in consumers(fleet))
     return machine
 
 
@@ -22,7 +22,7 @@ def test_a_machine_signs_off_before_its_first_health_check_and_is_then_forgotten
     fleet = start_fleet(sandbox, ["edge.canary"])
     for step in "reload", "health":
         leaving, name = fleet.add("edge." + step).start("--expire", "1h"), "before-" + step
-        wait_for("its first version", 60, lambda: leaving.noted("reload"))
+        wait_for("its first version", lambda: leaving.noted("reload"))
         (leaving.home / ("holds-%s-%s" % (step, name))).touch()
         publisher = fleet.start_publisher(version(name), *staged(2))
         leaving.wait_event("holds-" + step, name)
@@ -56,7 +56,7 @@ def test_an_approval_reports_a_canary_that_has_failed_and_stopped_meanwhile(sand
         canary = add(fleet, "edge.%s.canary" % name)
         fleet.publish(version(name), "--stages", canary.name + ",approve,100%", "--bake", "0s")
         (canary.home / ("fails-health-" + name)).touch()
-        wait_for("the failure to be stored", 60, lambda: "cannot continue" in fleet.release("status").stdout)
+        wait_for("the failure to be stored", lambda: "cannot continue" in fleet.release("status").stdout)
         canary.end(number)
         fleet.shorten_wait(5)
         said = fleet.release("approve", code=1).stderr

@@ -18,7 +18,7 @@ def tried(fleet: Fleet, name: str) -> list[str]:
 
 
 def wait_known(fleet: Fleet) -> None:
-    wait_for("the machines to watch the plan", 60, lambda: all(
+    wait_for("the machines to watch the plan", lambda: all(
         machine.name + ".release" in fleet.run("consumer", "list").stdout for machine in fleet.machines))
 
 
@@ -120,13 +120,13 @@ def test_a_change_that_reboots_its_machines_stops_at_the_first(sandbox: Sandbox)
     for machine in fleet.machines:
         (machine.home / "holds-health-v2").touch()
     publisher = fleet.start_publisher(V2, "--stages", "100%", "--at-once", "1", "--expect", "3", "--bake", "0s")
-    wait_for("a trial", 60, lambda: tried(fleet, "v2"))
+    wait_for("a trial", lambda: tried(fleet, "v2"))
     first = next(machine for machine in fleet.machines if machine.name in tried(fleet, "v2"))
     publisher.send_signal(signal.SIGSTOP)
     for _ in range(2):
         first.end(signal.SIGTERM)
         first.start()
-        wait_for("its report", 60, lambda: "was restarted" in fleet.release("status").stdout)
+        wait_for("its report", lambda: "was restarted" in fleet.release("status").stdout)
     publisher.send_signal(signal.SIGCONT)
     fleet.finish(publisher, 1)
     check(tried(fleet, "v2") == [first.name], "%s have tried it" % tried(fleet, "v2"))

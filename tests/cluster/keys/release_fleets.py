@@ -12,7 +12,7 @@ from typing import Sequence
 
 from kit.commands import CHANGEAGENT, execute, output_of
 from kit.gate import Gate
-from kit.harness import Sandbox, Skipped, check, must_stay, wait_for
+from kit.harness import PATIENCE_S, Sandbox, Skipped, check, has_long_form, must_stay, wait_for
 from kit.machine import isolate, need_program
 from kit.network import Network
 from kit.nodes import cluster_and_leader, wait_level
@@ -73,8 +73,9 @@ def allow_health(machines: Sequence[Machine], name: str) -> None:
 
 def wait_loaded(fleet: Fleet, publisher: subprocess.Popen[bytes], count: int) -> list[Machine]:
     """Waits until exactly this many machines have loaded v2, which is not promoted yet."""
-    wait_for("%d machines to load v2" % count, 100,
-             lambda: len(having(fleet, "reload", "v2")) >= count or publisher.poll() is not None, every=0.05)
+    wait_for("%d machines to load v2" % count,
+             lambda: len(having(fleet, "reload", "v2")) >= count or publisher.poll() is not None, every=0.05,
+             seconds=100)
     if publisher.poll() is not None:
         fleet.finish(publisher)
     loaded = having(fleet, "reload", "v2")
@@ -98,10 +99,11 @@ def let_pass_until(fleet: Fleet, publisher: subprocess.Popen[bytes], count: int)
         if len(loaded := having(fleet, "reload", "v2")) < count:
             allow_health(loaded, "v2")
         return len(loaded) >= count or publisher.poll() is not None
-    wait_for("%d machines to load v2" % count, 200, has_enough, every=0.05)
+    wait_for("%d machines to load v2" % count, has_enough, every=0.05, seconds=200)
     return wait_loaded(fleet, publisher, count)
 
 
+@has_long_form
 def test_a_good_release_is_promoted_while_waiting_machines_are_replaced(sandbox: Sandbox) -> None:
     count = sandbox.times(10, 50)
     fleet, second_stage, victims = add_machines(sandbox, count), count // 2, count // 10
@@ -126,6 +128,7 @@ def test_a_good_release_is_promoted_while_waiting_machines_are_replaced(sandbox:
     fleet.check_published("v1", "v2")
 
 
+@has_long_form
 def test_a_release_is_aborted_if_half_of_the_fleet_drops_out(sandbox: Sandbox) -> None:
     fleet = add_machines(sandbox, 6)
     start_all(fleet.machines)
@@ -153,6 +156,7 @@ def most_restarting(fleet: Fleet) -> int:
     return most
 
 
+@has_long_form
 def test_at_once_limits_how_many_services_are_restarting(sandbox: Sandbox) -> None:
     count = sandbox.times(9, 50)
     fleet, half = add_machines(sandbox, count), (count + 1) // 2
@@ -212,11 +216,11 @@ class Harm:
             has_exited, last = publisher.poll() is not None, {who: rest for who, *rest in fleet.events()}
             return has_exited and all(event == ["healthy", "v1"] for event in last.values())
         fleet = self.fleet
-        wait_for("the release to end", 600, lambda: self.has_ended(publisher), every=0.05)
+        wait_for("the release to end", lambda: self.has_ended(publisher), every=0.05, seconds=600)
         allow_health(fleet.machines, name)
         for machine in fleet.machines:
             (machine.home / "unplugged").unlink(missing_ok=True)
-        wait_for("the machines to be back", 100, is_repaired, every=0.1)
+        wait_for("the machines to be back", is_repaired, every=0.1, seconds=100)
         said, count = fleet.finish(publisher, 1, 4), len(having(fleet, "reload", name))
         self.sandbox.say("%s: %d of %d machines have loaded it" % (name, count, len(fleet.machines)))
         check(0 < count <= limit, "%d machines have loaded %s; the limit is %d: %s" % (count, name, limit, said))
@@ -233,19 +237,21 @@ class Harm:
         publisher = self.start(name)
 
         def wait_noted(event: str, count: int) -> bool:
-            wait_for("%s on %d machines" % (event, count), 100,
-                     lambda: len(having(fleet, event, name)) >= count or self.has_ended(publisher), every=0.05)
+            wait_for("%s on %d machines" % (event, count),
+                     lambda: len(having(fleet, event, name)) >= count or self.has_ended(publisher), every=0.05,
+                     seconds=100)
             return not self.has_ended(publisher)
         for index in range(len(fleet.machines)):
             if not wait_noted("holds-health", index + 1):
                 break
             allow_health([machine := having(fleet, "holds-health", name)[index]], name)
-            wait_for("a second health run", 100,
-                     lambda: machine.noted("healthy").count(name) > 1 or self.has_ended(publisher), every=0.05)
+            wait_for("a second health run",
+                     lambda: machine.noted("healthy").count(name) > 1 or self.has_ended(publisher), every=0.05,
+                     seconds=100)
             if (process := machine.process) and not self.has_ended(publisher):
                 execute("sh", "-c", "sync=%d; %s" % (process.pid, self.command), cwd=machine.home, code=0)
                 if "kill" in self.command:
-                    process.wait(60)
+                    process.wait(PATIENCE_S)
         self.finish(publisher, name, 2 * self.at_once)
 
     def check(self) -> None:
@@ -253,18 +259,22 @@ class Harm:
         self.check_after_health()
 
 
+@has_long_form
 def test_a_change_that_shuts_machines_down_stops_early(sandbox: Sandbox) -> None:
     Harm(sandbox, "kill -TERM $sync").check()
 
 
+@has_long_form
 def test_a_change_that_shuts_machines_down_and_removes_their_names_stops_early(sandbox: Sandbox) -> None:
     Harm(sandbox, "kill -TERM $sync", "--expire", "1h").check()
 
 
+@has_long_form
 def test_a_change_that_reboots_machines_stops_early(sandbox: Sandbox) -> None:
     Harm(sandbox, "kill -KILL $sync", reboots=True).check()
 
 
+@has_long_form
 def test_a_change_that_cuts_machines_off_stops_early(sandbox: Sandbox) -> None:
     Harm(sandbox, "touch unplugged").check()
 
@@ -330,6 +340,7 @@ def test_rules_that_accept_only_established_connections_are_not_promoted(sandbox
 
 # ---- the way back ----
 
+@has_long_form
 def test_a_health_command_that_hangs_does_not_delay_an_abort(sandbox: Sandbox) -> None:
     """A hold ends after a minute with the note `healthy`, so a machine that waits for it leaves that trace."""
     fleet = add_machines(sandbox, 2)

@@ -84,7 +84,7 @@ def test_a_correction_is_staged_on_many_unhealthy_machines(sandbox: Sandbox) -> 
     flags = ["--stages", "1,100%", "--bake", "0s", "--expect", "13"]
     gate = Gate(fleet.endpoint, lambda: fleet.value(fleet.plan_key))  # so that the call ends after the last answer
     publisher = fleet.start_publisher(V2, *flags, "--wait", "1s", "-o", "json", gate=gate)
-    wait_for("all answers", 60, every=0.1, ask=lambda: 13 == sum(
+    wait_for("all answers", every=0.1, ask=lambda: 13 == sum(
         row.get("failure", "").startswith("health") for row in consumer_rows(fleet.node, pattern="*.release")))
     gate.open()
     said = fleet.finish(publisher, 3)
@@ -119,7 +119,7 @@ def test_the_result_names_tolerated_failures_and_the_state_after_a_revert(sandbo
     (canary.home / "holds-health-v3").touch()
     publisher = fleet.start_publisher(V3, *flags, "--tolerate", "34%")
     canary.wait_event("holds-health", "v3")  # until then, the status may show the failure of the last release
-    wait_for("the failure", 60, lambda: '"state": "failed"' in fleet.release("status", "-o", "json").stdout)
+    wait_for("the failure", lambda: '"state": "failed"' in fleet.release("status", "-o", "json").stdout)
     (canary.home / "holds-health-v3").unlink()
     check("have failed, and now get this version: edge.b\n" in fleet.finish(publisher, 0), "no warning")
 

@@ -53,7 +53,7 @@ def test_a_large_release_is_approved_and_replaces_machines_that_go_away(sandbox:
     fleet.add("edge.late").start().check_reloads("v1")
     scripts.leavers = set(NAMES[::10])
     approver = start_release(fleet, "approve")  # its call cannot end before the scripts answer
-    wait_for("the new machine to answer", 60, lambda: consumer_rows(fleet.node, pattern="edge.late.release"))
+    wait_for("the new machine to answer", lambda: consumer_rows(fleet.node, pattern="edge.late.release"))
     said = fleet.finish(scripts.serve(approver), 0)
     check("500 machines have not tried" in said and len(scripts.members) == 4500, said)
     for machine in fleet.machines:
@@ -111,7 +111,7 @@ def test_earlier_programs_can_only_abort_a_large_release(sandbox: Sandbox) -> No
     old = fleet.add("old.a")
     old.program = earlier
     old.start().check_reloads("v1")
-    wait_for("it to watch the plan", 60, lambda: consumer_rows(fleet.node, pattern="old.a.release"))
+    wait_for("it to watch the plan", lambda: consumer_rows(fleet.node, pattern="old.a.release"))
     for action, code in ("promote", 4), ("abort", 0):
         fleet.program = CHANGEAGENT
         publisher = fleet.start_publisher(V2, *flags("edge.*"), "--no-promote")

@@ -5,7 +5,7 @@ from typing import Optional
 
 from kit.commands import execute
 from kit.files import text_of, write_files
-from kit.harness import Sandbox, check, tool, wait_for
+from kit.harness import PATIENCE_S, Sandbox, check, tool, wait_for
 from kit.machine import isolate, need_program
 from kit.shell import Shell, publish
 
@@ -42,14 +42,14 @@ class Machine:
         return [line.split()[-1] for line in text_of(self.home / "reloads").splitlines()]
 
     def start_nginx(self) -> None:
-        wait_for("the files of " + self.name, 60, self.reloads)
+        wait_for("the files of " + self.name, self.reloads)
         self.server = self.run(*self.nginx.split(), "-c", "live/nginx.conf")
 
     def page(self) -> str:
         return str(execute("curl", "-s", self.url).stdout)
 
     def check(self, *reloads: str) -> None:
-        wait_for("%s to serve %r" % (self.name, reloads[-1]), 60, lambda: self.page() == reloads[-1], every=0.1)
+        wait_for("%s to serve %r" % (self.name, reloads[-1]), lambda: self.page() == reloads[-1], every=0.1)
         check(self.reloads() == list(reloads), "%s has reloaded %s" % (self.name, self.reloads()))
 
 
@@ -63,7 +63,7 @@ def release_to(machines: list[Machine], sandbox: Sandbox, shell: Shell, source: 
     late.start_nginx()
     late.check("one")
     (canary.home / "waits").unlink()
-    check(publisher.wait(60) == 1, text_of(log))
+    check(publisher.wait(PATIENCE_S) == 1, text_of(log))
     check(any(canary.name in line and "500" in line for line in text_of(log).splitlines()), text_of(log))
     canary.check("one", "broken", "one")
 
@@ -93,4 +93,4 @@ def test_a_broken_nginx_configuration_reaches_only_the_canary(sandbox: Sandbox) 
         for server in servers:  # SIGKILL would leave the workers running
             server.terminate()
         for server in servers:
-            server.wait(60)
+            server.wait(PATIENCE_S)

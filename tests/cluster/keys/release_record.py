@@ -114,7 +114,7 @@ def test_the_list_has_each_result_and_survives_a_restore_and_a_trim(sandbox: San
     fleet.publish(version("bad", "fails-health"), *staged(1), code=1)
     done = fleet.publish(version("v3"), *staged(1), "--no-promote", "--expire", "3s", code=None)
     check(done.returncode == 0 or "has expired" in done.stderr, done)  # a slow stage does not pass in time
-    wait_for("the expiry", 60, lambda: fleet.value(fleet.plan_key) is None)
+    wait_for("the expiry", lambda: fleet.value(fleet.plan_key) is None)
     hold(fleet, "v4")
     command(fleet.node, "node", "backup", saved)
     restore_in_place(sandbox, fleet.node, saved)

@@ -21,7 +21,7 @@ class Fleet:
     def __init__(self, sandbox: Sandbox) -> None:
         self.node = patient_node(sandbox)
         operator = self.node.operator
-        wait_for("level 7", 60, lambda: operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
+        wait_for("level 7", lambda: operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
         self.history = operator.ask("hello", certificate=operator.fields["certificate"])["history"]
         self.node.run("operator", "put", "x", "--key", "app/a")
 
@@ -84,7 +84,7 @@ def test_the_name_of_a_revoked_machine_does_not_expire(sandbox: Sandbox) -> None
     expect_done(fleet.send(revoked, "revoked.edge", position=0, expire_s=3))
     fleet.node.run("operator", "authority", "revoke", fleet.node.authority.dir, "revoked")
     expect_done(fleet.send(gone, "gone.edge", position=0, expire_s=3))
-    wait_for("gone.edge to expire", 60, lambda: "gone.edge" not in fleet.rollout(4), every=0.3)
+    wait_for("gone.edge to expire", lambda: "gone.edge" not in fleet.rollout(4), every=0.3)
     check("cause at revoked.edge: its key was revoked" in fleet.rollout(4), "the cause is missing")
 
 
@@ -92,7 +92,7 @@ def test_an_expired_name_does_not_return_when_its_key_is_revoked(sandbox: Sandbo
     fleet = Fleet(sandbox)
     expect_done(fleet.send(fleet.sign("host"), "host.edge"))
     expect_done(fleet.send(fleet.sign("edge"), "edge.gone", position=0, expire_s=3))
-    wait_for("the name to expire", 60, lambda: fleet.run("operator", "rollout", "1").returncode == 0, every=0.3)
+    wait_for("the name to expire", lambda: fleet.run("operator", "rollout", "1").returncode == 0, every=0.3)
     fleet.node.run("operator", "authority", "revoke", fleet.node.authority.dir, "edge")
     fleet.rollout(0)
 
@@ -118,7 +118,7 @@ def test_names_do_not_expire_while_the_cluster_is_down(sandbox: Sandbox) -> None
     restart(10000)
     check(names() == ["edge.running", "other"], "after another restart: %r" % names())
     set_clock(node, 14000)
-    wait_for("the name to expire", 20, lambda: names() == ["other"], every=0.1)
+    wait_for("the name to expire", lambda: names() == ["other"], every=0.1)
 
 
 def test_a_tenant_neither_clears_nor_removes_the_rows_of_another(sandbox: Sandbox) -> None:
@@ -198,9 +198,9 @@ def test_a_watch_announces_itself_keeps_its_name_alive_and_signs_off(sandbox: Sa
     first = shell.rows("consumer", "list")
     watch.process.stdin.write(b"next 1000\n")
     watch.process.stdin.flush()
-    wait_for("another report", 60, lambda: shell.rows("consumer", "list") not in ([], first), every=0.2)
+    wait_for("another report", lambda: shell.rows("consumer", "list") not in ([], first), every=0.2)
     watch.process.kill()
-    wait_for("the name to expire", 60, lambda: consumer_rows(node) == [], every=0.2)
+    wait_for("the name to expire", lambda: consumer_rows(node) == [], every=0.2)
 
 
 def test_reports_before_and_after_the_upgrade_to_level_7(sandbox: Sandbox) -> None:

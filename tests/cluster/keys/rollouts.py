@@ -9,7 +9,7 @@ from kit.commands import cli, execute
 from kit.consumers import report
 from kit.credentials import Node
 from kit.files import write_files
-from kit.harness import check, tool, wait_for
+from kit.harness import PATIENCE_S, check, tool, wait_for
 from kit.keys import trim
 from kit.machine import isolate, need_program
 from kit.python_library import proxy
@@ -37,7 +37,7 @@ def test_rollout_exit_codes(sandbox):
     waiting = sandbox.run(shell.argv + [str(word) for word in rollout] + ["--wait", "1h"],
                           stdout=subprocess.PIPE, text=True)
     report(shell.node, "edge.c", prefix="t/", position=old, failure="check: bad\x1b[2J", failed_at=later)
-    lines = waiting.communicate(timeout=60)[0].splitlines()
+    lines = waiting.communicate(timeout=PATIENCE_S)[0].splitlines()
     check(waiting.returncode == 1 and lines[:2] == ["2 of 4 have change 2; 1 is behind; 1 failed",
                                                     "edge.c  failed  at 1  check: bad\\x1b[2J"], lines)
     result = json.loads(shell.run(*rollout, "-o", "json", code=1))
@@ -49,16 +49,16 @@ def test_rollout_exit_codes(sandbox):
         argv = shell.argv + [str(word) for word in rollout] + ["--seen-within", "2s"]
         done = execute(*argv)
         return done.returncode == 0 and done.stdout == "1 of 1 has change 2; 3 ignored by --seen-within\n"
-    wait_for("the other consumers to be ignored", 60, ignores_the_silent, every=0.2)
+    wait_for("the other consumers to be ignored", ignores_the_silent, every=0.2)
     argv = shell.argv + ["rollout", "2", "--seen-within", "1s"]
-    wait_for("time to pass without a new entry", 30, every=0.2, ask=lambda: execute(*argv).returncode == 3)
+    wait_for("time to pass without a new entry", every=0.2, ask=lambda: execute(*argv).returncode == 3)
 
     waiting = sandbox.run(shell.argv + ["rollout", "2", "--consumers", "new.*", "--expect", "2", "--wait", "1h"],
                           stdout=subprocess.PIPE)
     shell.run("rollout", change, "--consumers", "new.*", "--expect", 2, code=3)
     for name in ("new.1", "new." + "x" * 124):
         report(shell.node, name, prefix="t/", position=change)
-    check(waiting.wait(60) == 0, "--expect did not wait")
+    check(waiting.wait(PATIENCE_S) == 0, "--expect did not wait")
 
     source = write_files(sandbox.dir + "/source", {"a": "2"})
     for prefix in "t/", "mistyped/":
@@ -92,7 +92,7 @@ def test_a_long_wait_says_what_it_waits_for(sandbox):
             sandbox.run([*shell.argv, "publish", source, *words, "--expect", "5", "--wait", "1h"],
                         stdout=log, stderr=log)
     for number, (_, text) in enumerate(waits):
-        wait_for(text, 60, lambda: text in Path(sandbox.dir, "%d.log" % number).read_text())
+        wait_for(text, lambda: text in Path(sandbox.dir, "%d.log" % number).read_text())
 
 
 def test_publish_and_its_wait_need_only_permissions_for_the_prefix(sandbox):
@@ -152,7 +152,7 @@ class Machine:
         return self.run(*self.nginx.split(), "-c", "live/nginx.conf")
 
     def page(self):
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
         try:
             connection.request("GET", "/")
             return connection.getresponse().read().decode()
@@ -162,7 +162,7 @@ class Machine:
             connection.close()
 
     def check(self, text, reloads):
-        wait_for("%s to serve %r" % (self.name, text), 60, lambda: self.page() == text)
+        wait_for("%s to serve %r" % (self.name, text), lambda: self.page() == text)
         done = (self.home / "reloads").read_text().split()
         check(len(done) == reloads, "%s has reloaded at %s" % (self.name, done))
 
@@ -178,7 +178,7 @@ def roll_out_to(machines, shell, source):
     write_files(source, site("third", "broken", listen="lisen 80"))
     broken = int(shell.run("publish", source, "nginx/", *wait, code=1).splitlines()[-1])
     check('unknown directive "lisen"' in shell.err and all(one.name in shell.err for one in machines), shell.err)
-    wait_for("all machines to reject it", 60, lambda: "5 failed" in shell.run("rollout", broken, code=1), every=0.1)
+    wait_for("all machines to reject it", lambda: "5 failed" in shell.run("rollout", broken, code=1), every=0.1)
     shell.put("unrelated", "")
     shell.fails(1, 'unknown directive "lisen"', "publish", source, "nginx/", *wait)  # CI runs the job again
     for machine in machines:
@@ -220,4 +220,4 @@ def test_three_commands_bring_nginx_to_five_machines(sandbox):
         for server in servers:  # SIGKILL would leave the workers running
             server.terminate()
         for server in servers:
-            server.wait(60)
+            server.wait(PATIENCE_S)

@@ -22,12 +22,12 @@ def test_forgotten_keys_and_their_earlier_values_return_their_space(sandbox):
     write(groups[:10], None)  # their values are kept when the log file is deleted
     model.put(node, [("", b"")])
     trim(node)
-    wait_for("the log file to be deleted", 120, lambda: not os.path.exists(oldest))
+    wait_for("the log file to be deleted", lambda: not os.path.exists(oldest), seconds=120)
     write(groups[10:], None)  # and these when the deletions are stored
-    wait_for("state.db to grow", 120, lambda: os.path.getsize(path) > 16 << 20)
+    wait_for("state.db to grow", lambda: os.path.getsize(path) > 16 << 20, seconds=120)
     point = model.put(node, [("", b"")])
     model.put(node, [("stays", b"new")])
     set_settings(node, min_records=1, deleted_s=1)
-    wait_for("the keys to be forgotten", 120, lambda: rows_of_keys(node) == 1)
-    wait_for("state.db to shrink", 60, lambda: os.path.getsize(path) <= 8 << 20)
+    wait_for("the keys to be forgotten", lambda: rows_of_keys(node) == 1, seconds=120)
+    wait_for("state.db to shrink", lambda: os.path.getsize(path) <= 8 << 20)
     check(scan_at(node, id=point) == (point, {"stays": b"old"}), "a value that is still needed was lost")

@@ -5,7 +5,7 @@ import select
 import signal
 
 from kit.commands import CHANGEAGENT
-from kit.harness import Sandbox, check, wait_for
+from kit.harness import PATIENCE_S, Sandbox, check, wait_for
 from kit.stages import Fleet, staged, start_fleet, version
 
 
@@ -64,9 +64,9 @@ def test_a_failure_after_the_bake_counts_unless_it_is_tolerated(sandbox: Sandbox
     flags = ["--stages", "100%", "--expect", "2", "--bake", "0s"]
     (late.home / "holds-reload-v2").touch()
     publisher = fleet.start_publisher(version("v2"), *flags)
-    wait_for("a pass", 60, lambda: '"passed",' in fleet.release("status", "-o", "json", code=None).stdout)
+    wait_for("a pass", lambda: '"passed",' in fleet.release("status", "-o", "json", code=None).stdout)
     (early.home / "fails-health-v2").touch()
-    wait_for("the abort", 60, lambda: fleet.document(fleet.plan_key)["state"] == "aborted")
+    wait_for("the abort", lambda: fleet.document(fleet.plan_key)["state"] == "aborted")
     (late.home / "holds-reload-v2").unlink()
     check("edge.a failed: health" in fleet.finish(publisher, 1), "the machine is not named")
     for machine in fleet.machines:
@@ -98,4 +98,4 @@ def test_a_terminal_shows_the_progress_and_a_private_file_makes_its_slice_privat
     change = json.loads(fleet.run("get", "--key", ".release/app//body/0", "-o", "json").stdout)
     check(change["headers"] == {"changeagent-private": "true"}, "the slice is not private")
     fleet.release("abort")
-    check(publisher.wait(60) == 1, "an abort by someone else")
+    check(publisher.wait(PATIENCE_S) == 1, "an abort by someone else")

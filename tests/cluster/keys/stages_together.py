@@ -32,7 +32,7 @@ def forget_deletions(fleet: Fleet, after: int) -> None:
     trim(fleet.node)
     set_settings(fleet.node, deleted_s=1)
     body = {"expect": [{"prefix": "unused/", "id": after}], "changes": [{"data": "x"}]}
-    wait_for("a forgotten deletion", 60, lambda: try_put(fleet.node, body).get("error") == "E_PRECONDITION", every=0.2)
+    wait_for("a forgotten deletion", lambda: try_put(fleet.node, body).get("error") == "E_PRECONDITION", every=0.2)
 
 
 def test_an_aborted_release_leaves_no_claim_of_its_promotion(sandbox: Sandbox) -> None:

@@ -6,7 +6,7 @@ import textwrap
 from kit.commands import CHANGEAGENT, command, execute
 from kit.files import text_of, write_file
 from kit.gateway import Gateway, Stream
-from kit.harness import Sandbox, ask_until, check, long_only, status, tool, wait_for, wait_leader
+from kit.harness import Sandbox, ask_until, check, has_long_form, long_only, status, tool, wait_for, wait_leader
 from kit.members import make_node
 from kit.node_library import NODE_LIBRARY, need_library
 from kit.nodes import wait_level
@@ -39,14 +39,14 @@ class Site:
         cluster = self.link.cluster([self.link.far_home], start=False)
         self.voter = cluster.nodes[0]
         start_with(programs, [self.voter])
-        wait_level(wait_leader([self.voter], 60))
+        wait_level(wait_leader([self.voter]))
         peer = "tcp://%s:%d" % (self.link.near, tool.free_ports(1)[0])
         self.replica = make_node(cluster, "remote", self.voter,
                                  {"node": {"role": "replica"}, "consensus": {"listen": peer}})
         start_with(programs, [self.replica])
         self.api = self.replica.places()["api"]
         self.put("good", "--key", KEY)
-        wait_for("the replica", 60, lambda: (state := status(self.replica)) and state["ready"] and state["last_id"])
+        wait_for("the replica", lambda: (state := status(self.replica))["ready"] and state["last_id"])
 
     def put(self, *words: str) -> None:
         execute(*self.link.command(CHANGEAGENT, "put", *words, "--endpoints", self.voter.places()["api"]), code=0)
@@ -68,14 +68,14 @@ class Site:
 
     def wait_value(self, value: str) -> None:
         for log in self.logs:
-            wait_for("%r in %s" % (value, log), 90, lambda log=log: value in text_of(log).split())
+            wait_for("%r in %s" % (value, log), lambda log=log: value in text_of(log).split(), seconds=90)
 
     def cut_off_and_write(self, keeps_connections: bool) -> None:
         """A connection that survives delivers the leader's old messages first, each with an old commit index."""
         self.link.set(loss=1)
         if not keeps_connections:
             self.link.cut_connections()
-        wait_for("a stale replica", 30, lambda: ask_until(self.api, "head", "head_is").get("stale"))
+        wait_for("a stale replica", lambda: ask_until(self.api, "head", "head_is").get("stale"))
         self.put("bad", "--key", KEY)
         filler = os.path.join(self.sandbox.dir, "filler")
         for _ in range(FILLER_PUTS):
@@ -84,8 +84,8 @@ class Site:
 
     def catch_up(self) -> None:
         self.link.set(loss=0, kbit=CATCH_UP_KBIT)
-        wait_for("the replica to be between the bad value and its rollback", 90,
-                 lambda: 2 <= (status(self.replica) or {}).get("last_id", 0) <= 2 + FILLER_PUTS)
+        wait_for("the replica to be between the bad value and its rollback",
+                 lambda: 2 <= status(self.replica).get("last_id", 0) <= 2 + FILLER_PUTS, seconds=90)
         page = ask_until(self.api, "watch_keys", "watch_page", prefix=PREFIX)
         check(page["stale"] or page["changes"][0]["data"] != b"bad", "a first page does not say that it is stale")
         self.wait_value("restored")
@@ -104,6 +104,7 @@ def synced_values(stream: Stream) -> list[str]:
     return values
 
 
+@has_long_form
 def test_no_consumer_uses_a_value_that_a_replica_passes_while_it_catches_up(sandbox: Sandbox) -> None:
     need_library()
     older_sync = os.path.join(older_programs(LEVEL5), "changeagent")
@@ -121,10 +122,10 @@ def test_no_consumer_uses_a_value_that_a_replica_passes_while_it_catches_up(sand
     streams.append(Stream([gateway], "/watch?prefix=" + PREFIX))
     site.wait_value("good")
     if sandbox.long:
-        wait_for("repeated synced events", 60, lambda: len(synced_values(streams[1])) >= 3)
+        wait_for("repeated synced events", lambda: len(synced_values(streams[1])) >= 3)
     site.catch_up()
     for stream in streams:
-        wait_for("the rollback at the gateway", 60, lambda stream=stream: "restored" in synced_values(stream))
+        wait_for("the rollback at the gateway", lambda stream=stream: "restored" in synced_values(stream))
         check("bad" not in synced_values(stream), "%r" % stream.events)
 
 
@@ -148,7 +149,7 @@ def test_sync_gets_the_last_state_of_a_cluster_that_has_lost_its_majority(sandbo
         target.once()
     command(node, "put", "last", "--key", KEY)
     next(other for other in cluster.nodes if other is not node).kill()
-    wait_for("a stale node", 30, lambda: ask_until(node.places()["api"], "head", "head_is").get("stale"))
+    wait_for("a stale node", lambda: ask_until(node.places()["api"], "head", "head_is").get("stale"))
     for target in targets:
         target.start()
     for target in targets:

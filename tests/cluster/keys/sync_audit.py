@@ -61,7 +61,7 @@ class Machine(Target):
             check(self.process.poll() is None, "it has exited: " + text_of(self.log)[-500:])
             status = self.status()
             return status[0] == flags and detail in (None, status[1])
-        wait_for("the flags %d and the detail %r" % (flags, detail), 30, has_it, every=0.05)
+        wait_for("the flags %d and the detail %r" % (flags, detail), has_it, every=0.05)
 
     def restart(self):
         self.kill()
@@ -69,10 +69,10 @@ class Machine(Target):
 
     def wait_runs(self, count):
         runs = text_of(self.home / "runs").count("run")
-        wait_for("health runs", 60, lambda: text_of(self.home / "runs").count("run") >= runs + count)
+        wait_for("health runs", lambda: text_of(self.home / "runs").count("run") >= runs + count)
 
     def wait_hanging(self):
-        wait_for("a health run that hangs", 60, (self.home / "hanging").exists)
+        wait_for("a health run that hangs", (self.home / "hanging").exists)
 
     def check_discarded(self, *edits):
         for edit in edits:
@@ -130,7 +130,7 @@ def test_a_new_state_or_plan_ends_the_health_run_of_an_audit(sandbox):
 def test_a_busy_prefix_with_a_minimum_interval_is_acknowledged(sandbox):
     machine = Machine(sandbox, "--health", "true", "--health-interval", "500ms", "--min-interval", "1s")
     first, values = machine.row()["position"], iter(range(10000))
-    wait_for("a report", 20, lambda: machine.command("put", str(next(values)), "--key", PREFIX + "a") and
+    wait_for("a report", lambda: machine.command("put", str(next(values)), "--key", PREFIX + "a") and
              machine.row()["position"] > first, every=0.05)
 
 
@@ -187,7 +187,7 @@ def test_links_of_other_versions_do_not_make_it_read_the_files(sandbox):
     machine.command("put", "2", "--key", PREFIX + "a")
     machine.wait()
     before = bytes_read()
-    wait_for("the removal of old versions", 30, lambda: len(machine.versions()) == 1)
+    wait_for("the removal of old versions", lambda: len(machine.versions()) == 1)
     check(bytes_read() - before < len(files["big"]), "it has read an unchanged file")
 
 
@@ -297,7 +297,7 @@ def test_a_machine_is_heard_while_its_disk_hangs(sandbox):
     os.mkfifo(manifest)
     machine.publish(FILES | {"a": "2"})
     reports = set()
-    wait_for("reports", 60, lambda: reports.add(json.dumps(machine.row())) or len(reports) > 4, every=0.2)
+    wait_for("reports", lambda: reports.add(json.dumps(machine.row())) or len(reports) > 4, every=0.2)
     check(machine.files()["a"] == b"1", "it was not blocked")
     machine.kill()
 

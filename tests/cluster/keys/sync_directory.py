@@ -4,7 +4,7 @@ import shutil
 import signal
 
 from kit.files import text_of, write_file
-from kit.harness import check, tool, wait_for
+from kit.harness import PATIENCE_S, check, has_long_form, tool, wait_for
 from kit.keys import expect, node_and_model, try_put
 from kit.nodes import counter, wait_level
 from kit.sync import PREFIX, Target, files_at, put_files, read_tree
@@ -52,7 +52,7 @@ def test_sync_links_unchanged_files_and_never_changes_an_old_version(sandbox):
 
     target.start("--reload", NOTE_RELOAD)
     write("a", b"1", "0755")
-    wait_for("the reload", 60, lambda: reloads(sandbox) == ["5 1", "7 1"])
+    wait_for("the reload", lambda: reloads(sandbox) == ["5 1", "7 1"])
     check(modes(first, "a") + modes(target.path, "a") == [0o644, 0o755], "the mode was changed in place")
     write("run", b"#!/bin/ch\n", "0755")
     target.wait_files(files)
@@ -90,16 +90,17 @@ def test_sync_removes_a_version_60_seconds_after_it_was_replaced(sandbox):
 
     put_files(model, node, {"a": b"3"})
     target.start("--check", "touch checking; exec sleep 100")
-    wait_for("the check", 60, lambda: os.path.exists(os.path.join(sandbox.dir, "checking")))
+    wait_for("the check", lambda: os.path.exists(os.path.join(sandbox.dir, "checking")))
     target.kill()
     target.once()
     check(len(target.versions()) == 2, "the candidate of a killed sync is left")
     target.age_versions(60)
     target.start()
-    wait_for("a running sync to remove it", 60, lambda: len(target.versions()) == 1)
+    wait_for("a running sync to remove it", lambda: len(target.versions()) == 1)
     check(target.files() == {"a": b"3"}, "the live version is gone")
 
 
+@has_long_form
 def test_sync_rejects_hostile_keys_and_runs_none_of_them(sandbox):
     _, node, model = node_and_model(sandbox)
     target, outside = Target(sandbox, node, "live"), os.path.join(sandbox.dir, "escaped")
@@ -154,6 +155,7 @@ def test_sync_protects_foreign_paths_and_a_version_that_has_files(sandbox):
     check("not created by sync" in target.once(code=1) and modes(target.state, ".") == [0o755], "--sqlite on DIR")
 
 
+@has_long_form
 def test_sync_repairs_what_is_edited_or_removed_while_it_runs(sandbox):
     _, node, model = node_and_model(sandbox)
     put_files(model, node, {"a": b"1", "d/b": b"2"})
@@ -186,7 +188,7 @@ def test_sync_reports_a_failed_check_and_a_position_only_after_the_reload(sandbo
         def is_reported():
             found = expect(node, "consumer_page")["consumers"]
             return found and (found[0]["position"], found[0].get("failure")) == (position, failure)
-        wait_for("a report of %d and %r" % (position, failure), 60, is_reported)
+        wait_for("a report of %d and %r" % (position, failure), is_reported)
     good = put_files(model, node, {"a": b"good"})
     target.start("--consumer", "edge.1", "--reload", "test ! -e broken && " + NOTE_RELOAD, "--check",
                  'grep -q good "$CHANGEAGENT_DIR/a" || { echo "bad line"; echo "in $CHANGEAGENT_DIR/a" >&2; exit 3; }')
@@ -195,7 +197,7 @@ def test_sync_reports_a_failed_check_and_a_position_only_after_the_reload(sandbo
     wait_report(good, "check: bad line in a")
     check(target.files() == {"a": b"good"}, "the bad version is live")
     # Each retry builds the bad version again for its check.
-    wait_for("the removal of the bad version", 60, lambda: len(target.versions()) == 1)
+    wait_for("the removal of the bad version", lambda: len(target.versions()) == 1)
     touch(sandbox, "broken")
     last = put_files(model, node, {"a": b"good again"})
     wait_report(good, "reload: exit code 1")
@@ -216,19 +218,19 @@ def test_sync_combines_the_changes_that_arrive_during_a_command(sandbox):
     Target(sandbox, node, "live").start("--reload", NOTE_RELOAD + slow)
 
     def wait_requests(count):  # the request for the status is a waiting read too
-        wait_for("%d waiting requests" % count, 60, lambda: counter(node, "api", "waiting_reads") == count + 1)
+        wait_for("%d waiting requests" % count, lambda: counter(node, "api", "waiting_reads") == count + 1)
 
     def count_reloads():
         wait_requests(1)
         first = put_files(model, node, {"a": b"slow"})
-        wait_for("the slow reload", 60, lambda: "%d slow" % first in reloads(sandbox))
+        wait_for("the slow reload", lambda: "%d slow" % first in reloads(sandbox))
         before = len(reloads(sandbox))
         put_files(model, node, {"a": b"1"})
         wait_requests(0)
         for turn in range(2, 9):
             last = put_files(model, node, {"a": b"%d" % turn})
         touch(sandbox, "go")
-        wait_for("the last reload", 60, lambda: reloads(sandbox)[-1] == "%d 8" % last)
+        wait_for("the last reload", lambda: reloads(sandbox)[-1] == "%d 8" % last)
         return len(reloads(sandbox)) - before
     # sync waits only briefly for the other changes, so on a busy machine an attempt may miss them.
     check(any(count_reloads() == 1 for _ in range(5)), "the changes were never combined: %r" % reloads(sandbox))
@@ -240,7 +242,7 @@ def test_sync_repeats_an_interrupted_reload_even_offline(sandbox):
     target, hanging = Target(sandbox, node, "live"), NOTE_RELOAD + "; exec sleep 100"
     for count, end in enumerate([target.kill, target.stop], 1):
         target.start("--reload", hanging)
-        wait_for("the reload", 60, lambda count=count: len(reloads(sandbox)) == count)
+        wait_for("the reload", lambda count=count: len(reloads(sandbox)) == count)
         end()
     node.kill()
     for _ in range(2):
@@ -257,16 +259,16 @@ def test_sync_kills_a_slow_command_but_not_a_service_that_it_started(sandbox):
     said = target.once("--command-timeout", "1s", "--check", "sleep 100 & echo $! > pid; wait", code=1)
     check("check: timed out after 1 s" in said and target.read() is None, said)
     pid = text_of(os.path.join(sandbox.dir, "pid")).strip()
-    wait_for("the end of its child", 60, lambda: not pid or not tool.start_time(int(pid)))
+    wait_for("the end of its child", lambda: not pid or not tool.start_time(int(pid)))
     target.start("--check", "sleep 100 & echo $! > new; mv new hangup; wait",
                  preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
-    pid = wait_for("the check", 60, lambda: text_of(os.path.join(sandbox.dir, "hangup")))
+    pid = wait_for("the check", lambda: text_of(os.path.join(sandbox.dir, "hangup")))
     target.process.send_signal(signal.SIGHUP)
-    check(target.process.wait(60) == 0, "SIGHUP is not handled")
-    wait_for("the end of its child", 60, lambda: not tool.start_time(int(pid)))
+    check(target.process.wait(PATIENCE_S) == 0, "SIGHUP is not handled")
+    wait_for("the end of its child", lambda: not tool.start_time(int(pid)))
     said = target.once("--check", 'mv "$CHANGEAGENT_DIR" moved', code=1)
     check("has removed" in said and target.read() is None, said)
     target.start("--once", "--reload", "timeout 60 sh -c 'until [ -e go ]; do sleep 0.02; done; echo still here' &")
-    check(target.process.wait(60) == 0, "it waits for the service")
+    check(target.process.wait(PATIENCE_S) == 0, "it waits for the service")
     touch(sandbox, "go")
     target.wait_log("still here")

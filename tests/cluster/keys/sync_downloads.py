@@ -44,7 +44,7 @@ def put_parts(model, node, numbers):
 def interrupt(target, relay, end):
     relay.limit, relay.is_blocked = relay.count + TOTAL_BYTES // (RESTARTS + 2), False
     target.start()
-    wait_for("a part of the download", 60, lambda: relay.is_blocked)
+    wait_for("a part of the download", lambda: relay.is_blocked)
     end()
     relay.limit = float("inf")
 

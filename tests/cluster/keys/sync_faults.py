@@ -9,7 +9,7 @@ import time
 from kit.backups import backup, restored
 from kit.disks import Filler
 from kit.files import text_of
-from kit.harness import ROOT, Skipped, check, long_only, wait_for, wait_leader
+from kit.harness import PATIENCE_S, ROOT, Skipped, check, has_long_form, long_only, wait_for, wait_leader
 from kit.keys import Model, expect, node_and_model, trim
 from kit.nodes import wait_level
 from kit.sync import Target, files_at, put_files
@@ -57,6 +57,7 @@ def check_cleanup(target):
     check(sorted(left) == [live, live + ".files"], "left over: %r" % left[:5])
 
 
+@has_long_form
 def test_sync_is_killed_at_random_moments(sandbox):
     _, node, model = node_and_model(sandbox)
     draw, targets = seeded(sandbox), both(sandbox, node)
@@ -88,6 +89,7 @@ def test_sync_is_killed_at_random_moments(sandbox):
     check_cleanup(targets[0])
 
 
+@has_long_form
 def test_sync_keeps_its_state_on_a_full_disk_and_continues_by_itself(sandbox):
     _, node, model = node_and_model(sandbox)
     disk = os.path.join(sandbox.dir, "disk")
@@ -102,7 +104,7 @@ def test_sync_keeps_its_state_on_a_full_disk_and_continues_by_itself(sandbox):
         for target in targets:
             filler.fill()
             os.truncate(filler.path, max(0, os.path.getsize(filler.path) - free))
-            code = target.start("--once", *flags_of(target)).process.wait(60)
+            code = target.start("--once", *flags_of(target)).process.wait(PATIENCE_S)
             os.unlink(filler.path)
             is_current = target.check_complete(model) == model.put_ends[-1]
             check((code, is_current) in [(0, True), (8, False)] and (free or code), "exit code %d" % code)
@@ -115,16 +117,17 @@ def test_sync_keeps_its_state_on_a_full_disk_and_continues_by_itself(sandbox):
         return [consumer.get(field) for consumer in expect(node, "consumer_page")["consumers"]]
     filler.fill()
     last = put_files(model, node, {"large": draw.randbytes(900000), "turn": b"last"})
-    wait_for("the reports of the failure", 60, lambda: reports("failed_at") == [last, last])
+    wait_for("the reports of the failure", lambda: reports("failed_at") == [last, last])
     for target in targets:
         target.check_complete(model)
     os.unlink(filler.path)
-    wait_for("the reports of the state", 60, lambda: reports("position") == [last, last])
+    wait_for("the reports of the state", lambda: reports("position") == [last, last])
     for target in targets:
         check(target.check_complete(model) == last, "it has reported a state that it does not have")
         target.stop()
 
 
+@has_long_form
 def test_sync_survives_power_cuts(sandbox):
     if not os.path.exists(os.path.join(RIGS, "disk")):
         raise Skipped("the disk is not built; run `make rig-programs`")
@@ -206,4 +209,4 @@ def test_sync_uses_a_stale_state_but_once_waits_for_a_current_one(sandbox):
     Target(sandbox, node, "other").once("--timeout", "300", code=4)
     check(target.process.poll() is None, "it has exited with a stale state")
     next(each for each in cluster.nodes if each is not node).start()
-    check(target.process.wait(60) == 0, text_of(target.log))
+    check(target.process.wait(PATIENCE_S) == 0, text_of(target.log))

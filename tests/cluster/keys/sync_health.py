@@ -20,7 +20,7 @@ class Machine(Target):
         super().__init__(sandbox, wait_level(node), "live")
         put_files(self.model, node, {"a": b"1"})
         self.start(*FLAGS, *flags)
-        wait_for("both consumers", 60, lambda: sum(row["position"] > 0 for row in self.consumers().values()) == 2)
+        wait_for("both consumers", lambda: sum(row["position"] > 0 for row in self.consumers().values()) == 2)
 
     def consumers(self):
         return {row["name"]: row for row in expect(self.node, "consumer_page")["consumers"]}
@@ -40,7 +40,7 @@ class Machine(Target):
         return text_of(os.path.join(self.sandbox.dir, "reloads"))
 
     def wait_idle(self, reloads):
-        wait_for("the reloads " + reloads, 60, lambda: self.reloads() == reloads and
+        wait_for("the reloads " + reloads, lambda: self.reloads() == reloads and
                  not os.path.lexists(os.path.join(self.state, "good")))
 
 
@@ -107,7 +107,7 @@ def test_health_is_still_checked_after_a_pass_and_never_after_the_promotion(sand
 def test_health_reloads_once_for_a_large_release(sandbox):
     machine, files = Machine(sandbox), {"a": b"2", "big": bytes(3 << 20), **{"f%d" % i: b"" for i in range(1100)}}
     last = int(machine.stage(files, "--large").split()[-1])
-    wait_for("the report", 60, lambda: machine.consumers()["edge.1"]["position"] >= last)
+    wait_for("the report", lambda: machine.consumers()["edge.1"]["position"] >= last)
     machine.wait_idle("12")
     check(machine.files() == files, "the files differ")
 
@@ -121,8 +121,8 @@ def test_health_needs_a_certificate_that_may_read_the_release(sandbox):
         sandbox.run([CHANGEAGENT, "sync", PREFIX, host, "--consumer", "edge." + host, "--health", "true",
                      "--health-interval", "20ms", "-e", node.api, "--credentials", node.authority.file(host)],
                     stderr=os.path.join(sandbox.dir, host + ".log"), cwd=sandbox.dir)
-    wait_for("the warning", 60, lambda: "--read-keys .release/app/" in text_of(os.path.join(sandbox.dir, "web1.log")))
+    wait_for("the warning", lambda: "--read-keys .release/app/" in text_of(os.path.join(sandbox.dir, "web1.log")))
     source = write_files(os.path.join(sandbox.dir, "source"), {"a": "x"})
     node.run("operator", "publish", str(source), PREFIX, "--stages", "web2.edge", "--bake", "0s")
     check("trying release" in text_of(os.path.join(sandbox.dir, "web2.log")), "web2 has not tried it")
-    wait_for("the file", 60, lambda: text_of(os.path.join(sandbox.dir, "web1", "a")) == "x")
+    wait_for("the file", lambda: text_of(os.path.join(sandbox.dir, "web1", "a")) == "x")

@@ -78,11 +78,21 @@ def test_sync_reports_the_error_of_a_check_and_repeats_it(sandbox):
     target = Target(sandbox, node, "live").start("--consumer", "edge.1", "--check", """test -e dns && exit
         for i in 1 2 3 4 5 6; do echo "Checking rules/$i.yml"; echo "  SUCCESS: 12 rules found"; done
         echo "  FAILED: no such host"; exit 1""")
-    failure = wait_for("the failure", 60, lambda: consumers(node).get("edge.1", {}).get("failure"))
+    failure = wait_for("the failure", lambda: consumers(node).get("edge.1", {}).get("failure"))
     check(failure == "check: FAILED: no such host", failure)
     write_file(os.path.join(sandbox.dir, "dns"), "")
     target.wait_files({"a": b"1"})
-    wait_for("the report", 60, lambda: consumers(node)["edge.1"]["position"] == last)
+    wait_for("the report", lambda: consumers(node)["edge.1"]["position"] == last)
+
+
+def test_a_command_that_a_signal_kills_has_failed(sandbox):
+    _, node, model = node_and_model(sandbox)
+    put_files(model, node, {"a": b"1"})
+    target = Target(sandbox, node, "live")
+    for step in "render", "check", "reload":
+        said = target.once("--" + step, "kill -KILL $$", code=1)
+        check(step + ": killed by signal 9" in said, said)
+        check((target.read() is not None) == (step == "reload"), "after the %s, it has %r" % (step, target.read()))
 
 
 def check_at_dir(sandbox, user):
@@ -123,7 +133,7 @@ def test_sync_keeps_the_shortest_time_between_reloads(sandbox):
         put_files(model, node, {"a": b"%d" % turn})
         time.sleep(0.05)
     target.wait_files({"a": b"19"})
-    wait_for("a second reload", 60, lambda: len(lines(sandbox, "reloads")) > 1)
+    wait_for("a second reload", lambda: len(lines(sandbox, "reloads")) > 1)
     times = [float(line) for line in lines(sandbox, "reloads")]
     check(all(later - earlier > 0.99 for earlier, later in zip(times, times[1:])), "%r" % times)
 
@@ -152,10 +162,10 @@ def test_sync_signs_off_and_its_name_expires(sandbox):
     Target(sandbox, node, "busy").start("--consumer", "busy", "--expire", "3s", "--check", "exec sleep 100")
     Target(sandbox, node, "plain").once("--consumer", "plain")
     seen = set()
-    wait_for("all names", 60, lambda: seen.update(consumers(node)) or len(seen) == 4)
+    wait_for("all names", lambda: seen.update(consumers(node)) or len(seen) == 4)
     stopped.stop()
     killed.kill()
-    wait_for("the end of two names", 60, lambda: set(consumers(node)) == {"busy", "plain"})
+    wait_for("the end of two names", lambda: set(consumers(node)) == {"busy", "plain"})
     stopped.once("--expire", "1h", code=2)
 
 

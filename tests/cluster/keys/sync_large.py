@@ -72,10 +72,10 @@ def check_holding_back(sandbox, sqlite):
     first = put_files(model, node, old)
     running.start("--consumer", "edge.1").wait_files(old)
     restarted.once()
-    wait_for("the first report", 60, lambda: report_of(node).get("position") == first)
+    wait_for("the first report", lambda: report_of(node).get("position") == first)
 
     claim = put_files(model, node, {MARKER: b"{}"})
-    wait_for("the report of the claim", 10, lambda: report_of(node).get("position") == claim)
+    wait_for("the report of the claim", lambda: report_of(node).get("position") == claim, seconds=10)
     at_claim.once()
     check(at_claim.files() == old, "%r" % at_claim.files())
     put_files(model, node, {MARKER: marker(first), "a": b"2", "b": None})
@@ -95,7 +95,7 @@ def check_holding_back(sandbox, sqlite):
     for target in () if sqlite else (running, cold):
         target.wait_log("switched", 2)
         check(text_of(target.log).count("switched") == 2, text_of(target.log))
-    wait_for("the last report", 60, lambda: report_of(node).get("position") == last)
+    wait_for("the last report", lambda: report_of(node).get("position") == last)
 
 
 def test_sync_holds_a_directory_back_behind_a_marker(sandbox):
@@ -135,8 +135,8 @@ def test_sync_reports_a_marker_that_stays_for_a_minute(sandbox):
     wait_level(node)
     base = put_files(model, node, {"a": b"1"})
     Target(sandbox, node, "live").start("--consumer", "edge.1")
-    wait_for("the first report", 60, lambda: report_of(node).get("position") == base)
+    wait_for("the first report", lambda: report_of(node).get("position") == base)
     put_files(model, node, {MARKER: marker(base), "a": b"2"})
-    wait_for("the failure", 120, lambda: "incomplete for 60 s" in report_of(node).get("failure", ""), every=0.5)
+    wait_for("the failure", lambda: "incomplete for 60 s" in report_of(node).get("failure", ""), every=0.5, seconds=120)
     last = put_files(model, node, {MARKER: None})
-    wait_for("the recovery", 60, lambda: report_of(node).get("position") == last and "failure" not in report_of(node))
+    wait_for("the recovery", lambda: report_of(node).get("position") == last and "failure" not in report_of(node))

@@ -6,7 +6,7 @@ import sqlite3
 import struct
 
 from kit.files import files_in, read_bytes, text_of
-from kit.harness import Skipped, check, wait_for
+from kit.harness import PATIENCE_S, Skipped, check, wait_for
 from kit.keys import node_and_model, try_put
 from kit.machine import isolate, libc
 from kit.releases import LEVEL5, older_programs
@@ -144,11 +144,11 @@ def test_sync_collects_orphans_as_the_first_process_of_a_container(sandbox):
 
     def children(pid):
         return text_of("/proc/%s/task/%s/children" % (pid, pid)).split()
-    wait_for("the reload", 60, lambda: os.path.exists(os.path.join(sandbox.dir, "reloaded")))
+    wait_for("the reload", lambda: os.path.exists(os.path.join(sandbox.dir, "reloaded")))
     pid = int(children(outer.pid)[0])
-    wait_for("the end of all children", 60, lambda: not children(pid))
+    wait_for("the end of all children", lambda: not children(pid))
     os.kill(pid, signal.SIGTERM)
-    check(outer.wait(60) == 0, text_of(target.log))
+    check(outer.wait(PATIENCE_S) == 0, text_of(target.log))
 
 
 def test_sync_continues_with_the_files_of_the_earlier_release(sandbox):

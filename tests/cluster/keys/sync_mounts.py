@@ -37,7 +37,7 @@ def test_versions_are_replaced_and_removed_on_an_overlay(sandbox):
         for name, flags in kinds.items():
             target = Target(sandbox, node, name, parent=os.path.abspath("root")).start("--keep-old", "1s", *flags)
             target.wait_files({"a": data, "d/same": b"s"})
-            wait_for("the removal of old versions", 20, lambda target=target: len(target.versions()) == 1)
+            wait_for("the removal of old versions", lambda target=target: len(target.versions()) == 1)
             target.stop()
 
 

@@ -34,7 +34,7 @@ def node_of(machine: Machine, nodes: list[tool.Node]) -> tool.Node:
         assert machine.process
         ports = [connection.port for connection in connections_of([machine.process.pid])]
         return ports[0] if len(ports) == 1 else 0
-    port = wait_for("a single connection", 60, only_port, every=0.1)
+    port = wait_for("a single connection", only_port, every=0.1)
     return next(node for node in nodes if port_of(node.places()["api"]) == port)
 
 
@@ -73,7 +73,7 @@ def test_sync_learns_the_new_addresses_from_a_node_that_stops(sandbox: Sandbox) 
     operator = ["--credentials", authority.file("operator")]
     machine.start(*operator).check_reloads("v1")
     cli("member", "set", node.places()["node"], "api=" + new.endpoint, "-e", node.places()["api"])
-    wait_for("the node to announce it", 30, lambda: cli("head", "-e", api, *operator) and new.pending, every=0.05)
+    wait_for("the node to announce it", lambda: cli("head", "-e", api, *operator) and new.pending, every=0.05)
     node.stop()
     old.close()
     node.start()
@@ -92,7 +92,7 @@ def test_sync_tries_stale_nodes_one_after_the_other(sandbox: Sandbox) -> None:
             node.kill()
     assert machine.process
     counts, pids, begin = [], [machine.process.pid], time.monotonic()
-    wait_for("it to try every node", 60, every=0.2,
+    wait_for("it to try every node", every=0.2,
              ask=lambda: counts.append(len(connections_of(pids))) or all(proxy.connections for proxy in proxies))
     time.sleep(5)  # to see that further attempts stay away, for which there is no event
     machine.end(signal.SIGKILL)
@@ -110,7 +110,7 @@ def test_sync_moves_to_the_nearest_node(sandbox: Sandbox) -> None:
         fleet.add("edge.%d" % number)
     pids = [machine.start().process.pid for machine in fleet.machines]
     near = [port_of(nodes[0].places()["api"])] * len(pids)
-    wait_for("one near connection each", 60, lambda: [each.port for each in connections_of(pids)] == near, every=0.2)
+    wait_for("one near connection each", lambda: [each.port for each in connections_of(pids)] == near, every=0.2)
 
 
 class Trial:
@@ -165,7 +165,7 @@ def test_a_trial_continues_when_its_node_is_full(sandbox: Sandbox) -> None:
     assert trial.machine.process
     trial.machine.process.send_signal(signal.SIGSTOP)
     polls = LongPolls(node.places()["api"])
-    wait_for("the long polls of sync to end", 20, polls.has_all, every=0.1)
+    wait_for("the long polls of sync to end", polls.has_all, every=0.1, seconds=20)
     trial.machine.process.send_signal(signal.SIGCONT)
     trial.check_undisturbed(node, polls.is_rejected)
 

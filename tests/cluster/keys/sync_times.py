@@ -121,5 +121,5 @@ def test_a_revert_on_a_full_disk_gives_new_times(sandbox):
     execute("mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", str(machine.home), code=0)
     sandbox.mounts.insert(0, str(machine.home))
     machine.start()
-    wait_for("the first version", 60, lambda: machine.noted("healthy"))
+    wait_for("the first version", lambda: machine.noted("healthy"))
     check_revert(fleet, fill_and_abort)

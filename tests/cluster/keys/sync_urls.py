@@ -9,7 +9,7 @@ import threading
 
 from kit.commands import CHANGEAGENT, execute
 from kit.files import text_of
-from kit.harness import check, wait_for
+from kit.harness import PATIENCE_S, check, wait_for
 from kit.stages import start_fleet, version
 
 EXAMPLE = pathlib.Path(__file__).parents[3] / "deploy/helm/examples/sync-sidecar.yaml"
@@ -28,7 +28,7 @@ class Application(http.server.ThreadingHTTPServer):
 
             def do_GET(self):
                 if (directory / "hangs").exists():
-                    self.server.released.wait(60)
+                    self.server.released.wait(PATIENCE_S)
                 super().do_GET()
 
             def do_POST(self):
@@ -63,14 +63,14 @@ def test_the_example_sidecar_takes_part_in_releases_without_a_shell(sandbox):
     sandbox.run(["unshare", *["--map-root-user"] * (os.geteuid() != 0), "--root", str(root), "/changeagent", *words[1:],
                  "--reload", "http://%s/-/reload?x=1" % address, "--health-interval", "100ms",
                  "--command-timeout", "10s", *fleet.machine_connection], stderr=log)
-    wait_for("the first reload", 60, lambda: application.reloads)
+    wait_for("the first reload", lambda: application.reloads)
     stages = ["--stages", "100%", "--bake", "0s", "--expect", "1"]
     fleet.publish(version("v3", "index.html"), *stages)
     for files, reason in (version("v4"), "HTTP status 404"), (version("v5", "index.html", "hangs"), "timed out"):
         count = len(application.reloads)
         done = fleet.publish(files, *stages, code=None)
         check(done.returncode != 0 and reason in done.stdout + done.stderr, done.stdout + done.stderr)
-        wait_for("the revert", 60, lambda: len(application.reloads) == count + 2)
+        wait_for("the revert", lambda: len(application.reloads) == count + 2)
     application.released.set()
     check(application.reloads == [("/-/reload?x=1", name) for name in "v2 v3 v4 v3 v5 v3".split()], application.reloads)
     fleet.check_published("v1", "v2", "v3")

@@ -15,7 +15,7 @@ def test_loaded_keys_expire_and_an_older_cluster_does_not_get_them(sandbox):
     source.put("permanent", "x")
     source.put("long", "x", "--ttl", "1h")
     last = source.put("short", "x", "--ttl", "1s", "--tag", "t")
-    wait_for("the expiry", 60, lambda: "short" not in source.state())
+    wait_for("the expiry", lambda: "short" not in source.state())
     source.run("dump", "--file", path)
 
     target = Shell(sandbox, older_programs(PREVIOUS))
@@ -27,7 +27,7 @@ def test_loaded_keys_expire_and_an_older_cluster_does_not_get_them(sandbox):
     same(sorted(target.state()), ["long", "permanent", "short"])
     target.node.restart()
     target.put("first", "x")
-    wait_for("the expiry of a loaded key", 60, lambda: "short" not in target.state())
+    wait_for("the expiry of a loaded key", lambda: "short" not in target.state())
     same([(row["delete"], row["tags"]) for row in target.rows("list", "--since", last + 1)], [(True, ["t"])])
     same(target.state()["long"]["headers"], {"changeagent-ttl": "3600"})
 
@@ -43,7 +43,7 @@ def test_permissions_by_key_work_beside_an_older_node(sandbox):
                                                        "api": {"keyed_listen": keyed[node], "keyed_stream": stream}})
     start_with(older_programs(PREVIOUS), [old])
     new.start()
-    wait_leader(cluster.nodes, 60)
+    wait_leader(cluster.nodes)
     plain = endpoints_of(cluster.nodes)
 
     def web(*words, nodes=(old, new), code=0):
@@ -54,7 +54,7 @@ def test_permissions_by_key_work_beside_an_older_node(sandbox):
         execute(CHANGEAGENT, "leader", "transfer", node.name, "-e", plain)
         return leader_of(cluster.nodes) is node
     for leader in old, new:
-        wait_for("%s to lead" % leader.name, 60, lambda leader=leader: leads(leader), every=0.2)
+        wait_for("%s to lead" % leader.name, lambda leader=leader: leads(leader), every=0.2)
         web("put", leader.name, "--key", "web/a")
         same(web("get", "web/a", "--raw", "--linearizable"), leader.name)
     check("synced" in web("watch", "web/", "--once"), "no watch")

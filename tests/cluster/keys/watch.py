@@ -10,11 +10,12 @@ from kit.backups import backup, restored
 from kit.commands import CHANGEAGENTD
 from kit.disks import Filler
 from kit.files import text_of
-from kit.harness import check, context, long_only, status, wait_for, wait_leader
+from kit.harness import PATIENCE_MS, check, context, has_long_form, long_only, status, wait_for, wait_leader
 from kit.keys import Model, Watcher, expect, node_and_model, request, rows_of_keys, set_settings, trim, try_put
 from kit.members import make_node
 
 
+@has_long_form
 def test_a_watch_that_returns_after_a_trim_gets_only_the_difference(sandbox):
     _, node, model = node_and_model(sandbox)
     count, watcher = sandbox.times(30000, 100000), Watcher("flags/")
@@ -55,11 +56,11 @@ def test_a_waiting_watch_is_woken_by_its_prefix_only(sandbox):
         client.connect(node.places()["api"])
         client.send(msgpack.packb(dict(watcher.position, verb="watch_keys", req=1, prefix="flag", block_ms=60000)))
         client.send(msgpack.packb({"verb": "list", "req": 2, "key": "flagship", "block_ms": 60000}))
-        wait_for("the polls", 30, lambda: status(node)["processes"]["api"]["polls"] >= 2)
+        wait_for("the polls", lambda: status(node)["processes"]["api"]["polls"] >= 2)
         for key in "fla", "other", "":
             model.put(node, [(key, b"")])
         last = model.put(node, [("flagship", b"")])
-        replies = [msgpack.unpackb(client.recv()) for _ in range(2) if client.poll(30000)]
+        replies = [msgpack.unpackb(client.recv()) for _ in range(2) if client.poll(PATIENCE_MS)]
     check([[change["id"] for change in reply["changes"]] for reply in replies] == [[last], [last]], "%r" % replies)
 
 
@@ -77,11 +78,11 @@ def test_a_watch_is_reset_when_deletions_were_forgotten(sandbox):
         return try_put(node, {"expect": [{"prefix": "k/s", "id": id}, {"key": "none", "id": 1}], "changes": [{}]})
     check(put_if(written)["unmet"] == 2, "the prefix has changed")
     set_settings(node, deleted_s=1)
-    wait_for("the deletion to be forgotten", 60, lambda: put_if(written)["unmet"] == 1, every=0.2)
+    wait_for("the deletion to be forgotten", lambda: put_if(written)["unmet"] == 1, every=0.2)
     check(put_if(written)["current"] == deleted and put_if(deleted)["unmet"] == 2, "another id is forgotten")
     check(early.sync(node) == late.sync(node) == model.state(), "the copies differ")
     check((early.resets, late.resets) == (2, 1), "resets: %d and %d" % (early.resets, late.resets))
-    wait_for("the removal of its row", 60, lambda: rows_of_keys(node) == 1, every=0.1)
+    wait_for("the removal of its row", lambda: rows_of_keys(node) == 1, every=0.1)
 
 
 def test_a_watch_continues_after_a_restore_unless_it_was_ahead(sandbox):
@@ -112,11 +113,11 @@ def test_a_watch_is_not_ahead_of_a_node_that_has_yet_to_apply_its_restore(sandbo
     new = make_node(cluster, "r1")
     sandbox.run([CHANGEAGENTD, "--config", new.config, "--restore", directory], stdout=new.log, stderr=new.log)
     started = r"(?s)child_started child=consensus pid=(\d+).*child_ready child=consensus"
-    consensus = int(wait_for("consensus", 30, lambda: re.search(started, text_of(new.log)), every=0.0001)[1])
+    consensus = int(wait_for("consensus", lambda: re.search(started, text_of(new.log)), every=0.0001)[1])
     os.kill(consensus, signal.SIGSTOP)  # nearly always before it has a leader
-    wait_for("the state of the backup", 30, lambda: (status(new) or {}).get("last_id"), every=0.01)
+    wait_for("the state of the backup", lambda: status(new).get("last_id"), every=0.01)
     with context.socket(zmq.DEALER) as client:
-        client.linger, client.rcvtimeo = 0, 30000
+        client.linger, client.rcvtimeo = 0, PATIENCE_MS
         client.connect(new.places()["api"])
         for number, fields in enumerate(({"verb": "watch_keys", **watcher.position}, {"verb": "hello"}), 1):
             client.send(msgpack.packb(dict(fields, req=number)))
@@ -157,6 +158,6 @@ def test_a_node_that_cannot_store_serves_a_stale_watch(sandbox):
         filler.fill()
         model.put(cluster.nodes[0], [("a", bytes(500000))])
         return watcher.sync(node) and watcher.stale
-    wait_for("a stale watch", 60, is_stale, every=0.5)
+    wait_for("a stale watch", is_stale, every=0.5)
     filler.free()
     check(watcher.sync(node, len(model.changes)) == model.state(), "the copy differs")

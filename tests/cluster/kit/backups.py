@@ -4,14 +4,15 @@ import shutil
 import subprocess
 
 from kit.commands import CHANGEAGENT, CHANGEAGENTD
-from kit.harness import ask_until, check, log_of, status, wait_for, wait_leader
+from kit.harness import PATIENCE_S, ask_until, check, log_of, status, wait_for, wait_leader
 from kit.members import make_node
 
 
 def backup(node, directory, **more):
     """The exit code, and all that was said."""
     done = subprocess.run([CHANGEAGENT, "node", "backup", directory, "--endpoints",
-                           node.places()["api"]], capture_output=True, text=True, check=False, timeout=60, **more)
+                           node.places()["api"]], capture_output=True, text=True, check=False, timeout=PATIENCE_S,
+                          **more)
     return done.returncode, done.stdout + done.stderr
 
 
@@ -23,13 +24,13 @@ def launch(sandbox, node, *more):
     def up():
         check(process.poll() is None, "it ended with code %s: %s" % (process.returncode, log_of(node)[-1500:]))
         return node.is_up()
-    wait_for("node %s" % node.name, 30, up)
+    wait_for("node %s" % node.name, up)
 
 
 def wait_history(node):
     """Until what it says is of the new history: none of the old one is ever shown."""
     wait_leader([node])
-    return wait_for("its history", 10, lambda: (status(node) or {}).get("history"), every=0.01)
+    return wait_for("its history", lambda: status(node).get("history"), every=0.01)
 
 
 def restored(sandbox, cluster, directory, name="r1"):

@@ -4,16 +4,12 @@ import os
 
 import msgpack
 import zmq
-from kit.harness import ask_until, check, context, put_map, run_tool
+from kit.harness import PATIENCE_MS, ask_until, check, context, put_map, run_tool
 
 
 def must_put(endpoint, body, **more):
-    """Like put_map, for a put that must succeed. As a client does, it repeats a put whose outcome is unknown."""
-    more = {"txid": os.urandom(16), **more}
+    """Like put_map, for a put that must succeed at its first attempt."""
     done = put_map(endpoint, body, **more)
-    if (done or {}).get("error") == "E_OPEN":
-        return ask_until(endpoint, "put", "put_done", body=msgpack.packb(body),
-                         **dict(more, born=done["born"], attempt=2))
     check(done is not None and done["verb"] == "put_done", "the put failed: %r" % done)
     return done
 
@@ -47,7 +43,7 @@ class Connection:
         self.unordered = unordered
         self.born = ask_until(node.places()["api"], "hello", "hello_is")["born"]
         self.socket, self.sent, self.replies = context.socket(zmq.DEALER), 0, {}
-        self.socket.linger, self.socket.rcvtimeo, self.socket.sndhwm, self.socket.rcvhwm = 0, 20000, 0, 0
+        self.socket.linger, self.socket.rcvtimeo, self.socket.sndhwm, self.socket.rcvhwm = 0, PATIENCE_MS, 0, 0
         self.socket.connect(node.places()["api"])
 
     def send(self, *changes, txid=None, ack="", attempt=1, **terms):

@@ -8,7 +8,7 @@ import sqlite3
 from kit.changes import must_put, write
 from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.files import read_bytes, read_text, write_file
-from kit.harness import ask_until, check, put_map, tool, wait_for
+from kit.harness import PATIENCE_S, ask_until, check, put_map, tool, wait_for
 
 CHECKPOINTER = os.path.join(tool.BIN, "changeagent-checkpointer")
 URL = "http://127.0.0.1:9/cp"  # nobody reads it: only the records are tested here
@@ -53,13 +53,13 @@ class Maker:
 
     def end(self, number=signal.SIGTERM):
         self.process.send_signal(number)
-        return self.process.wait(timeout=10)
+        return self.process.wait(timeout=PATIENCE_S)
 
     def said(self):
         return read_text(self.log)
 
-    def wait_event(self, event, seconds=20):
-        wait_for("%s of %s" % (event, self.dir), seconds, lambda: "event=" + event in self.said(), every=0.05)
+    def wait_event(self, event, seconds=PATIENCE_S):
+        wait_for("%s of %s" % (event, self.dir), lambda: "event=" + event in self.said(), every=0.05, seconds=seconds)
 
 
 def fill_lamps(node, count, begin=0):
@@ -76,12 +76,12 @@ def listed(node, scope="*"):
     return [row for row in rows if row["scope"] == scope]
 
 
-def wait_listed(node, above=0, scope="*", seconds=20):
+def wait_listed(node, above=0, scope="*", seconds=PATIENCE_S):
     """The newest checkpoint, once it is as of a later change than this."""
     def newer():
         rows = listed(node, scope)
         return rows[0] if rows and rows[0]["id"] > above else None
-    return wait_for("a checkpoint above %d" % above, seconds, newer, every=0.05)
+    return wait_for("a checkpoint above %d" % above, newer, every=0.05, seconds=seconds)
 
 
 def content(row):
@@ -149,4 +149,4 @@ class Consumer:
         return keys if "end" in keys else None
 
     def wait_state(self):
-        return wait_for("the state of %s" % self.path, 20, self.state, every=0.05)
+        return wait_for("the state of %s" % self.path, self.state, every=0.05)

@@ -50,4 +50,4 @@ def let_a_week_pass(nodes, leader):
     def has_expired():
         put_map(api, {"changes": [{"data": "other"}]})
         return status(leader).get("outcome_floor", 0) > born
-    wait_for("the outcomes of last week to expire", 30, has_expired, every=0.1)
+    wait_for("the outcomes of last week to expire", has_expired, every=0.1)

@@ -3,7 +3,7 @@ import json
 import os
 import subprocess
 
-from kit.harness import check, tool
+from kit.harness import PATIENCE_S, check, tool
 
 CHANGEAGENT = os.path.join(tool.BIN, "changeagent")
 CHANGEAGENTD = os.path.join(tool.BIN, "changeagentd")
@@ -24,13 +24,13 @@ def output_of(*argv):
     return execute(*argv, code=0).stdout
 
 
-def run_argv(argv, seconds=40):
+def run_argv(argv, seconds=PATIENCE_S):
     """Returns the exit code, the standard output and the standard error."""
     done = execute(*argv, timeout=seconds)
     return done.returncode, done.stdout, done.stderr
 
 
-def run_merged(argv, seconds=60, words=None):
+def run_merged(argv, seconds=PATIENCE_S, words=None):
     """Returns the exit code, and both outputs as one string. `words` is the standard input."""
     done = execute(*argv, timeout=seconds, input=words)
     return done.returncode, done.stdout + done.stderr
@@ -44,7 +44,7 @@ def cli(*words, code=0, **environment):
 
 def run_offline(*words, data=None):
     """Runs the command line. Returns the exit code, the standard output as bytes, and the standard error."""
-    done = subprocess.run([CHANGEAGENT, *words], input=data, capture_output=True, check=False, timeout=60)
+    done = subprocess.run([CHANGEAGENT, *words], input=data, capture_output=True, check=False, timeout=PATIENCE_S)
     return done.returncode, done.stdout, done.stderr.decode()
 
 
@@ -56,7 +56,7 @@ def run_cli(nodes, *words, seconds=90):
     return run_argv([CHANGEAGENT, *words, "--endpoints", endpoints_of(nodes)], seconds)
 
 
-def command_at(nodes, *words, seconds=30):
+def command_at(nodes, *words, seconds=PATIENCE_S):
     return run_merged([CHANGEAGENT, *words, "--endpoints", endpoints_of(nodes)], seconds)
 
 

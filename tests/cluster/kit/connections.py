@@ -7,7 +7,7 @@ import msgpack
 import zmq
 
 from kit.commands import execute
-from kit.harness import check, context
+from kit.harness import PATIENCE_MS, check, context
 
 LONG_POLLS_MAX = 65536  # of a node
 
@@ -51,7 +51,7 @@ class LongPolls:
         self.held += count
         errors = set()
         while True:
-            check(self.socket.poll(60000), "the node does not reply")
+            check(self.socket.poll(PATIENCE_MS), "the node does not reply")
             reply = msgpack.unpackb(self.socket.recv_multipart()[-1])
             if reply["verb"] == "hello_is":
                 check(errors <= {None, "E_BUSY", "E_TIMEOUT"}, errors)

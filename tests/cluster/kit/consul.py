@@ -3,7 +3,7 @@ import base64
 import collections
 import json
 
-from kit.harness import check
+from kit.harness import PATIENCE_S, check
 
 Reply = collections.namedtuple("Reply", "status headers body")
 
@@ -14,7 +14,7 @@ class Consul:
     def __init__(self, gateway, token=None):
         self.gateway, self.token = gateway, token or {}
 
-    def ask(self, method: str, path: str, body=None, headers=None, seconds: float = 20) -> Reply:
+    def ask(self, method: str, path: str, body=None, headers=None, seconds: float = PATIENCE_S) -> Reply:
         """Sends a list or dict as JSON, and any other body unchanged."""
         body = json.dumps(body) if isinstance(body, (list, dict)) else body
         return Reply(*self.gateway.ask(method, "/v1/" + path, body, {**self.token, **(headers or {})}, seconds))

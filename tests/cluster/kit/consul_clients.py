@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable
 
 from kit.commands import execute
-from kit.harness import TESTS, Failed, Skipped, check
+from kit.harness import PATIENCE_S, TESTS, Failed, Skipped, check
 from kit.shell import same
 
 
@@ -74,4 +74,4 @@ def run_python_client(port: int) -> None:
 
 def run_node_client(port: int) -> None:
     program = os.path.join(TESTS, "kit", "consul_clients.mjs")
-    same(execute("node", program, str(port), code=0, timeout=60).stdout, "passed\n")
+    same(execute("node", program, str(port), code=0, timeout=PATIENCE_S).stdout, "passed\n")

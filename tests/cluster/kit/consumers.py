@@ -6,7 +6,7 @@ import msgpack
 import zmq
 from kit import harness
 from kit.credentials import expect_done
-from kit.harness import ask_until, check, context, put_map, wait_for
+from kit.harness import PATIENCE_MS, ask_until, check, context, put_map, wait_for
 from kit.keys import expect, try_put
 from kit.nodes import history_of
 
@@ -23,7 +23,7 @@ def places(node):
 
 
 def wait_position(node, name, wanted):
-    wait_for("%s to store %d" % (name, wanted), 20, lambda: places(node).get(name, [None])[0] == wanted, every=0.05)
+    wait_for("%s to store %d" % (name, wanted), lambda: places(node).get(name, [None])[0] == wanted, every=0.05)
 
 
 def try_report(node, name, **fields):
@@ -52,7 +52,7 @@ def report_many(node, names, **fields):
     """Pipelines the reports, and repeats those that fail."""
     hello = ask_until(node.places()["api"], "hello", "hello_is")
     with context.socket(zmq.DEALER) as client:
-        client.linger, client.rcvtimeo = 0, 60000
+        client.linger, client.rcvtimeo = 0, PATIENCE_MS
         client.connect(node.places()["api"])
         for first in range(0, len(names), 500):
             part = names[first:first + 500]

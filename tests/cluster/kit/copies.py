@@ -4,7 +4,7 @@ import os
 import sys
 
 from kit.files import text_of
-from kit.harness import ROOT, Sandbox, check, wait_for
+from kit.harness import PATIENCE_S, ROOT, Sandbox, check, wait_for
 from kit.sync import PREFIX, Target
 
 MIRROR = os.path.join(ROOT, "tests", "combinations", "mirror")
@@ -47,9 +47,9 @@ class Copies:
 
     def wait_files(self, files: dict[str, bytes]) -> None:
         for name in self.processes:
-            wait_for("the state in the copy '%s'" % name, 60, lambda: self.files(name) == files, every=0.05)
+            wait_for("the state in the copy '%s'" % name, lambda: self.files(name) == files, every=0.05)
 
     def stop(self) -> None:
         for process in self.processes.values():
             process.terminate()
-            process.wait(60)
+            process.wait(PATIENCE_S)

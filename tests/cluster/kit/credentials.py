@@ -10,7 +10,7 @@ import zmq
 from kit.clocks import start_with_clock
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
 from kit.files import read_text
-from kit.harness import check, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_MS, check, tool, wait_for, wait_leader
 from kit.nodes import feature_level
 
 
@@ -51,8 +51,8 @@ class Node:
         sandbox.run([CHANGEAGENTD, "--data", os.path.join(sandbox.dir, "n1"), "--config", path],
                     stderr=os.path.join(sandbox.dir, "n1.log"))
         self.operator = Client(self, "operator")
-        wait_for("a leader", 15, lambda: self.operator.ask("status").get("ready"), every=0.05)
-        wait_for("feature level 5", 60,
+        wait_for("a leader", lambda: self.operator.ask("status").get("ready"), every=0.05)
+        wait_for("feature level 5",
                  lambda: self.operator.ask("settings").get("settings", {}).get("cluster.feature_level", 0) >= 5)
 
     def run(self, name, *words, code=0):
@@ -68,7 +68,7 @@ class Client:
 
     def connect(self, kind, endpoint):
         made = zmq.Context.instance().socket(kind)
-        made.linger, made.rcvtimeo = 0, 10000
+        made.linger, made.rcvtimeo = 0, PATIENCE_MS
         made.curve_serverkey = self.fields["server-key"].encode()
         made.curve_publickey = self.fields["public-key"].encode()
         made.curve_secretkey = self.fields["secret-key"].encode()
@@ -104,7 +104,7 @@ class Patient(Client):
 
     def connect(self, kind, endpoint):
         made = super().connect(kind, endpoint)
-        made.rcvtimeo = 60000
+        made.rcvtimeo = PATIENCE_MS
         return made
 
     def ask(self, verb, **fields):
@@ -154,7 +154,7 @@ def start_keyed_nodes(sandbox, count, programs=None):
         start_with_clock(node, 0)
     tool.BIN = today
     wait_leader(cluster.nodes)
-    wait_for("the feature level", 10, lambda: all(feature_level(node) > 1 for node in cluster.nodes))
+    wait_for("the feature level", lambda: all(feature_level(node) > 1 for node in cluster.nodes))
     return authority, cluster.nodes
 
 

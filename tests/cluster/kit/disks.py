@@ -6,7 +6,7 @@ import subprocess
 from typing import Any
 
 from kit.commands import CHANGEAGENT
-from kit.harness import Sandbox, check, put_until_done, status, wait_for
+from kit.harness import PATIENCE_S, Sandbox, check, put_until_done, status, wait_for
 from kit.keys import Model
 from kit.nodes import is_ready, wait_level
 
@@ -32,10 +32,10 @@ def flip_in_first_put(path):
     flip(path, 2001234)
 
 
-def wait_mended(node, path, seconds=30):
-    wait_for("%s of %s to be mended" % (os.path.basename(path), node.name), seconds,
+def wait_mended(node, path, seconds=PATIENCE_S):
+    wait_for("%s of %s to be mended" % (os.path.basename(path), node.name),
              lambda: os.path.exists(path + ".damaged") and
-             status(node)["processes"]["storage"].get("segments_mended", 0) > 0, every=0.1)
+             status(node)["processes"]["storage"].get("segments_mended", 0) > 0, every=0.1, seconds=seconds)
 
 
 def verify(path):
@@ -115,9 +115,8 @@ def write_large(node: Any, model: Model, prefix: str, count: int) -> None:
 
 
 def wait_for_flush(node: Any) -> None:
-    index = wait_for("the status", 30, lambda: status(node))["applied_index"]
-    wait_for("the flush", 60,
-             lambda: (status(node) or {}).get("processes", {}).get("storage", {}).get("written_index", 0) >= index)
+    index = wait_for("the status", lambda: status(node))["applied_index"]
+    wait_for("the flush", lambda: status(node).get("processes", {}).get("storage", {}).get("written_index", 0) >= index)
 
 
 def leave_missing(node: Any, missing_mib: int) -> None:
@@ -130,19 +129,19 @@ def leave_missing(node: Any, missing_mib: int) -> None:
 
 def take_space(node: Any, missing_mib: int) -> None:
     wait_for_flush(node)
-    wait_for("the end of all file deletions", 60,
+    wait_for("the end of all file deletions",
              lambda: not any(name.endswith(".cut") for name in os.listdir(os.path.join(node.data, "log"))))
     leave_missing(node, missing_mib)
 
 
 def make_low(node: Any, missing_mib: int) -> None:
     take_space(node, missing_mib)
-    wait_for("a low disk", 30, lambda: "room on the disk" in (status(node) or {}).get("waits_for", ""))
+    wait_for("a low disk", lambda: "room on the disk" in status(node).get("waits_for", ""))
 
 
 def wait_for_room(node: Any) -> None:
     def has_room() -> bool:
         disk = os.statvfs(node.data)
         return disk.f_bavail * disk.f_frsize >= LOW_MIB * MIB and is_ready(node)
-    wait_for("free space", 60, has_room)
+    wait_for("free space", has_room)
     put_until_done(node.places()["api"], "writes resume")

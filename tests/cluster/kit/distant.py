@@ -6,7 +6,7 @@ import struct
 from typing import Any
 
 from kit.files import read_text, write_file
-from kit.harness import Cluster, Sandbox, status, tool, wait_for
+from kit.harness import Cluster, Sandbox, probe_status, tool, wait_for
 from kit.slow_link import SlowLink
 
 GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x01" + b"CURVE".ljust(20, b"\0") + bytes(32)
@@ -37,8 +37,8 @@ def start_replica(link: SlowLink, cluster: Cluster, contact: Any) -> Any:
 
 
 def wait_last_id(node: Any, last_id: int, seconds: float) -> None:
-    wait_for("change %d on %s" % (last_id, node.name), seconds,
-             lambda: (status(node, 20) or {}).get("last_id", 0) >= last_id, every=0.2)
+    wait_for("change %d on %s" % (last_id, node.name),
+             lambda: probe_status(node, 20).get("last_id", 0) >= last_id, every=0.2, seconds=seconds)
 
 
 def peak_mib(node: Any) -> dict[str, int]:

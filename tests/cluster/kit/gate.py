@@ -58,7 +58,8 @@ class Gate:
 
     def wait_held(self, client: subprocess.Popen[bytes]) -> bool:
         """Returns False if the client has exited first."""
-        wait_for("the client to reach the gate", 100, lambda: self.has_held or client.poll() is not None, every=0.01)
+        wait_for("the client to reach the gate", lambda: self.has_held or client.poll() is not None, every=0.01,
+                 seconds=100)
         return client.poll() is None
 
     def open(self) -> None:

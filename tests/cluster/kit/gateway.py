@@ -12,7 +12,7 @@ import urllib.parse
 
 from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.files import read_text, write_file, write_files
-from kit.harness import check, tool, wait_for
+from kit.harness import PATIENCE_S, check, tool, wait_for
 from kit.nodes import one_node
 
 EVENTS = {"Accept": "text/event-stream"}
@@ -29,7 +29,6 @@ function done(summary, latency, rates)
 end
 """
 JSON = {"Content-Type": "application/json"}
-PATIENCE_S = 40
 
 
 def send(gateway, path, headers=None, method="GET"):
@@ -79,12 +78,12 @@ def token_flags(sandbox, *lines):
 
 def wait_consumers(gateway, count, headers=None):
     """Waits until the gateway has this many streams and long polls."""
-    wait_for("%d consumers" % count, 10, lambda: gauge(gateway, "streams", headers) == count)
+    wait_for("%d consumers" % count, lambda: gauge(gateway, "streams", headers) == count)
 
 
 def wait_until_unused(gateway):
     """Waits until the gateway has finished the requests of clients that have gone."""
-    wait_for("the end of all requests", 30, lambda: gauge(gateway, "connections") == 1)
+    wait_for("the end of all requests", lambda: gauge(gateway, "connections") == 1)
 
 
 def gauge(gateway, name, headers=None):
@@ -153,14 +152,14 @@ class Gateway:
             check(self.process.poll() is None, "it ended with code %s: %s" % (self.process.returncode, self.said()))
             found = re.search(r"url=\"?(https?://\S+?)/\"?\s", self.said())
             return found and found.group(1)
-        self.url = wait_for("the address of the gateway", 10, find)
+        self.url = wait_for("the address of the gateway", find)
         self.port = urllib.parse.urlsplit(self.url).port
         self.argv[2] = "127.0.0.1:%d" % self.port  # the same one after a restart
 
     def said(self):
         return read_text(self.log)
 
-    def ask(self, method, path, body=None, headers=None, seconds=20):
+    def ask(self, method, path, body=None, headers=None, seconds=PATIENCE_S):
         """Status, headers and body."""
         line = http.client.HTTPConnection("127.0.0.1", self.port, timeout=seconds)
         try:
@@ -214,7 +213,7 @@ class Stream:
                 self.ids.append(int(re.match(r'{"_id":(\d+)', fields["data"]).group(1)))
 
     def wait_event(self, name):
-        return wait_for("the event %s" % name, 20, lambda: [data for kind, data in self.events if kind == name])
+        return wait_for("the event %s" % name, lambda: [data for kind, data in self.events if kind == name])
 
 
 class Streams(threading.Thread):
@@ -271,7 +270,7 @@ def call(gateway, method, path, body=None, headers=None, status=200):
         got, _, text = gateway.ask(method, path, body, {"Content-Type": "application/json", **(headers or {})},
                                    PATIENCE_S)
         return got not in (503, 504) and (got, text)
-    got, text = wait_for("a reply to " + path, PATIENCE_S, attempt)
+    got, text = wait_for("a reply to " + path, attempt)
     check(got == status, "%s %s: %d %s" % (method, path, got, text[:300]))
     return json.loads(text)
 
@@ -290,7 +289,7 @@ def wait_nodes(gateway, what, good):
         rows = gateway.json("GET", "/status")["nodes"]
         nodes = {row["name"]: row for row in rows}
         return len(nodes) == len(rows) and good(nodes) and nodes
-    return wait_for(what, 60, ask, every=0.1)
+    return wait_for(what, ask, every=0.1)
 
 
 def node_and_gateway(sandbox, *flags):
@@ -307,7 +306,7 @@ def open_release(sandbox, node, gateway, prefix, files, *flags):
     def find_open():
         plan = call(gateway, "GET", "/release?prefix=" + prefix)
         return plan["state"] in ("calling", "running") and plan["id"]
-    release = wait_for("the plan", 60, find_open)
+    release = wait_for("the plan", find_open)
     diff = "/release/diff?prefix=%s&release=%s" % (prefix, release)
-    wait_for("the body", 60, lambda: gateway.ask("GET", diff)[0] == 200)
+    wait_for("the body", lambda: gateway.ask("GET", diff)[0] == 200)
     return publisher, release

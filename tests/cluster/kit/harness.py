@@ -22,6 +22,7 @@ sys.dont_write_bytecode = True
 TESTS = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
 ROOT = os.path.dirname(os.path.dirname(TESTS))
 LOAD = os.path.join(ROOT, os.environ.get("LOAD", "build/plain/tests/cluster/load"))
+os.environ["no_proxy"] = "localhost,127.0.0.1,::1," + os.environ.get("no_proxy", os.environ.get("NO_PROXY", ""))
 
 
 def load_module(name, path):
@@ -33,7 +34,8 @@ def load_module(name, path):
 
 tool = load_module("cluster_tool", os.path.join(ROOT, "scripts", "cluster"))
 history_check = load_module("history_check", os.path.join(ROOT, "tests", "history", "check.py"))
-wait_for, Failed = tool.wait_for, tool.Failed
+wait_for, Failed, PATIENCE_S = tool.wait_for, tool.Failed, tool.PATIENCE_S
+PATIENCE_MS = 1000 * PATIENCE_S
 
 
 class Skipped(Exception):
@@ -43,6 +45,12 @@ class Skipped(Exception):
 def long_only(test):
     """Marks a test that only `run --long` selects. Other runs do not count it."""
     test.is_long = True
+    return test
+
+
+def has_long_form(test):
+    """Marks a test that does more with `run --long`. Only such a test may use `sandbox.long` or `sandbox.times`."""
+    test.has_long_form = True
     return test
 
 
@@ -56,7 +64,7 @@ def check(condition, text):
 context = zmq.Context()
 
 
-def ask(endpoint, verb, seconds=2.0, **fields):
+def ask(endpoint, verb, seconds=PATIENCE_S, **fields):
     """One ask, one answer as a dict; None if there was none in time."""
     socket = context.socket(zmq.REQ)
     socket.linger = 0
@@ -82,7 +90,7 @@ def ask_until(endpoint, verb, wanted, **fields):
         check(answer is None or answer.get("retryable"), "%s: %r" % (verb, answer))
         return None
     try:
-        return wait_for(wanted, 20, good, every=0.05)
+        return wait_for(wanted, good, every=0.05)
     except Failed as failed:
         raise Failed("%s; the last answer: %r" % (failed, seen[-1])) from failed
 
@@ -90,11 +98,17 @@ def ask_until(endpoint, verb, wanted, **fields):
 STATUS_EMPTY = {"node": "", "history": "", "role": "", "leader": "", "term": 0, "last_id": 0, "chain": ""}
 
 
-def status(node, seconds=2.0):
+def probe_status(node, seconds=2.0):
+    """Asks once, for a node that may be down or paused. Returns {} if it gives no status in time."""
     answer = ask(node.places()["api"], "status", seconds)
     if answer is None or answer.get("verb") != "status_is":
-        return None
+        return {}
     return dict(STATUS_EMPTY, **answer)  # what is 0 or empty need not be sent
+
+
+def status(node):
+    """Waits for the status. It asks again, because a request is lost if the api restarts."""
+    return wait_for("the status of %s" % node.name, lambda: probe_status(node, 5))
 
 
 def dump(node, since=0):
@@ -110,7 +124,7 @@ def dump(node, since=0):
         since = rows[-1]["id"]
 
 
-def put(endpoint, text, seconds=10.0):
+def put(endpoint, text, seconds=PATIENCE_S):
     """One write by hand, without any library; the answer, None if there was none in time."""
     hello = ask(endpoint, "hello", seconds)
     check(hello is not None, "no hello from %s" % endpoint)
@@ -118,7 +132,7 @@ def put(endpoint, text, seconds=10.0):
     return ask(endpoint, "put", seconds, txid=os.urandom(16), born=hello["born"], attempt=1, body=body)
 
 
-def put_map(endpoint, body, seconds=10.0, **more):
+def put_map(endpoint, body, seconds=PATIENCE_S, **more):
     """One put of a map, as msgpack; `more` says what kind it is, if it is not one of changes. The answer."""
     born = ask_until(endpoint, "hello", "hello_is")["born"]
     return ask(endpoint, "put", seconds, born=born, body=msgpack.packb(body, use_bin_type=True),
@@ -128,21 +142,21 @@ def put_map(endpoint, body, seconds=10.0, **more):
 def run_tool(node, *words):
     """The command line, at this node; its exit code, what it said, and on stderr."""
     done = subprocess.run([os.path.join(tool.BIN, "changeagent"), *words, "--endpoints", node.places()["api"]],
-                          capture_output=True, text=True, check=False, timeout=40)
+                          capture_output=True, text=True, check=False, timeout=PATIENCE_S)
     return done.returncode, done.stdout, done.stderr
 
 
-def put_until_done(endpoint, text, seconds=20):
+def put_until_done(endpoint, text, seconds=PATIENCE_S):
     """A write that has to succeed: asked again (as another one) while the answer may be retried."""
     seen = []
 
     def good():
-        answer = put(endpoint, text)
+        answer = put(endpoint, text, 10)
         seen.append(answer)
         check(answer is None or answer["verb"] == "put_done" or answer.get("retryable"), "put: %r" % answer)
         return answer if answer is not None and answer["verb"] == "put_done" else None
     try:
-        return wait_for("a write", seconds, good, every=0.05)
+        return wait_for("a write", good, every=0.05, seconds=seconds)
     except Failed as failed:
         raise Failed("%s; the last answer: %r" % (failed, seen[-1:])) from failed
 
@@ -175,9 +189,9 @@ class Load:
         """How much was answered so far; grows while the cluster works."""
         return sum(os.path.getsize(path) for path in self.paths)
 
-    def wait_progress(self, seconds=20, bytes_more=2000):
+    def wait_progress(self, bytes_more=2000):
         begin = self.size()
-        wait_for("answers to the load", seconds, lambda: self.size() >= begin + bytes_more)
+        wait_for("answers to the load", lambda: self.size() >= begin + bytes_more)
 
     def signal(self, number):
         for process in self.processes:
@@ -190,9 +204,9 @@ class Load:
                 count += file.read().count(b'"code": "ok"')
         return count
 
-    def stop(self, seconds=60, least=0):
+    def stop(self, seconds=PATIENCE_S, least=0):
         """Ends the clients in good order, once `least` writes are acknowledged: each finishes the write in hand."""
-        wait_for("%d acknowledged writes" % least, seconds, lambda: self.acknowledged() >= least, every=0.1)
+        wait_for("%d acknowledged writes" % least, lambda: self.acknowledged() >= least, every=0.1, seconds=seconds)
         for process in self.processes:
             process.send_signal(signal.SIGTERM)
         for process in self.processes:
@@ -235,11 +249,10 @@ class Follower:
             lines = file.read().split(b"\n")
         return json.loads(lines[-2])["id"] if len(lines) > 1 else 0
 
-    def finish(self, head, seconds=30):
+    def finish(self, head):
         """Ends it when it was shown the head. Gives what it was shown."""
         check(self.process.poll() is None, "a follower ended with code %s" % self.process.returncode)
-        wait_for("a follower at %d to be shown %d" % (self.last_id(), head), seconds,
-                 lambda: self.last_id() >= head, every=0.05)
+        wait_for("a follower at %d to be shown %d" % (self.last_id(), head), lambda: self.last_id() >= head, every=0.05)
         self.kill()
         return history_check.read_lines(self.path)
 
@@ -255,7 +268,7 @@ class Follower:
 class Cluster(tool.Cluster):
     def leader(self, nodes=None):
         """The base class starts a process for each node. That is left out while a request shows an election."""
-        state = status((nodes or self.nodes)[0], 0.2)
+        state = probe_status((nodes or self.nodes)[0], 0.2)
         return None if state and not state["leader"] else super().leader(nodes)
 
 
@@ -263,10 +276,17 @@ class Sandbox:
     """Directory, clusters, loads and processes of one test."""
 
     def __init__(self, name, long):
-        self.name, self.long = name, long
+        """`long` is None for a test that has one form."""
+        self.name, self.is_long = name, long
         self.dir = tempfile.mkdtemp(prefix="ca-%s." % name[:20], dir=os.environ.get("TEST_TMP", "/tmp"))
         self.clusters, self.loads, self.processes, self.mounts = [], [], [], []
         self.followers, self.networks = [], []
+        self.repeats = []  # the reason for each repeat after a stall
+
+    @property
+    def long(self):
+        check(self.is_long is not None, "mark this test with @has_long_form, or `run --long` leaves it out")
+        return self.is_long
 
     def say(self, text):
         print("     %s" % text, flush=True)
@@ -332,10 +352,9 @@ class Sandbox:
     def judge(self, cluster, history, least=1, reads=None):
         """All nodes level, and every promise kept: on each of them, and towards the followers."""
         def level():
-            states = [status(node) for node in cluster.nodes]
-            return None not in states and len({(s["last_id"], s["chain"]) for s in states}) == 1
+            return len({(s["last_id"], s["chain"]) for s in map(status, cluster.nodes)}) == 1
         try:
-            wait_for("all nodes to be level", 30, level, every=0.05)
+            wait_for("all nodes to be level", level, every=0.05)
         except Failed as failed:
             raise Failed("%s: %s" % (failed, describe(cluster.nodes))) from failed
         nodes = {node.name: dump(node) for node in cluster.nodes}
@@ -380,8 +399,8 @@ class Sandbox:
 
 def leader_of(nodes):
     """The node that all of these call the leader, once it takes writes; None while they do not agree."""
-    states = [status(node, 1.0) for node in nodes]
-    if None in states or len({state["leader"] for state in states}) != 1 or not states[0]["leader"]:
+    states = [probe_status(node, 1.0) for node in nodes]
+    if not all(states) or len({state["leader"] for state in states}) != 1 or not states[0]["leader"]:
         return None
     for node, state in zip(nodes, states):
         if state["node"] == state["leader"] and state["role"] == "leader":
@@ -389,9 +408,9 @@ def leader_of(nodes):
     return None
 
 
-def wait_leader(nodes, seconds=15):
+def wait_leader(nodes, seconds=PATIENCE_S):
     try:
-        return wait_for("a leader", seconds, lambda: leader_of(nodes), every=0.02)
+        return wait_for("a leader", lambda: leader_of(nodes), every=0.02, seconds=seconds)
     except Failed as failed:
         raise Failed("%s: %s" % (failed, describe(nodes))) from failed
 
@@ -399,12 +418,12 @@ def wait_leader(nodes, seconds=15):
 def describe(nodes):
     """What each node says of itself, for a test that failed."""
     words = ("role", "term", "leader", "waits_for", "commit_index", "applied_index", "last_id")
-    states = [(node.name, status(node, 1.0)) for node in nodes]
+    states = [(node.name, probe_status(node, 1.0)) for node in nodes]
     return "; ".join("%s %s" % (name, state and {word: state.get(word) for word in words}) for name, state in states)
 
 
-def wait_up(node, seconds=15):
-    wait_for("node %s" % node.name, seconds, node.is_up)
+def wait_up(node):
+    wait_for("node %s" % node.name, node.is_up)
 
 
 SILENT_S = 3  # several election timeouts
@@ -419,7 +438,7 @@ def must_stay(seconds, good, text):
 
 
 def leads(node):
-    return (status(node) or {}).get("role") == "leader"
+    return probe_status(node).get("role") == "leader"
 
 
 def log_of(node):

@@ -15,7 +15,7 @@ def request(node, verb, **fields):
     def final():
         reply = ask(node.places()["api"], verb, 30, **fields)
         return reply if reply is not None and not reply.get("retryable") else None
-    return wait_for("a reply to " + verb, 60, final, every=0.02)
+    return wait_for("a reply to " + verb, final, every=0.02)
 
 
 def expect(node, verb, **fields):
@@ -31,14 +31,14 @@ def try_put(node, body, **more):
 
 def set_settings(node, **settings):
     named = {"retention." + name: value for name, value in settings.items()}
-    wait_for("the settings", 30, lambda: (configure(node.places()["api"], named) or {}).get("verb") == "put_done")
+    wait_for("the settings", lambda: (configure(node.places()["api"], named) or {}).get("verb") == "put_done")
 
 
 def trim(node, keep=1):
     """Trims all but the last puts, and stops trimming. Returns the first id."""
     last = expect(node, "head", consistency="linearizable")["id"]
     set_settings(node, min_records=keep)
-    wait_for("a trim", 60, lambda: (status(node) or {}).get("first_id", 0) > last - keep)
+    wait_for("a trim", lambda: status(node).get("first_id", 0) > last - keep)
     set_settings(node, min_records=0)
     return expect(node, "settings")["first_id"]
 
@@ -150,7 +150,7 @@ def purge(node, model):
     """Trims up to the last change, and waits until the sealed segments are deleted. Returns its id."""
     last = model.put(node, [("", b"end")])
     trim(node)
-    wait_for("the deletion of segments", 60, lambda: len(segments(node)) == 1)
+    wait_for("the deletion of segments", lambda: len(segments(node)) == 1)
     return last
 
 

@@ -41,7 +41,8 @@ class Contender:
         return self.process.poll() is not None
 
     def wait_running(self) -> None:
-        wait_for("the command of " + self.path, PATIENCE_S, lambda: self.beats() or self.has_exited(), every=0.1)
+        wait_for("the command of " + self.path, lambda: self.beats() or self.has_exited(), every=0.1,
+                 seconds=PATIENCE_S)
         check(self.beats(), "it never got the lock: " + text_of(self.path + ".log"))
 
     def finish(self) -> None:
@@ -93,7 +94,8 @@ class Site(abc.ABC):
         while not waiter.beats():  # an election can end a waiter, and its service manager would restart it
             waiter = Contender(self, 1) if waiter.has_exited() else waiter
             check(len(self.contenders) < 20, "no waiter gets the lock: " + text_of(waiter.path + ".log"))
-            wait_for("the waiter", PATIENCE_S, lambda waiter=waiter: waiter.beats() or waiter.has_exited(), every=0.1)
+            wait_for("the waiter", lambda waiter=waiter: waiter.beats() or waiter.has_exited(), every=0.1,
+                     seconds=PATIENCE_S)
         waiter.finish()
         self.network.heal()
         return max(0, holder.beats()[-1] - waiter.beats()[0])
@@ -143,7 +145,7 @@ class NativeSite(Site):
         return holder.process
 
     def leader(self) -> str:
-        return str(wait_leader(self.nodes, 60).name)
+        return str(wait_leader(self.nodes).name)
 
 
 def consul_lock(site: Site, machine: int, port: int, script: str) -> list[str]:
@@ -165,7 +167,7 @@ class GatewaySite(NativeSite):
         gateway: Process = self.sandbox.run(
             [*self.inside(machine), os.path.join(tool.BIN, "changeagent-gateway"), "--plain", "yes", "--listen",
              "%s:%d" % (self.network.address(name), self.port), "--endpoints", endpoints_of(self.nodes)], stderr=log)
-        wait_for("the gateway", 30, lambda: "listening" in text_of(log))
+        wait_for("the gateway", lambda: "listening" in text_of(log))
         return gateway
 
     def lock_argv(self, machine: int, script: str) -> list[str]:

@@ -23,7 +23,7 @@ class PrefixWriters:
         return str(execute(CHANGEAGENT, *words, "--endpoints", self.endpoints, code=0).stdout)
 
     def check_version(self, wanted: int) -> None:
-        wait_for("version %d" % wanted, 30, lambda: self.run("get", self.prefix + "version", "--raw") == str(wanted))
+        wait_for("version %d" % wanted, lambda: self.run("get", self.prefix + "version", "--raw") == str(wanted))
 
     def publish(self, *flags: str) -> None:
         """A write of the lock's key, such as a renewal by `changeagent lock`, aborts a staged release."""
@@ -43,7 +43,7 @@ class PrefixWriters:
             machine = self.sandbox.run([CHANGEAGENT, "sync", self.prefix, os.path.join(self.sandbox.dir, "live"),
                                         "--health", "true", "--consumer", "edge", "--endpoints", self.endpoints],
                                        stderr=os.path.join(self.sandbox.dir, "sync.log"))
-            wait_for("the machine", 60, lambda: "edge.release" in self.run("consumer", "list", "-o", "json") or
+            wait_for("the machine", lambda: "edge.release" in self.run("consumer", "list", "-o", "json") or
                      machine.poll() is not None, every=0.1)
             check(machine.poll() is None, "sync has exited")
             self.has_machine = True

@@ -18,10 +18,10 @@ def touch(sandbox, name):
 
 
 def wait_file(sandbox, name):
-    wait_for(name, 60, lambda: os.path.exists(os.path.join(sandbox.dir, name)))
+    wait_for(name, lambda: os.path.exists(os.path.join(sandbox.dir, name)))
 
 
 def wait_error(sandbox, text, name="lock.err"):
     def has_text():
         return text in read_text(sandbox.dir, name)
-    wait_for("%r in %s" % (text, name), 60, has_text)
+    wait_for("%r in %s" % (text, name), has_text)

@@ -4,7 +4,7 @@ import os
 
 from kit.commands import CHANGEAGENT, run_argv, run_cli
 from kit.files import read_text, write_file
-from kit.harness import ask, check, status, tool, wait_for
+from kit.harness import PATIENCE_S, ask, check, status, tool, wait_for
 
 
 def make_node(cluster, name, join=None, extra=None):
@@ -52,10 +52,10 @@ def voters(node):
     return [] if answer.get("joint") else sorted(row["peer"] for row in rows if row["state"] == "voter")
 
 
-def wait_voters(node, nodes, seconds=30):
+def wait_voters(node, nodes, seconds=PATIENCE_S):
     wanted = sorted(one.places()["peer"] for one in nodes)
     try:
-        wait_for("these to vote: %s" % wanted, seconds, lambda: voters(node) == wanted, every=0.05)
+        wait_for("these to vote: %s" % wanted, lambda: voters(node) == wanted, every=0.05, seconds=seconds)
     except tool.Failed as failed:
         raise tool.Failed("%s; members: %r" % (failed, members(node))) from failed
 
@@ -94,7 +94,7 @@ def add_node(cluster, **more):
     cluster.nodes.append(node)
     cluster.write_config(node, cluster.members(), more)
     node.start()
-    wait_for("%s to stand outside" % node.name, 15, lambda: (status(node) or {}).get("role") in ("outside", "founding"))
+    wait_for("%s to stand outside" % node.name, lambda: status(node).get("role") in ("outside", "founding"))
     return node
 
 

@@ -5,7 +5,7 @@ import os
 import re
 
 from kit.files import read_text, write_file
-from kit.harness import ROOT, check, tool, wait_for
+from kit.harness import PATIENCE_S, ROOT, check, tool, wait_for
 from kit.machine import need_program
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
@@ -37,7 +37,7 @@ def scrape_until(gateway, what, good):
     def scrape():
         metrics = Metrics(gateway)
         return good(metrics) and metrics
-    return wait_for(what, 60, scrape, every=0.1)
+    return wait_for(what, scrape, every=0.1)
 
 
 class Prometheus:
@@ -58,11 +58,11 @@ class Prometheus:
         log = os.path.join(home, "log.txt")
         sandbox.run([need_program("prometheus"), "--config.file=prometheus.yml", "--storage.tsdb.path=data",
                      "--web.listen-address=127.0.0.1:%d" % self.port], cwd=home, stderr=log)
-        wait_for("Prometheus", 60, lambda: "Server is ready" in read_text(log))
+        wait_for("Prometheus", lambda: "Server is ready" in read_text(log))
 
     def firing(self, job="changeagent"):
         """The alerts that fire, by their names without Changeagent."""
-        line = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
+        line = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
         line.request("GET", "/api/v1/alerts")
         alerts = json.load(line.getresponse())["data"]["alerts"]
         line.close()
@@ -71,5 +71,5 @@ class Prometheus:
 
     def wait_alerts(self, *names):
         """Waits until exactly these alerts about machines fire."""
-        wait_for("the alerts " + ", ".join(names), 60,
+        wait_for("the alerts " + ", ".join(names),
                  lambda: {name for name in self.firing() if name.startswith("Machines")} == set(names), every=0.5)

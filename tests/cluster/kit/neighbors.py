@@ -17,7 +17,7 @@ from kit.busy_tenant import HttpConnection, connect, http
 from kit.changes import write
 from kit.credentials import Authority, fields_of
 from kit.gateway import Gateway, new_token, token_flags
-from kit.harness import check, tool, wait_leader
+from kit.harness import PATIENCE_S, check, tool, wait_leader
 from kit.nodes import level_2
 from kit.retention import set_rule
 from kit.validators import set_validator
@@ -85,7 +85,7 @@ class Tenants:
         report = {}
         yield report
         check(process.poll() is None, "the busy tenant exited early, with code %s" % process.returncode)
-        report.update(json.loads(process.communicate(timeout=60)[0]))
+        report.update(json.loads(process.communicate(timeout=PATIENCE_S)[0]))
 
 
 class QuietTenant:

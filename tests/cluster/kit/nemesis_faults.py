@@ -11,7 +11,7 @@ import signal
 import subprocess
 import time
 
-from kit.harness import Failed, Skipped, leader_of, status, tool, wait_for
+from kit.harness import PATIENCE_S, Failed, Skipped, leader_of, probe_status, tool, wait_for
 from kit.nodes import wipe
 
 FAKETIME = (glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1") or [None])[0]
@@ -34,7 +34,7 @@ class World:
         """A node by its number, or the leader, if somebody knows one."""
         if place == "leader":
             for node in self.alive():
-                if (status(node, 0.5) or {}).get("role") == "leader":
+                if probe_status(node, 0.5).get("role") == "leader":
                     return node
             place = 0
         return self.cluster.nodes[place % len(self.cluster.nodes)]
@@ -106,13 +106,13 @@ class World:
 
         def done():
             command = self.command(words, [other for other in self.cluster.nodes if other is not node])
-            said = command.communicate(timeout=60)[0]
+            said = command.communicate(timeout=PATIENCE_S)[0]
             if command.returncode != 0:
                 said_last.append(said.strip())
             return command.returncode == 0
         said_last = []
         try:
-            wait_for("%s to be admitted" % node.name, 60, done)
+            wait_for("%s to be admitted" % node.name, done)
         except Failed as failed:
             raise Failed("%s: %s" % (failed, said_last[-1:])) from failed
         if node in self.outside:
@@ -133,13 +133,13 @@ class World:
                 self.signal(node, name, signal.SIGCONT)
         for node in self.cluster.nodes:
             if "supervisor" in node.processes():
-                wait_for("%s to be whole" % node.name, 30, node.is_up)
+                wait_for("%s to be whole" % node.name, node.is_up)
             else:
-                wait_for("the end of %s" % node.name, 20, lambda at=node: not at.processes())
+                wait_for("the end of %s" % node.name, lambda at=node: not at.processes())
                 self.start(node)
         while self.churned:
             node, command = self.churned.pop()
-            command.communicate(timeout=60)
+            command.communicate(timeout=PATIENCE_S)
             self.admit(node)
 
 
@@ -304,6 +304,6 @@ def damage(world, name, place):
     DAMAGES[name](world, node)
     world.start(node)
     world.outside.append(node)
-    wait_for("%s to be outside" % node.name, 20, lambda: (status(node, 1) or {}).get("role") == "outside")
+    wait_for("%s to be outside" % node.name, lambda: probe_status(node, 1).get("role") == "outside")
     if leader_of([node]) is node:
         raise Failed("%s leads though it was %s" % (node.name, name))

@@ -21,7 +21,7 @@ export function storedPosition(name) {
   return (listed.consumers ?? listed).find((row) => row.name === name)?.position;
 }
 
-export async function waitFor(what, isReached, ms = 20000) {
+export async function waitFor(what, isReached, ms = settings.patience_ms) {
   for (const end = performance.now() + ms; !(await isReached()); await sleep(50))
     if (performance.now() > end) throw new Error(`timed out waiting for ${what}`);
 }
@@ -57,7 +57,7 @@ export async function main(functions) {
   setTimeout(() => {
     console.log("timed out");
     process.exit(1);
-  }, settings.limit_ms ?? 45000).unref();
+  }, settings.limit_ms ?? 2 * settings.patience_ms).unref();
   await functions[name](...words);
   return console.log("passed");
 }

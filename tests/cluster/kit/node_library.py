@@ -10,7 +10,7 @@ import subprocess
 
 from kit.commands import CHANGEAGENT, execute
 from kit.credentials import Node
-from kit.harness import ROOT, TESTS, Skipped, check
+from kit.harness import PATIENCE_MS, ROOT, TESTS, Skipped, check
 from kit.machine import need_program
 from kit.nodes import one_node
 
@@ -54,7 +54,7 @@ def run_functions(sandbox, program, *names, before=(), **settings):
     """Runs each function in a process of its own, all at the same time, and reports all that fail."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CHANGEAGENT_")}
     environment["CHANGEAGENT_NODE"] = NODE_LIBRARY
-    environment["SETTINGS"] = json.dumps(dict(settings, command=CHANGEAGENT))
+    environment["SETTINGS"] = json.dumps(dict(settings, command=CHANGEAGENT, patience_ms=PATIENCE_MS))
     running = {name: sandbox.run([*before, "node", os.path.join(TESTS, program), name], env=environment, text=True,
                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT) for name in names}
     failures = []
@@ -77,4 +77,5 @@ def run_short_program(*words):
     """Runs a function of clients/short_programs.mjs, and returns the words that it has printed."""
     need_library()
     return execute("node", os.path.join(TESTS, "clients", "short_programs.mjs"), *words, code=0,
-                   env=dict(os.environ, CHANGEAGENT_NODE=NODE_LIBRARY, SETTINGS="{}")).stdout.split()
+                   env=dict(os.environ, CHANGEAGENT_NODE=NODE_LIBRARY,
+                            SETTINGS=json.dumps({"patience_ms": PATIENCE_MS}))).stdout.split()

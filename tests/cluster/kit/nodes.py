@@ -9,7 +9,7 @@ import threading
 import time
 
 from kit.files import read_text
-from kit.harness import ask, ask_until, check, now_us, status, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, ask, ask_until, check, now_us, probe_status, status, tool, wait_for, wait_leader
 
 PAUSE_S = 5
 LINEAR = "linearizable"
@@ -49,14 +49,13 @@ def history_of(node):
 
 
 def counter(node, process, name):
-    return ((status(node) or {}).get("processes") or {}).get(process, {}).get(name, 0)
+    return status(node).get("processes", {}).get(process, {}).get(name, 0)
 
 
-def wait_caught_up(nodes, seconds=60):
+def wait_caught_up(nodes, seconds=PATIENCE_S):
     def level():
-        states = [status(node) for node in nodes]
-        return None not in states and len({(state["last_id"], state["chain"]) for state in states}) == 1
-    wait_for("all nodes to be level", seconds, level, every=0.05)
+        return len({(state["last_id"], state["chain"]) for state in map(status, nodes)}) == 1
+    wait_for("all nodes to be level", level, every=0.05, seconds=seconds)
 
 
 def wipe(node):
@@ -70,12 +69,12 @@ def wipe(node):
 
 def has_written(node):
     """Nothing waits for state.db."""
-    counters = (status(node) or {}).get("processes", {}).get("storage", {})
+    counters = probe_status(node).get("processes", {}).get("storage", {})
     return counters and counters["written_index"] == counters["applied_index"] > 0
 
 
 def is_ready(node):
-    return (status(node) or {}).get("ready", False)
+    return probe_status(node).get("ready", False)
 
 
 def kill_process(node, name):
@@ -83,10 +82,10 @@ def kill_process(node, name):
     victim = node.processes()[name]
     check(tool.send_signal(victim, signal.SIGKILL), "%s of %s was gone before" % (name, node.name))
     if name == "supervisor":
-        wait_for("the end of %s" % node.name, 10, lambda: not node.processes())
+        wait_for("the end of %s" % node.name, lambda: not node.processes())
         node.start()
     else:
-        wait_for("another %s on %s" % (name, node.name), 15,
+        wait_for("another %s on %s" % (name, node.name),
                  lambda: node.is_up() and node.processes().get(name, victim) != victim)
 
 
@@ -146,13 +145,13 @@ def readers_of(nodes):
 
 def wait_level(node, level=5):
     """Waits until the cluster has at least this feature level, and returns the node."""
-    wait_for("feature level %d" % level, 60, lambda: feature_level(node) >= level)
+    wait_for("feature level %d" % level, lambda: feature_level(node) >= level)
     return node
 
 
 def one_node(sandbox, extra=None):
     """Starts a cluster of one node, and returns the node when all features can be used."""
-    return wait_level(wait_leader(sandbox.cluster(1, extra).nodes, 60))
+    return wait_level(wait_leader(sandbox.cluster(1, extra).nodes))
 
 
 def cluster_and_leader(sandbox, count=3, extra=None):
@@ -172,4 +171,4 @@ def restart_node(node):
     """Restarts the only node of a cluster."""
     node.stop()
     node.start()
-    wait_leader([node], 60)
+    wait_leader([node])

@@ -9,7 +9,7 @@ import tempfile
 from kit.changes import changes_of
 from kit.commands import endpoints_of, execute
 from kit.files import read_text
-from kit.harness import ROOT, Skipped, check, tool, wait_for
+from kit.harness import PATIENCE_S, ROOT, Skipped, check, tool, wait_for
 from kit.releases import PREVIOUS, older_programs
 
 VERSION = max((int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/[0-9][0-9]/bin/initdb")), default=0)
@@ -79,7 +79,7 @@ class Postgres:
     def control(self, program, *words):
         with open(os.path.join(self.dir, "control.txt"), "a+") as log:
             done = subprocess.run([*self.prefix, PROGRAMS + program, "-D", self.dir + "/data", *words], check=False,
-                                  stdout=log, stderr=log, stdin=subprocess.DEVNULL, cwd=self.dir, timeout=60)
+                                  stdout=log, stderr=log, stdin=subprocess.DEVNULL, cwd=self.dir, timeout=PATIENCE_S)
             log.seek(0)
             check(done.returncode == 0, "%s: %s" % (program, log.read()[-800:]))
 
@@ -106,8 +106,8 @@ class Postgres:
     def waiting(self, database="shop"):
         return int(self.sql("SELECT count(*) FROM changeagent.outbox", database))
 
-    def wait_empty(self, database="shop", seconds=20):
-        wait_for("an empty outbox", seconds, lambda: self.waiting(database) == 0, every=0.05)
+    def wait_empty(self, database="shop", seconds=PATIENCE_S):
+        wait_for("an empty outbox", lambda: self.waiting(database) == 0, every=0.05, seconds=seconds)
 
 
 class Session:
@@ -147,7 +147,7 @@ class Relay:
         def find():
             check(self.process.poll() is None, "the relay ended: %s" % self.said()[-800:])
             return len(re.findall(r" event=%s\b" % event, self.said())) >= count
-        wait_for(event, 20, find)
+        wait_for(event, find)
         return self
 
     def check_no_trouble(self):

@@ -8,7 +8,7 @@ import sys
 import textwrap
 
 from kit.changes import must_put
-from kit.harness import ROOT, Failed, ask_until, check, load_module, put_map, tool, wait_for
+from kit.harness import PATIENCE_S, ROOT, Failed, ask_until, check, load_module, put_map, tool, wait_for
 from kit.nodes import cluster_and_leader
 
 LIBRARY = os.environ.get("CHANGEAGENT_PYTHON", os.path.join(ROOT, "client", "python"))
@@ -43,7 +43,7 @@ class Server:
     def trim(self, keep):
         """Returns the first id that is left."""
         put_map(self.api, {"retention.min_records": keep}, settings=True)
-        wait_for("a trim", 20, lambda: self.first_id() > 1, every=0.05)
+        wait_for("a trim", lambda: self.first_id() > 1, every=0.05)
         return self.first_id()
 
     def first_id(self):
@@ -70,7 +70,7 @@ def raised(kind, call, *arguments, **options):
     raise Failed("%r instead of %s" % (result, kind.__name__))
 
 
-def run_program(text, *arguments, seconds=30, before=(), **environment):
+def run_program(text, *arguments, seconds=PATIENCE_S, before=(), **environment):
     """Runs a program that has imported changeagent and has `api`, its first argument. It must exit with 0.
     Returns its standard output and error."""
     head = "import changeagent, faulthandler, sys\nfaulthandler.dump_traceback_later(%d, exit=True)\n" % seconds

@@ -5,7 +5,7 @@ import os
 from typing import Any
 
 from kit.files import read_text
-from kit.harness import Sandbox, check, tool, wait_for
+from kit.harness import PATIENCE_S, Sandbox, check, tool, wait_for
 from kit.machine import isolate, need_program
 
 TEST_NET = "12C6"  # 198.18, the addresses of kit/network.py, as /proc/net/route shows them
@@ -48,7 +48,7 @@ class RealConsul:
         self.process = sandbox.run(argv, stdout=home + ".log", stderr=home + ".log")
 
     def ask(self, method: str, path: str, body: bytes | str | None = None, headers: dict[str, str] | None = None,
-            seconds: float = 20) -> tuple[int, http.client.HTTPMessage, bytes]:
+            seconds: float = PATIENCE_S) -> tuple[int, http.client.HTTPMessage, bytes]:
         """Returns the status, headers and body, like Gateway.ask."""
         line = http.client.HTTPConnection(self.host, self.port, timeout=seconds)
         try:
@@ -66,7 +66,7 @@ class RealConsul:
                 return b'"passing"' in self.ask("GET", "/v1/health/node/%s?consistent" % self.name)[2]
             except OSError:
                 return False
-        wait_for("Consul to be ready", 60, is_ready, every=0.1)
+        wait_for("Consul to be ready", is_ready, every=0.1)
 
 
 def one_consul(sandbox: Sandbox) -> RealConsul:

@@ -3,7 +3,8 @@ import os
 
 import msgpack
 from kit.changes import must_put, write
-from kit.harness import Failed, ask, ask_until, check, put_map, put_until_done, status, wait_for
+from kit.harness import (PATIENCE_S, Failed, ask, ask_until, check, probe_status, put_map, put_until_done, status,
+                         wait_for)
 
 
 def configure(endpoint, settings):
@@ -26,17 +27,16 @@ def put_large(endpoint, count, size=4000000):
 
 
 def first_ids(nodes):
-    states = [status(node) for node in nodes]
-    return [state and state["first_id"] for state in states]
+    return [status(node)["first_id"] for node in nodes]
 
 
-def wait_first_id(nodes, test, what, seconds=20):
+def wait_first_id(nodes, test, what, seconds=PATIENCE_S):
     """All nodes agree on a first id that passes; it."""
     def level():
         ids = set(first_ids(nodes))
-        return ids.pop() if len(ids) == 1 and None not in ids and test(max(ids)) else None
+        return ids.pop() if len(ids) == 1 and test(max(ids)) else None
     try:
-        return wait_for(what, seconds, level, every=0.05)
+        return wait_for(what, level, every=0.05, seconds=seconds)
     except Failed as failed:
         raise Failed("%s; first ids: %r" % (failed, first_ids(nodes))) from failed
 
@@ -49,10 +49,10 @@ def check_below(node, first_id):
     """No ask that begins below the first kept change gets anything but the error, by name."""
     api = node.places()["api"]
     for fields in ({"since": 0}, {"since": first_id - 2}, {"since": 0, "tags": ["big"]}, {"since": 0, "limit": 1}):
-        answer = ask(api, "list", 5, **fields)
+        answer = ask(api, "list", **fields)
         check(answer["verb"] == "failed" and answer["error"] == "E_TRUNCATED" and answer["first_id"] == first_id and
               answer["remedy"], "%s, list %r: %r" % (node.name, fields, answer))
-    answer = ask(api, "get", 5, id=first_id - 1)
+    answer = ask(api, "get", id=first_id - 1)
     check(answer["verb"] == "failed" and answer["error"] == "E_TRUNCATED", "get below the cut: %r" % answer)
     page = ask_until(api, "list", "list_is", since=first_id - 1, limit=2, bytes=1)
     check(page["changes"][0]["id"] == first_id and not page.get("at_start") and page["first_id"] == first_id,
@@ -76,12 +76,12 @@ def check_truncated(node, least):
 def wait_kept(nodes):
     """All that these have applied is in their states, twice: a file that could go for it is gone."""
     def indexes():
-        return [(status(node) or {}).get("processes", {}).get("storage", {}) for node in nodes]
+        return [probe_status(node).get("processes", {}).get("storage", {}) for node in nodes]
     for _ in range(2):
         put_until_done(nodes[0].places()["api"], "one more")
         applied = [counters.get("applied_index")
-                   for counters in wait_for("counters", 10, lambda: all(indexes()) and indexes())]
-        wait_for("states that are written", 10, lambda: all(
+                   for counters in wait_for("counters", lambda: all(indexes()) and indexes())]
+        wait_for("states that are written", lambda: all(
             counters.get("written_index", 0) >= index for counters, index in zip(indexes(), applied)), every=0.05)
 
 
@@ -115,6 +115,6 @@ def trim_with_noise(node, past):
     for _ in range(3):
         write(node, *[{"tags": ["noise"], "data": "x"}] * 10)
     check(configure(api, {"retention.min_records": 20})["verb"] == "put_done", "the retention is set")
-    wait_for("a trim past %d" % past, 30, lambda: status(node)["first_id"] > past + 1)
+    wait_for("a trim past %d" % past, lambda: status(node)["first_id"] > past + 1)
     check(configure(api, {"retention.min_records": 0})["verb"] == "put_done", "the retention is removed")
     return status(node)["first_id"]

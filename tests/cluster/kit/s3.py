@@ -65,7 +65,7 @@ def consume(sandbox, node, environment, last_key, tags=()):
                 text = reader.read()
                 return (text or "no output") if has_exited or end.search(text) else None
             try:
-                return wait_for("the consumer in " + language, 60, output, every=0.02)
+                return wait_for("the consumer in " + language, output, every=0.02)
             finally:
                 process.kill()
                 process.wait()
@@ -76,7 +76,7 @@ def run_once(maker, environment):
     """Returns the log of a checkpointer up to its first checkpoint or failure."""
     with open(maker.log, "w"):
         maker.start(environment)
-    wait_for("the checkpointer", 60, every=0.02, ask=lambda: maker.process.poll() is not None or re.search(
+    wait_for("the checkpointer", every=0.02, ask=lambda: maker.process.poll() is not None or re.search(
         "event=checkpoint_(listed|failed)", maker.said()))
     maker.end()
     return maker.said()

@@ -9,7 +9,7 @@ from typing import Any
 
 import msgpack
 import zmq
-from kit.harness import ask_until, check, context, tool, wait_for
+from kit.harness import PATIENCE_MS, ask_until, check, context, tool, wait_for
 from kit.keys import expect, request
 
 UNSWITCHED, SWITCHING, GONE, BACK = 1 << 9, 1 << 10, 1 << 13, 1 << 15  # see release_answer.h
@@ -44,7 +44,7 @@ class ScriptedMachines:
                         body = msgpack.packb(dict(fields, name=names[number] + ".release"))
                         client.send(msgpack.packb({"verb": "put", "req": number + 1, "consumer": True, "body": body,
                                                    "txid": os.urandom(16), "born": hello["born"]}))
-                ready = poller.poll(60000)
+                ready = poller.poll(PATIENCE_MS)
                 check(ready, "no reply to a report for 60 s")
                 for client, _ in ready:
                     with contextlib.suppress(zmq.Again):
@@ -94,7 +94,7 @@ class ScriptedMachines:
         def turn() -> object:
             self.answer()
             return is_over()
-        wait_for("the release", seconds, turn, every=0.02)
+        wait_for("the release", turn, every=0.02, seconds=seconds)
 
     def serve(self, publisher: subprocess.Popen[bytes]) -> subprocess.Popen[bytes]:
         self.answer_until(lambda: publisher.poll() is not None)

@@ -9,7 +9,7 @@ from kit import network
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute, make_certificate
 from kit.credentials import Authority
 from kit.files import read_text, write_file
-from kit.harness import ROOT, TESTS, check, wait_for
+from kit.harness import PATIENCE_S, ROOT, TESTS, check, wait_for
 from kit.machine import need_program
 
 
@@ -58,8 +58,9 @@ class Servers:
         members = self.ask(name, "member", "list") or {}
         return sorted(row["name"] for row in members.get("members", []) if row["role"] == row["state"] == "voter")
 
-    def wait_voters(self, names, seconds=15):
-        wait_for("the voters %s" % names, seconds, lambda: all(self.voters(name) == names for name in names), every=0.1)
+    def wait_voters(self, names, seconds=PATIENCE_S):
+        wait_for("the voters %s" % names, lambda: all(self.voters(name) == names for name in names), every=0.1,
+                 seconds=seconds)
 
     def cluster_ids(self, names):
         return {(self.ask(name, "status") or {}).get("cluster") for name in names}
@@ -186,5 +187,5 @@ def status_at(servers, place):
 
 
 def wait_ready(servers, *places):
-    wait_for("the servers at %s to be ready" % (places,), 30,
+    wait_for("the servers at %s to be ready" % (places,),
              lambda: all(status_at(servers, place).get("ready") for place in places), every=0.1)

@@ -6,7 +6,7 @@ import select
 import subprocess
 
 from kit.commands import CHANGEAGENT
-from kit.harness import check, tool, wait_leader
+from kit.harness import PATIENCE_S, check, tool, wait_leader
 from kit.nodes import wait_level
 from kit.releases import start_with
 
@@ -17,7 +17,7 @@ class Shell:
     def __init__(self, sandbox, programs=None):
         cluster = sandbox.cluster(1, start=False)
         start_with(programs or tool.BIN, cluster.nodes)
-        self.sandbox, self.node = sandbox, wait_leader(cluster.nodes, 60)
+        self.sandbox, self.node = sandbox, wait_leader(cluster.nodes)
         wait_level(self.node, 2 if programs else 5)
         self.argv = [CHANGEAGENT, "-e", self.node.places()["api"]]
         self.err = ""
@@ -62,7 +62,7 @@ class Shell:
             shown += os.read(master, 10000)
         meanwhile()
         os.write(master, answer)
-        code = process.wait(60)
+        code = process.wait(PATIENCE_S)
         os.close(master)
         os.close(slave)
         return code, shown.decode()

@@ -35,7 +35,7 @@ class Sites(Servers):
                              PATH=tool.BIN + ":" + os.environ["PATH"])
         self.start(*self.names)
         self.wait_ready(*self.names)
-        self.wait_voters(self.founders, 60)
+        self.wait_voters(self.founders)
 
     def set_names(self, *names: str) -> None:
         """Changes which servers the operator has as endpoints."""
@@ -84,12 +84,11 @@ class Sites(Servers):
         return self.ask(name, "status") or {}
 
     def wait_role(self, role: str, *names: str) -> None:
-        wait_for("the role %s at %s" % (role, names), 60,
+        wait_for("the role %s at %s" % (role, names),
                  lambda: all(self.status(name).get("role") == role for name in names), every=0.1)
 
     def wait_ready(self, *names: str) -> None:
-        wait_for("%s to be ready" % (names,), 60, lambda: all(self.status(name).get("ready") for name in names),
-                 every=0.1)
+        wait_for("%s to be ready" % (names,), lambda: all(self.status(name).get("ready") for name in names), every=0.1)
 
     def put(self, key: str, *at: str) -> None:
         self.run("put", "--key", key, "value", "-e", self.endpoints(*at or self.names))
@@ -100,7 +99,7 @@ class Sites(Servers):
         return [row["key"] for row in map(json.loads, rows.splitlines()) if "key" in row]
 
     def wait_applied(self, count: int, *names: str) -> None:
-        wait_for("change %d" % count, 60, lambda: all(self.status(name).get("last_id") == count for name in names))
+        wait_for("change %d" % count, lambda: all(self.status(name).get("last_id") == count for name in names))
 
     def force(self, name: str) -> str:
         """Returns what the command has printed."""
@@ -123,7 +122,7 @@ class Sites(Servers):
         def find() -> Finding | None:
             return next((row for row in self.findings() if subject in row["subject"] and text in row["text"]), None)
         try:
-            return wait_for("doctor to say %r of %s" % (text, subject), 30, find)
+            return wait_for("doctor to say %r of %s" % (text, subject), find)
         except Failed as failed:
             raise Failed("%s: %r" % (failed, self.findings())) from failed
 
@@ -133,7 +132,7 @@ class Sites(Servers):
             expected = ["voters_even"] if len(self.voters(self.names[0])) in (4, 6) else []
             return [row["kind"] for row in self.findings()] == expected
         try:
-            wait_for("doctor to find no fault", 60, is_sound)
+            wait_for("doctor to find no fault", is_sound)
         except Failed as failed:
             raise Failed("%s: %r" % (failed, self.findings())) from failed
         self.put("last")

@@ -46,7 +46,7 @@ class Site:
             "node": {"credentials": self.authority.file(self.node.name)},
             "api": {"keyed_listen": self.endpoint, "keyed_stream": stream}})
         cluster.up()
-        wait_for("the feature level", 60, lambda: feature_level(self.node) >= 5)
+        wait_for("the feature level", lambda: feature_level(self.node) >= 5)
 
     def sign(self, *words: str) -> None:
         cli("authority", "sign", self.authority.dir, *words)
@@ -90,7 +90,7 @@ def deliver(sandbox: Sandbox, watchers: int, size: int, kbit: int) -> Outcome:
         check(all(process.poll() is None for process in processes), "a process of watchers has exited")
         check(api_peak_mb(site.node) < API_MB_MAX, "the api has used %d MB" % api_peak_mb(site.node))
         return site.count_printed(word) >= watchers
-    wait_for("the watchers", 120, lambda: all_have_printed("synced"), every=0.1)
+    wait_for("the watchers", lambda: all_have_printed("synced"), every=0.1, seconds=120)
     usual_s = statistics.median(site.fetch_other_s(other) for _ in range(5))
     before, overflow, began = link.counters(), link.overflow(), time.monotonic()
     site.publish("fleet/", data)
@@ -100,7 +100,7 @@ def deliver(sandbox: Sandbox, watchers: int, size: int, kbit: int) -> Outcome:
         if time.monotonic() >= began + len(times) * FETCH_EVERY_S:
             times.append(site.fetch_other_s(other))
         return all_have_printed("value")
-    wait_for("the file", 60 + 2 * watchers * size / (kbit * 125), is_delivered, every=0.1)
+    wait_for("the file", is_delivered, every=0.1, seconds=60 + 2 * watchers * size / (kbit * 125))
     dropped = (link.overflow() - overflow) / (watchers * size)
     ratio = (link.counters() - before).total / (watchers * size) - dropped
     sandbox.say("%d watchers, %d kB, %d kbit/s: %.0f s; api %d MB; the link carried %.2f times their bytes (+%.2f "

@@ -14,7 +14,7 @@ from typing import Any, Optional, Sequence
 from kit.commands import CHANGEAGENT, execute
 from kit.files import text_of, write_files
 from kit.gate import Gate
-from kit.harness import Failed, Sandbox, check, tool, wait_for
+from kit.harness import PATIENCE_S, Failed, Sandbox, check, tool, wait_for
 from kit.keys import expect, request
 from kit.nodes import cluster_and_leader, wait_level
 from kit.releases import LEVEL
@@ -70,14 +70,14 @@ class Machine:
         if self.process is not None:
             self.process.send_signal(number)
             self.process.send_signal(signal.SIGCONT)
-            self.process.wait(60)
+            self.process.wait(PATIENCE_S)
         self.process = None
 
     def noted(self, event: str) -> list[str]:
         return [name for machine, kind, name in self.fleet.events() if (machine, kind) == (self.name, event)]
 
     def wait_event(self, event: str, name: str) -> None:
-        wait_for("%s to note '%s %s'" % (self.name, event, name), 60, lambda: name in self.noted(event))
+        wait_for("%s to note '%s %s'" % (self.name, event, name), lambda: name in self.noted(event))
 
     def files(self) -> Files:
         return read_tree((self.home / "live").resolve())
@@ -89,13 +89,13 @@ class Machine:
             return self.noted("reload")[-1:] == [name] and self.files() == files
         name = files["0-first"].decode().strip()
         try:
-            wait_for("%s to be live on %s" % (name, self.name), 60, is_live, every=0.05)
+            wait_for("%s to be live on %s" % (name, self.name), is_live, every=0.05)
         except Failed as failed:
             raise Failed("%s; it has reloaded %s" % (failed, self.noted("reload"))) from failed
 
     def check_reloads(self, *names: str) -> None:
         """Waits for that many reloads, and compares them."""
-        wait_for("the reloads %s of %s" % (names, self.name), 60, lambda: len(self.noted("reload")) >= len(names))
+        wait_for("the reloads %s of %s" % (names, self.name), lambda: len(self.noted("reload")) >= len(names))
         check(self.noted("reload") == list(names), "%s has reloaded %s" % (self.name, self.noted("reload")))
 
 

@@ -24,14 +24,15 @@ def excused_if(has_stalled: Callable[[], object]) -> Iterator[None]:
 
 
 def repeated_if_disturbed(test: Callable[[Sandbox], None]) -> Callable[[Sandbox], None]:
-    """The test still fails unless one attempt passes completely. Each attempt must start its own cluster."""
+    """The test still fails unless one attempt passes completely. Each attempt must start its own cluster. The
+    runner lists and counts the repeats."""
     @functools.wraps(test)
     def repeat(sandbox: Sandbox) -> None:
         for _ in range(ATTEMPTS - 1):
             try:
                 return test(sandbox)
             except Disturbed as disturbed:
-                sandbox.say("repeating the test after a stall: %s" % disturbed)
+                sandbox.repeats.append(" ".join(str(disturbed).split()))
                 for cluster in sandbox.clusters:
                     cluster.kill_all()
         return test(sandbox)

@@ -29,7 +29,7 @@ def read_pages(api, verb, position, **start):
 
 
 def read_outcome(api, write):
-    reply = ask(api, "outcome", 10, txid=bytes.fromhex(write["txid"]), born=write["born"])
+    reply = ask(api, "outcome", txid=bytes.fromhex(write["txid"]), born=write["born"])
     check(reply is not None, "no reply about the write %r" % write)
     return {name: reply[name] for name in OUTCOME_FIELDS if name in reply}
 

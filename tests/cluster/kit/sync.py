@@ -6,7 +6,7 @@ import subprocess
 
 from kit.commands import CHANGEAGENT
 from kit.files import text_of
-from kit.harness import check, wait_for
+from kit.harness import PATIENCE_S, check, wait_for
 
 PREFIX = "app/"
 
@@ -54,7 +54,8 @@ class Target:
 
     def stop(self):
         self.process.terminate()
-        check(self.process.wait(60) == 0, "exit code %r: %s" % (self.process.returncode, text_of(self.log)[-500:]))
+        check(self.process.wait(PATIENCE_S) == 0,
+              "exit code %r: %s" % (self.process.returncode, text_of(self.log)[-500:]))
 
     def once(self, *flags, code=0, prefix=PREFIX, **more):
         """Returns what it printed."""
@@ -91,10 +92,10 @@ class Target:
         def is_equal():
             check(self.process.poll() is None, "it has exited: " + text_of(self.log)[-500:])
             return self.files() == files
-        wait_for("the state in " + self.path, 60, is_equal)
+        wait_for("the state in " + self.path, is_equal)
 
     def wait_log(self, text, count=1):
-        wait_for("%r in %s" % (text, self.log), 60, lambda: text_of(self.log).count(text) >= count)
+        wait_for("%r in %s" % (text, self.log), lambda: text_of(self.log).count(text) >= count)
 
     def versions(self):
         versions = os.path.join(self.state, "versions")

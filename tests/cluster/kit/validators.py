@@ -107,4 +107,4 @@ def priced_change(tag, data=b'{"eur": 1}'):
 def validate(node, writer, tag, url, **fields):
     """Sets a validator for the tag, and waits until the process that asks validators has started."""
     set_validator(node, tag, url=url, tag=tag, **{"timeout_ms": 3000, **fields})
-    wait_for("the validator process", 20, lambda: writer.ask(keyed("ready"))["verb"] == "put_done")
+    wait_for("the validator process", lambda: writer.ask(keyed("ready"))["verb"] == "put_done")

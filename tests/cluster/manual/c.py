@@ -4,7 +4,7 @@ import re
 
 from kit.commands import command, output_of
 from kit.files import text_of
-from kit.harness import ROOT, check, run_tool, wait_for
+from kit.harness import PATIENCE_S, ROOT, check, run_tool, wait_for
 from kit.manual import blocks, compile_example
 from kit.nodes import one_node
 from kit.retention import trim_past
@@ -27,7 +27,7 @@ def start(sandbox, program):
 
 
 def wait_output(program, text):
-    wait_for("the output %r" % text, 60, lambda: text in text_of(program + ".out"), every=0.05)
+    wait_for("the output %r" % text, lambda: text in text_of(program + ".out"), every=0.05)
 
 
 def test_the_c_examples_write_and_read(sandbox):
@@ -38,7 +38,7 @@ def test_the_c_examples_write_and_read(sandbox):
     command(node, "get", "sensor/199")
     counter = build(sandbox, node, "counter")
     for process in [sandbox.run([counter]) for _ in range(8)]:
-        check(process.wait(60) == 0, "counter exited with %d" % process.returncode)
+        check(process.wait(PATIENCE_S) == 0, "counter exited with %d" % process.returncode)
     value = run_tool(node, "get", "counter", "--raw")[1]
     check(value.strip() == "8", "the counter is %r after 8 increments" % value)
 
@@ -54,17 +54,17 @@ def test_the_c_examples_watch_and_follow(sandbox):
     wait_output(watch, "delete flags/dark\nsynced 2\n")
     wait_output(follow, "1 set flags/dark\n2 delete flags/dark\n")
     follower.terminate()
-    check(follower.wait(60) == 0, "follow exited with %d" % follower.returncode)
+    check(follower.wait(PATIENCE_S) == 0, "follow exited with %d" % follower.returncode)
 
     command(node, "put", "no key", "--tag", "lamps")
     follower = start(sandbox, follow)
     wait_output(follow, "3 set \n")
     follower.terminate()
-    follower.wait(60)
+    follower.wait(PATIENCE_S)
     check(text_of(follow + ".out") == "3 set \n", "follow has not resumed: %r" % text_of(follow + ".out"))
 
     command(node, "put", "on", "--key", "lamp/1", "--tag", "lamps")
     output_of(build(sandbox, node, "pipeline"))
     trim_past(node, 4)
-    check(start(sandbox, follow).wait(60) == 1, "follow has skipped a trimmed change")
+    check(start(sandbox, follow).wait(PATIENCE_S) == 1, "follow has skipped a trimmed change")
     wait_output(follow, "E_TRUNCATED")

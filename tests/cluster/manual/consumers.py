@@ -11,7 +11,7 @@ from kit.checkpoints import Maker, listed
 from kit.commands import execute
 from kit.consumers import wait_position
 from kit.files import directory_in, text_of
-from kit.harness import check, put_map, tool, wait_for
+from kit.harness import PATIENCE_S, check, put_map, tool, wait_for
 from kit.manual import blocks, compile_example
 from kit.nodes import one_node
 from kit.retention import trim_past
@@ -55,7 +55,7 @@ def test_the_command_on_the_consumers_page_keeps_a_directory(sandbox):
                            cwd=sandbox.dir, env=environment(node))
     wait_position(node, "porch", lamps.last)
     follower.terminate()
-    check(follower.wait(timeout=20) == 0, "exit code %d" % follower.returncode)
+    check(follower.wait(timeout=PATIENCE_S) == 0, "exit code %d" % follower.returncode)
     directory = os.path.join(sandbox.dir, "lamps")
     files = {name: text_of(os.path.join(directory, name)) for name in os.listdir(directory)}
     check(files == {hashlib.sha256(key.encode()).hexdigest()[:16]: value for key, value in lamps.state.items()},
@@ -159,18 +159,18 @@ def test_the_examples_on_the_checkpoints_page_outlive_a_trim(sandbox):
         maker.must()  # makes none within every_s of the last
         return all(listed(node, scope)[0]["id"] == lamps.last for scope in ("*", "acme/*"))
     lamps.burst(300)
-    wait_for("the state after a burst", 20, have_state, every=0.05)
+    wait_for("the state after a burst", have_state, every=0.05)
 
     for program in programs:
         program.send_signal(signal.SIGSTOP)
     position = lamps.last + 10  # a long poll that was waiting still brings one put
     for _ in range(2):  # the log is kept from the older checkpoint on
         lamps.burst(200)
-        wait_for("a checkpoint of each scope", 20, has_made_checkpoints, every=0.1)
+        wait_for("a checkpoint of each scope", has_made_checkpoints, every=0.1)
     trim_past(node, position)
     for program in programs:
         program.send_signal(signal.SIGCONT)
-    wait_for("the state after a trim", 30, have_state, every=0.05)
+    wait_for("the state after a trim", have_state, every=0.05)
 
     page = blocks("docs/checkpoints.md", "sh")[0]
     for command in re.findall(r"^changeagent .*", page, re.M):

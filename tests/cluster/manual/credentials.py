@@ -9,7 +9,7 @@ from kit.changes import write
 from kit.checkpoints import state_in
 from kit.commands import execute
 from kit.files import read_bytes, read_text, write_file
-from kit.harness import ROOT, ask, ask_until, check, tool, wait_for
+from kit.harness import PATIENCE_S, ROOT, ask, ask_until, check, tool, wait_for
 from kit.machine import isolate, need_program
 from kit.network import ip
 from kit.nodes import wait_level
@@ -62,9 +62,9 @@ class Site:
     def start(self, folder):
         if self.server:
             self.server.terminate()
-            self.server.wait(timeout=30)
+            self.server.wait(timeout=PATIENCE_S)
         self.server = self.spawn(self.command.replace("/etc/changeagent/server", folder + "/n4"), "server.log")
-        wait_for("the server", 30, lambda: (ask(self.places()["api"], "status") or {}).get("ready"), every=0.05)
+        wait_for("the server", lambda: (ask(self.places()["api"], "status", 2) or {}).get("ready"), every=0.05)
 
 
 def test_the_commands_on_the_page_of_credentials(sandbox):
@@ -108,7 +108,7 @@ def nginx_store(site, text):
                           (".netrc", "machine 127.0.0.1 login cp password secret")):
         write_file(name, content + "\n")
     site.spawn("nginx -e nginx.log -p %s -c nginx.conf" % here, "nginx.log")
-    wait_for("nginx", 10, lambda: os.path.exists("nginx.pid"))
+    wait_for("nginx", lambda: os.path.exists("nginx.pid"))
     return "http://127.0.0.1:8080/cp"
 
 
@@ -131,7 +131,7 @@ def make_checkpoints(site, text, store, url):
 
     def expect(last):
         for scope, state in states.items():
-            row = wait_for("a checkpoint of " + scope, 20, lambda: next((
+            row = wait_for("a checkpoint of " + scope, lambda: next((
                 row for row in ask_until(api, "checkpoints", "checkpoints_are").get("checkpoints", [])
                 if row["scope"] == scope and row["id"] >= last), None), every=0.05)
             check(state_in(read_bytes(row["url"].replace(url, here + "/cp")), site.sandbox) == state,
@@ -147,7 +147,7 @@ def make_checkpoints(site, text, store, url):
     running = site.spawn(service + "--every-s 1", "checkpointer.log")
     expect(last)
     running.terminate()
-    check(running.wait(timeout=10) == 0, "SIGTERM")
+    check(running.wait(timeout=PATIENCE_S) == 0, "SIGTERM")
 
 
 def test_the_checkpointer_of_the_manual_with_a_directory(sandbox):

@@ -42,7 +42,7 @@ def start(sandbox: Sandbox, number: int, config: str) -> None:
 
 
 def wait_for_voters() -> None:
-    wait_for("three voters", 60, every=0.1,
+    wait_for("three voters", every=0.1,
              ask=lambda: len(re.findall("voter +voter", execute("changeagent", "member", "list").stdout)) == 3)
 
 

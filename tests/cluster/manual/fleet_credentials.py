@@ -11,7 +11,7 @@ from kit.clocks import DAY, SHIM
 from kit.commands import execute
 from kit.credentials import Node
 from kit.files import read_text, write_file
-from kit.harness import ROOT, check, tool, wait_for
+from kit.harness import ROOT, check, has_long_form, tool, wait_for
 
 FOLLOW_ALL = '''install -m 644 "edge.$(hostname -s).cred" /etc/changeagent/host.key.cred
 export CHANGEAGENT_KEY_FILE=/etc/changeagent/host.key
@@ -44,9 +44,10 @@ def wait_for_files(hosts: list[str], pattern: str, expected: str) -> None:
         path = pattern.format(host)
         return os.path.exists(path) and read_text(path) == read_text(expected.format(host))
     for host in hosts:
-        wait_for(pattern.format(host), 120, lambda host=host: has(host), every=0.1)
+        wait_for(pattern.format(host), lambda host=host: has(host), every=0.1, seconds=120)
 
 
+@has_long_form
 def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     """Some names begin with others. One machine follows all certificates, and later only its own."""
     section = read_text(ROOT, "docs/credentials.md").split("## A fleet\n")[1].split("\n## ")[0]
@@ -81,10 +82,10 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     # The first certificates have expired. One machine gets a bad file and restarts, and one loses its copy.
     set_day(100)
     old = "--credentials", "web0/edge.web0.cred", "--key-file", shutil.copy("web0/host.key", "lone.key")
-    wait_for("the node to notice the date", 60, lambda: re.search(
+    wait_for("the node to notice the date", lambda: re.search(
         "expired|ended", execute("changeagent", "get", "--key", "certs/edge.web0.cred", *old).stderr), every=0.1)
     run("changeagent put corrupt --key certs/edge.web0.cred")
-    wait_for("the warning", 60, lambda: "certs/cred:1" in read_text("web0/log"), every=0.1)
+    wait_for("the warning", lambda: "certs/cred:1" in read_text("web0/log"), every=0.1)
     for process in *running[:2], running[-1]:
         process.kill()
         process.wait()
@@ -102,6 +103,7 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     check(read_text("ca/public/edge.all.cred") == retired, "a retired machine was renewed")
 
 
+@has_long_form
 def test_both_ways_to_sign_serve_a_fleet(sandbox: Any) -> None:
     """Each machine reports under the name that the packaged unit gives it."""
     os.chdir(sandbox.dir)

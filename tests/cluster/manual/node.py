@@ -9,7 +9,7 @@ import urllib.request
 from kit.changes import must_put
 from kit.checkpoints import Maker
 from kit.files import directory_in, read_text, write_file
-from kit.harness import ROOT, check, put_map, read_json, status, tool, wait_for
+from kit.harness import PATIENCE_S, ROOT, check, put_map, read_json, status, tool, wait_for
 from kit.manual import blocks
 from kit.node_library import need_sqlite, plain_node
 from kit.nodes import wait_level
@@ -68,7 +68,7 @@ class Examples:
     def trim(self):
         first_id = self.put([{"key": "door", "tags": ["doors"], "data": "open"}] * 10)
         put_map(self.api, {"retention.min_records": 10}, settings=True)
-        wait_for("a trim", 20, lambda: status(self.node)["first_id"] == first_id)
+        wait_for("a trim", lambda: status(self.node)["first_id"] == first_id)
         put_map(self.api, {"retention.min_records": 0}, settings=True)
 
     def wait_for_copy(self, follower):
@@ -77,23 +77,23 @@ class Examples:
         def is_copied():
             check(follower.poll() is None, "the follower exited with %s" % follower.returncode)
             return os.path.exists(path) and read_json(path).get("lamps") == self.lamps
-        wait_for("the lamps in lamps.json", 20, is_copied, every=0.1)
+        wait_for("the lamps in lamps.json", is_copied, every=0.1)
 
     def ask_flag(self, service, name):
         def ask():
             check(service.poll() is None, "the flag service exited with %s" % service.returncode)
             direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
             try:
-                with direct.open("http://127.0.0.1:%d/%s" % (self.port, name), timeout=30) as reply:
+                with direct.open("http://127.0.0.1:%d/%s" % (self.port, name), timeout=PATIENCE_S) as reply:
                     return json.load(reply)
             except OSError:
                 return None
-        return wait_for("the flag service", 30, ask, every=0.05)
+        return wait_for("the flag service", ask, every=0.05)
 
 
 def stop(follower):
     follower.terminate()
-    check(follower.wait(10) == 0, "the follower exited with %s" % follower.returncode)
+    check(follower.wait(PATIENCE_S) == 0, "the follower exited with %s" % follower.returncode)
 
 
 def test_node_example_follows_deletions_bursts_and_trims(sandbox):
@@ -137,7 +137,7 @@ def test_node_flag_service_starts_from_its_file_without_the_cluster(sandbox):
     began = time.time()
     service = examples.start("flags")
     check(examples.ask_flag(service, "dark")["value"] == "on", "the flag is missing")
-    wait_for("the file", 30, lambda: os.path.exists(path), every=0.05)
+    wait_for("the file", lambda: os.path.exists(path), every=0.05)
     service.kill()
     service.wait()
     examples.node.kill()

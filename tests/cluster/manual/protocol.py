@@ -7,7 +7,7 @@ import sys
 from kit.changes import write
 from kit.commands import CHANGEAGENT
 from kit.files import read_text
-from kit.harness import ROOT, Failed, ask, check, wait_for, wait_leader
+from kit.harness import PATIENCE_S, ROOT, Failed, ask, check, wait_for, wait_leader
 from kit.retention import trim_with_noise
 
 
@@ -33,8 +33,8 @@ def test_the_update_and_the_dump_reader_on_the_protocol_page(sandbox):
     def count_up():
         done = names["update"]("counter", lambda old: b"%d" % (int(old or 0) + 1))
         check(done["verb"] == "put_done", "%r" % done)
-        return ask(api, "get", 10, id=done["id"])["change"]
-    wait_for("conditions to be supported", 20, lambda: names["update"]("other", lambda old: b"")["verb"] == "put_done")
+        return ask(api, "get", id=done["id"])["change"]
+    wait_for("conditions to be supported", lambda: names["update"]("other", lambda old: b"")["verb"] == "put_done")
     trim_with_noise(node, write(node, {"key": "counter", "tags": ["counters"], "data": "41"}))
     row = count_up()
     check((row["data"], row.get("tags")) == (b"42", ["counters"]), "the followers of its tag miss %r" % row)
@@ -44,7 +44,7 @@ def test_the_update_and_the_dump_reader_on_the_protocol_page(sandbox):
 
     last = greet(node, 1000)[-1]
     data = subprocess.check_output([CHANGEAGENT, "dump", "--format", "binary", "--since",
-                                    str(deletion - 1), "--endpoints", api], timeout=40)
+                                    str(deletion - 1), "--endpoints", api], timeout=PATIENCE_S)
     rows = list(names["changes"](io.BytesIO(data)))
     check([row["id"] for row in rows] == list(range(deletion, last + 1)) and rows[0]["delete"], "%r" % rows[:2])
     for size in len(data) - 1, len(data) - 24, len(data) - 30:

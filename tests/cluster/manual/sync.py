@@ -6,7 +6,7 @@ import urllib.request
 from kit.commands import execute, make_certificate, output_of
 from kit.credentials import Node
 from kit.files import files_in, read_bytes, read_text, text_of, write_file
-from kit.harness import ROOT, check, tool, wait_for
+from kit.harness import PATIENCE_S, ROOT, check, tool, wait_for
 from kit.keys import expect, node_and_model
 from kit.machine import isolate, need_program
 from kit.manual import blocks
@@ -45,7 +45,7 @@ def start(sandbox, script):
 
 def fetch(url):
     try:
-        with urllib.request.urlopen(url, timeout=30) as reply:
+        with urllib.request.urlopen(url, timeout=PATIENCE_S) as reply:
             return reply.read()
     except OSError:
         return None
@@ -64,20 +64,20 @@ def test_the_recipe_for_debians_nginx_directory(sandbox):
     os.environ["PATH"] = os.getcwd() + ":" + os.environ["PATH"]
     nginx = sandbox.run(["nginx", "-g", "daemon off;"], stderr="nginx.log")
     try:
-        wait_for("nginx", 60, lambda: text_of("/run/nginx.pid"))
+        wait_for("nginx", lambda: text_of("/run/nginx.pid"))
         run(publish)
         start(sandbox, sync)
-        wait_for("the report", 60, lambda: any(row["position"] for row in expect(node, "consumer_page")["consumers"]))
+        wait_for("the report", lambda: any(row["position"] for row in expect(node, "consumer_page")["consumers"]))
         write_file("nginx/conf.d/hello.conf", "server { lisen 8080; return 200 hello; }\n")
         said = run(publish_again, code=1)
         check('unknown directive "lisen"' in said, said)
         check(not os.path.exists("/etc/nginx/conf.d/hello.conf"), "the mistake is live")
         write_file("nginx/conf.d/hello.conf", "server { listen 8080; return 200 hello; }\n")
         run(publish_again)
-        wait_for("the new server", 60, lambda: fetch("http://127.0.0.1:8080/") == b"hello")
+        wait_for("the new server", lambda: fetch("http://127.0.0.1:8080/") == b"hello")
     finally:
         nginx.terminate()
-        nginx.wait(60)
+        nginx.wait(PATIENCE_S)
 
 
 def test_the_recipe_for_values_of_each_host(sandbox):
@@ -87,9 +87,9 @@ def test_the_recipe_for_values_of_each_host(sandbox):
     for address in "10.0.0.7", "10.0.0.8":
         write_file("/etc/app/host.env", "ADDRESS=%s\n" % address)
         process, wanted = start(sandbox, sync), "listen = %s:8080\n" % address
-        wait_for(wanted, 60, lambda wanted=wanted: text_of("/etc/app/live/app.conf") == wanted)
+        wait_for(wanted, lambda wanted=wanted: text_of("/etc/app/live/app.conf") == wanted)
         process.terminate()
-        process.wait(60)
+        process.wait(PATIENCE_S)
         node.kill()  # the second start is offline
 
 
@@ -100,7 +100,7 @@ def test_the_recipe_for_an_encrypted_key(sandbox):
     make_certificate("site.crt", "site.key", "site")
     run(publish)
     start(sandbox, sync)
-    wait_for("the key", 60, lambda: text_of("/etc/app/tls/site.key") == read_text("site.key"))
+    wait_for("the key", lambda: text_of("/etc/app/tls/site.key") == read_text("site.key"))
     check(os.stat("/etc/app/tls/site.key").st_mode & 0o777 == 0o600, "others can read the key")
     node.stop()
     stored = b"".join(read_bytes(path) for path in files_in(node.data) if os.path.isfile(path))

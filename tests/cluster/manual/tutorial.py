@@ -69,7 +69,7 @@ class Shell:
             results.append(self.run(program, code))
             return results[-1][0] == 0 and shows(results[-1][1], expected)
         try:
-            wait_for("the output", 30 if only_reads else 0, is_right, every=0.1)
+            wait_for("the output", is_right, every=0.1, seconds=30 if only_reads else 0)
         except Failed as failed:
             raise Failed("\n%s\nExpected:\n%s\nGot exit code %d and:\n%s" % (code, expected, *results[-1])) from failed
 

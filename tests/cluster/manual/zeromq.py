@@ -12,7 +12,8 @@ from kit.changes import write
 from kit.commands import cli, execute
 from kit.credentials import Authority
 from kit.files import read_text, text_of, write_file
-from kit.harness import ROOT, Sandbox, check, context, log_of, long_only, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_MS, PATIENCE_S, ROOT, Sandbox, check, context, log_of, long_only, tool, wait_for,
+                         wait_leader)
 from kit.manual import blocks
 from kit.nodes import restart_node
 from kit.retention import trim_with_noise
@@ -43,11 +44,11 @@ class Running:
         def has_last() -> bool:
             check(self.process.poll() is None, "%s has exited: %s" % (self.argv, text_of(self.path + ".err")))
             return "".join(self.lines()[-1:]).startswith("%d " % ids[-1])
-        wait_for("change %d from %s" % (ids[-1], self.argv), 40, has_last, every=0.05)
+        wait_for("change %d from %s" % (ids[-1], self.argv), has_last, every=0.05)
         check([int(line.split()[0]) for line in self.lines()] == ids, "%s has missed or repeated changes" % self.argv)
 
     def expect_failure(self, text: str) -> None:
-        code, said = self.process.wait(40), text_of(self.path + ".err")
+        code, said = self.process.wait(PATIENCE_S), text_of(self.path + ".err")
         check(code == 1 and text in said and "Traceback" not in said, "%s: exit code %d, %r" % (self.argv, code, said))
 
 
@@ -102,7 +103,7 @@ def overflow(site: Site) -> list[int]:
     progress of the tag has been dropped too, so that only the topic h can reveal the loss."""
     ids = [written for _ in range(45) for written in site.greet(1000, ctype="x" * 128)]
     with context.socket(zmq.SUB) as stream:
-        stream.linger, stream.rcvtimeo = 0, 10000
+        stream.linger, stream.rcvtimeo = 0, PATIENCE_MS
         stream.subscribe("h")
         stream.connect(site.node.places()["stream"])
         for _ in range(4):  # the welcome, the reply to the subscription, and two rounds of progress

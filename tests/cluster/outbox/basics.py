@@ -9,7 +9,8 @@ import time
 from kit.clocks import DAY, cluster_with_clocks, set_clock
 from kit.commands import command
 from kit.files import write_file
-from kit.harness import ask, check, dump, leader_of, put_until_done, run_tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, ask, check, dump, has_long_form, leader_of, put_until_done, run_tool, wait_for,
+                         wait_leader)
 from kit.nodes import cluster_and_leader
 from kit.outbox import Postgres, Relay, arrived
 from kit.validators import Validator, set_validator
@@ -45,6 +46,7 @@ def check_counters(shop, node):
     return len(rows)
 
 
+@has_long_form
 def test_outbox_brings_each_commit_once_while_all_is_killed(sandbox):
     """Writers add to counters, some with transactions that are open for long."""
     kills, leaders, seconds = sandbox.times((8, 1, 6), (100, 5, 100))
@@ -67,8 +69,8 @@ def test_outbox_brings_each_commit_once_while_all_is_killed(sandbox):
                     leader.start()
             relay.kill()
             relay.start()
-        check(writers.wait(60) == 0, "the writers failed")
-        wait_for("an empty outbox", 60, lambda: shop.waiting() == 0)
+        check(writers.wait(PATIENCE_S) == 0, "the writers failed")
+        wait_for("an empty outbox", lambda: shop.waiting() == 0)
         wait_leader(cluster.nodes)
         count = check_counters(shop, max(cluster.nodes, key=lambda node: len(dump(node))))
         sandbox.say("%d changes, the relay killed %d times" % (count, kills))
@@ -101,7 +103,7 @@ def test_outbox_waits_for_a_row_that_the_log_refuses(sandbox):
         check(stuck and "limits.tags" in stuck.group(2), relay.said())
         check(arrived(node) == ["a"] and shop.waiting() == 3, "%s, %d wait" % (arrived(node), shop.waiting()))
         shop.sql("DELETE FROM changeagent.outbox WHERE id = %s" % stuck.group(1))
-        wait_for("the others", 20, lambda: shop.waiting() == 0)
+        wait_for("the others", lambda: shop.waiting() == 0)
         check(arrived(node) == ["a", "c", "d"], "%s" % arrived(node))
         validator = Validator()
         set_validator(node, url=validator.url, tag="coke/*")
@@ -110,7 +112,7 @@ def test_outbox_waits_for_a_row_that_the_log_refuses(sandbox):
         relay.wait_for("outbox_stuck", 2)
         check("key=x-2 error=E_REJECTED" in relay.said() and shop.waiting() == 2, relay.said())
         shop.sql("UPDATE changeagent.outbox SET data = '{\"eur\": 2}' WHERE key = 'x-2'")
-        wait_for("the corrected row", 20, lambda: shop.waiting() == 0)
+        wait_for("the corrected row", lambda: shop.waiting() == 0)
         check([json.loads(data)["eur"] for data in arrived(node)[3:]] == [1, 2, 3], "%s" % arrived(node))
         validator.close()
 
@@ -126,7 +128,7 @@ def test_outbox_needs_one_relay_of_two_and_survives_both_ends(sandbox):
         second.wait_for("relay_works")
         shop.sql("INSERT INTO changeagent.outbox (type, data_bytes, ctype, headers) VALUES (7, '\\x00c3a9', 'x/y', "
                  "'{\"a\":\"b\",\"n\":1}')")
-        wait_for("the row", 20, lambda: shop.waiting() == 0)
+        wait_for("the row", lambda: shop.waiting() == 0)
         _, said, _ = run_tool(node, "list", "-o", "json")
         change = json.loads(said)["changes"][0]
         check(change["headers"] == {"outbox-id": "1", "a": "b", "n": "1"} and change["type"] == 7 and
@@ -137,7 +139,7 @@ def test_outbox_needs_one_relay_of_two_and_survives_both_ends(sandbox):
         shop.control("pg_ctl", "stop", "-m", "immediate")
         shop.start()
         node.start()
-        wait_for("all rows", 30, lambda: shop.waiting() == 0)
+        wait_for("all rows", lambda: shop.waiting() == 0)
         check(arrived(node)[1:] == ["row %d" % i for i in range(1, 3001)], "%d rows" % len(arrived(node)))
 
 
@@ -154,12 +156,12 @@ def test_outbox_reads_the_log_itself_after_a_week(sandbox):
         check(insert(shop, "a").returncode == 0 and insert(shop, "b").returncode == 0, "two rows")
         for one in nodes:
             set_clock(one, 8 * DAY)
-        wait_for("log time to go on", 10, lambda: ask(api, "hello")["born"] > born + 7 * DAY * 10 ** 9, every=0.05)
+        wait_for("log time to go on", lambda: ask(api, "hello")["born"] > born + 7 * DAY * 10 ** 9, every=0.05)
         for row, wanted in ((1, ["a", "b"]), (3, ["a", "b", "c"])):
             shop.sql(note % (os.urandom(16).hex(), born) % row)
             relay = Relay(sandbox, shop, nodes, "relay%d" % row)
             relay.wait_for("outbox_searches_log")
-            wait_for("an empty outbox", 20, lambda: shop.waiting() == 0)
+            wait_for("an empty outbox", lambda: shop.waiting() == 0)
             relay.kill()
             check(arrived(node)[1:] == wanted, "%s" % arrived(node))
             check(insert(shop, "c").returncode == 0, "another row")

@@ -6,7 +6,7 @@ import time
 
 from kit import network
 from kit.files import write_file
-from kit.harness import Skipped, check, long_only, must_stay, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, Skipped, check, long_only, must_stay, tool, wait_for, wait_leader
 from kit.nodes import one_node
 from kit.outbox import (PROGRAMS, RELAY, ROW, ROWS, Postgres, Relay, Session, arrived, check_arrived, numbered,
                         older_relay, schema_of)
@@ -40,7 +40,7 @@ def dump(shop, *flags):
 
 def restore(shop, archive, *flags):
     done = subprocess.run([PROGRAMS + "pg_restore", *flags, "-d", shop.place()], input=archive, capture_output=True,
-                          check=False, timeout=60)
+                          check=False, timeout=PATIENCE_S)
     check(done.returncode == 0, "pg_restore: %s" % done.stderr.decode())
 
 
@@ -58,7 +58,7 @@ def test_outbox_continues_after_truncate(sandbox):
         # A relay is stopped with a put that has arrived, and new rows get the ids of that put.
         shop.sql(restart + ROW % "sent")
         relay = Relay(sandbox, shop, [node], "slow", poll_ms=10000)
-        wait_for("the put", 20, lambda: arrived(node)[-1] == "sent")
+        wait_for("the put", lambda: arrived(node)[-1] == "sent")
         relay.kill()
         shop.sql(restart + ROW % "new")
         relay = Relay(sandbox, shop, [node], "last")
@@ -72,7 +72,7 @@ def test_outbox_keeps_new_rows_that_reuse_the_ids_of_a_put_in_flight(sandbox):
     with Postgres(schema=older_relay()) as shop:
         shop.sql(ROW % "sent")
         Relay(sandbox, shop, [node], poll_ms=1000)
-        wait_for("the put", 20, lambda: arrived(node) == ["sent"])
+        wait_for("the put", lambda: arrived(node) == ["sent"])
         shop.sql("BEGIN; TRUNCATE changeagent.outbox RESTART IDENTITY;" + ROW % "new" + "COMMIT")
         shop.wait_empty()
         check_arrived(node, ["sent", "new"])
@@ -148,8 +148,8 @@ def start_pgbouncer(sandbox, shop):
     sandbox.run([*shop.prefix, PGBOUNCER, path], stderr=os.path.join(sandbox.dir, "pgbouncer.txt"),
                 stdin=subprocess.DEVNULL)
     place = "host=%s port=6432 user=postgres dbname=%%s" % shop.dir
-    wait_for("PgBouncer", 20, lambda: subprocess.run([PROGRAMS + "pg_isready", "-q", "-d", place % "session"],
-                                                     check=False).returncode == 0)
+    wait_for("PgBouncer", lambda: subprocess.run([PROGRAMS + "pg_isready", "-q", "-d", place % "session"],
+                                                 check=False).returncode == 0)
     return place
 
 
@@ -185,7 +185,7 @@ def test_outbox_sends_nothing_before_the_standby_has_its_note(sandbox):
             shop.sql("ALTER SYSTEM SET synchronous_standby_names = '%s'; SELECT pg_reload_conf()" % name)
 
         def wait_for_commit():
-            wait_for("a commit that waits", 20, lambda: arrived(node) or shop.sql(
+            wait_for("a commit that waits", lambda: arrived(node) or shop.sql(
                 "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"))
             check_arrived(node, [])
         require_standby("absent")
@@ -208,7 +208,7 @@ def check_takeover(sandbox, shop, node, first, interrupt, resume):
     interrupt()
     begin = time.monotonic()
     shop.sql(ROW % "b")
-    wait_for("the second relay to take over", 20, lambda: arrived(node) == wanted + ["b"], every=0.1)
+    wait_for("the second relay to take over", lambda: arrived(node) == wanted + ["b"], every=0.1)
     sandbox.say("the second relay took over after %.1f s" % (time.monotonic() - begin))
     resume()
     first.wait_for("relay_waits")

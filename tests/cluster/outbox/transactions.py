@@ -10,7 +10,7 @@ import time
 
 from kit.changes import changes_of
 from kit.files import write_file
-from kit.harness import check, status, wait_for, wait_leader
+from kit.harness import check, has_long_form, status, wait_for, wait_leader
 from kit.nodes import one_node
 from kit.outbox import PROGRAMS, ROW, ROWS, Postgres, Relay, Session, arrived, check_arrived, numbered
 
@@ -97,7 +97,7 @@ def interleave(sessions, node, rng, rounds):
             session.sql("COMMIT" if commits else "ROLLBACK")
             committed += len(items) if commits else 0
             if not plans or (len(plans) == len(sessions) - 1 and rng.random() < 0.8):
-                wait_for("change %d" % committed, 20, lambda: (status(node) or {}).get("last_id") == committed)
+                wait_for("change %d" % committed, lambda: status(node).get("last_id") == committed)
 
 
 def run_transactions(sandbox, shop, seed, rate, count):
@@ -129,6 +129,7 @@ def check_log_equals_table(shop, node):
     return len(log)
 
 
+@has_long_form
 def test_outbox_equals_the_table_after_random_transactions(sandbox):
     """SEED=n repeats the choices of a run, although not its timing."""
     seed = int(os.environ.get("SEED") or random.randrange(1 << 31))
@@ -159,7 +160,7 @@ def test_outbox_finds_a_transaction_that_began_after_all_finished_ones(sandbox):
         second.sql("BEGIN;" + ROW % "second")
         first.sql(ROW % "first" + "COMMIT")
         relay = Relay(sandbox, shop, [node], poll_ms=1000)
-        wait_for("the first row", 20, lambda: arrived(node) == ["first"])
+        wait_for("the first row", lambda: arrived(node) == ["first"])
         second.sql("COMMIT;" + ROW % "third")
         shop.wait_empty()
         check_arrived(node, ["first", "second", "third"])

@@ -5,7 +5,8 @@ import shutil
 import subprocess
 
 from kit.backups import backup
-from kit.harness import Failed, ask_until, check, dump, log_of, put_until_done, status, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, Failed, ask_until, check, dump, has_long_form, log_of, probe_status,
+                         put_until_done, status, tool, wait_for, wait_leader)
 from kit.nodes import counter, kill_process, wait_caught_up as wait_level
 from kit.retention import check_truncated, configure, put_large
 
@@ -31,12 +32,12 @@ def left_behind(sandbox, megabytes, settings):
     return cluster, victim, others, history
 
 
-def wait_installed(node, seconds=60, times=1):
+def wait_installed(node, seconds=PATIENCE_S, times=1):
     try:
-        wait_for("the snapshot on %s" % node.name, seconds,
-                 lambda: log_of(node).count("event=snapshot_installed") >= times, every=0.02)
+        wait_for("the snapshot on %s" % node.name,
+                 lambda: log_of(node).count("event=snapshot_installed") >= times, every=0.02, seconds=seconds)
     except Failed as failed:
-        raise Failed("%s: %s" % (failed, (status(node) or {}).get("waits_for"))) from failed
+        raise Failed("%s: %s" % (failed, probe_status(node).get("waits_for"))) from failed
 
 
 def written(node):
@@ -44,10 +45,12 @@ def written(node):
     return counter(node, "storage", "snapshot_bytes_written")
 
 
-def wait_written(node, least, seconds=30):
-    wait_for("%d bytes of the snapshot on %s" % (least, node.name), seconds, lambda: written(node) >= least, every=0.02)
+def wait_written(node, least, seconds=PATIENCE_S):
+    wait_for("%d bytes of the snapshot on %s" % (least, node.name), lambda: written(node) >= least, every=0.02,
+             seconds=seconds)
 
 
+@has_long_form
 def test_a_transfer_survives_the_death_of_everybody_in_it(sandbox):
     rate = sandbox.times(3, 20)
     slow = {"consensus": {"catchup_entries": 300, "catchup_rate": rate}, "supervisor": {"budget": 63}}
@@ -81,10 +84,10 @@ def test_who_needs_what_was_cut_gets_a_snapshot(sandbox):
     fill(sandbox, cluster.nodes, 1)
     victim.kill()
     put_large(api, 18)  # more than one file, and than what the leader holds in memory
-    sandbox.load(others, clients=8, count=150).wait(60)
+    sandbox.load(others, clients=8, count=150).wait(PATIENCE_S)
     done = configure(api, {"retention.min_records": 20, "retention.peer_records": 1000})
     check(done["verb"] == "put_done", "set: %r" % done)
-    wait_for("a file to go", 30, lambda: counter(leader, "storage", "segments_cut") > 0, every=0.05)
+    wait_for("a file to go", lambda: counter(leader, "storage", "segments_cut") > 0, every=0.05)
     victim.start()
     waits = subprocess.run([os.path.join(tool.BIN, "changeagent"), "node", "catchup", "--block", "60000", "--endpoints",
                             victim.places()["api"]], capture_output=True, text=True, check=False, timeout=90)
@@ -109,7 +112,7 @@ def test_who_needs_what_was_cut_gets_a_snapshot(sandbox):
 
 def inspect(directory):
     done = subprocess.run([os.path.join(tool.BIN, "changeagent"), "verify", directory], capture_output=True,
-                          text=True, check=False, timeout=60)
+                          text=True, check=False, timeout=PATIENCE_S)
     return done.returncode, done.stdout + done.stderr
 
 

@@ -32,13 +32,13 @@ def test_a_write_after_a_week_without_any_is_taken(sandbox):
     put_until_done(api, "first")
     for node in nodes:
         set_clock(node, 8 * DAY)
-    wait_for("log time to go on", 10, lambda: ask(api, "hello")["born"] / 1e9 > time.time() + 7 * DAY, every=0.05)
+    wait_for("log time to go on", lambda: ask(api, "hello")["born"] / 1e9 > time.time() + 7 * DAY, every=0.05)
     done = put(api, "second")
     check(done and done["verb"] == "put_done", "%r" % done)
 
 
 def consensus(node):
-    return (status(node) or {"processes": {"consensus": {}}})["processes"]["consensus"]
+    return status(node)["processes"]["consensus"]
 
 
 def test_log_time_goes_on_after_all_clocks_were_ahead(sandbox):
@@ -49,7 +49,7 @@ def test_log_time_goes_on_after_all_clocks_were_ahead(sandbox):
     for node in nodes:
         set_clock(node, 0)
     done = put_until_done(api, "of next year, too")
-    wait_for("all nodes to say it", 5,
+    wait_for("all nodes to say it",
              lambda: all(consensus(node).get("log_ahead_ms", 0) > 364 * DAY * 1000 for node in nodes))
     leader = wait_leader(nodes)
     lead(nodes, next(node for node in nodes if node is not leader))
@@ -63,6 +63,5 @@ def test_log_time_goes_on_after_all_clocks_were_ahead(sandbox):
                   ("cluster", "config", "set", "retention.min_age_s=1")):
         check(run_tool(nodes[0], *words)[0] == 0, " ".join(words))
     wait_first_id(nodes, lambda first: first == done["id"], "a cut up to the hold")
-    wait_for("the end of the short hold", 5,
-             lambda: re.search("other .* ended", run_tool(nodes[0], "holder", "list")[1]))
+    wait_for("the end of the short hold", lambda: re.search("other .* ended", run_tool(nodes[0], "holder", "list")[1]))
     wait_first_id(nodes, lambda first: first == done["id"] + 1, "the end of the hold")

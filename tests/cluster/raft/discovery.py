@@ -16,7 +16,7 @@ def test_credentials_on_two_servers_are_named_by_both(sandbox):
                  for word in servers.command("n2")], stderr=servers.data("n2") + ".log")
     words = ["key_twice", "n1.cred", servers.between.address("n1"), servers.between.address("n2")]
     for name in ("n1", "n2"):
-        wait_for("key_twice in the log of " + name, 20, lambda of=name: any(
+        wait_for("key_twice in the log of " + name, lambda of=name: any(
             all(word in line for word in words) for line in log_of(servers, of).splitlines()), every=0.1)
     check(not any(servers.cluster_ids(servers.names)), "a cluster was founded")
 
@@ -26,14 +26,14 @@ def test_servers_with_new_files_come_back_after_all_were_killed(sandbox):
     servers = Servers(sandbox, 3, 3)
     servers.start(*servers.names)
     servers.wait_voters(servers.names)
-    wait_for("a put", 10, lambda: servers.ask("n1", "put", "before"))
+    wait_for("a put", lambda: servers.ask("n1", "put", "before"))
     ids = servers.cluster_ids(servers.names)
     cli("authority", "sign", servers.authority.dir, "server", *servers.names, "--new-key")
     servers.kill(*servers.names)
     servers.start(*servers.names)
     servers.wait_voters(servers.names)
     check(servers.cluster_ids(servers.names) == ids, "another cluster")
-    wait_for("the change", 10, lambda: (servers.ask("n3", "get", "1") or {}).get("data") == "before")
+    wait_for("the change", lambda: (servers.ask("n3", "get", "1") or {}).get("data") == "before")
 
 
 @long_only
@@ -43,23 +43,23 @@ def test_new_pods_wait_for_the_old_ones_and_dns_may_fail(sandbox):
     try:
         pods.dns.serve(pods.addresses(*old))
         pods.start_pods(*old)
-        pods.wait_voters(old, 40)
+        pods.wait_voters(old)
         ids = pods.cluster_ids(pods.names[:3])
         pods.kill(*old)
         pods.dns.serve(pods.addresses(*new))
         pods.start_pods(*new)
-        wait_for("the new ones to wait", 20,
+        wait_for("the new ones to wait",
                  lambda: all("not set up to bootstrap" in log_of(pods, pod) for pod in new), every=0.1)
         must_stay(3, lambda: not any(pods.cluster_ids(pods.names[3:])), "they have founded a cluster")
         pods.start_pods(*old)
         aliases = {"alias-%d" % number: pods.between.address("n1") for number in range(34)}
         pods.dns.serve({**pods.addresses(*old, *new), **aliases})
-        wait_for("40 records within their TTL", 7, lambda: "servers=40" in log_of(pods, new[0]), every=0.1)
-        pods.wait_voters(old + new, 60)
+        wait_for("40 records within their TTL", lambda: "servers=40" in log_of(pods, new[0]), every=0.1, seconds=7)
+        pods.wait_voters(old + new)
         check(pods.cluster_ids(pods.names) == ids, "another cluster")
         failures = log_of(pods, new[0]).count("srv_failed")
         pods.dns.stop()
-        wait_for("the failure in the log", 30, lambda: log_of(pods, new[0]).count("srv_failed") > failures, every=0.2)
+        wait_for("the failure in the log", lambda: log_of(pods, new[0]).count("srv_failed") > failures, every=0.2)
         must_stay(15, lambda: log_of(pods, new[0]).count("srv_failed") == failures + 1, "it is logged again")
         check(pods.voters(new[0]) == old + new, "without DNS")
     finally:

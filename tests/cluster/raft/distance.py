@@ -8,11 +8,11 @@ from kit.slow_link import SlowLink
 
 def test_voters_260_ms_apart_elect_a_leader_and_replace_it(sandbox: Sandbox) -> None:
     cluster, _ = voters_apart(sandbox, 260)
-    leader = wait_leader(cluster.nodes, 60)
+    leader = wait_leader(cluster.nodes)
     others = [node for node in cluster.nodes if node is not leader]
     first = put_until_done(others[0].places()["api"], "forwarded")
     leader.kill()
-    wait_leader(others, 60)
+    wait_leader(others)
     second = put_until_done(others[1].places()["api"], "after the election")
     check(second["last_id"] > first["last_id"], "%r follows %r" % (second, first))
 
@@ -22,7 +22,7 @@ def test_a_slow_replica_gets_a_large_value_once_and_keeps_its_leader(sandbox: Sa
     cluster = link.near_cluster()
     leader = cluster.nodes[0]
     replica = start_replica(link, cluster, leader)
-    wait_for("the replica to join", 30, lambda: "event=joined" in log_of(replica))
+    wait_for("the replica to join", lambda: "event=joined" in log_of(replica))
     link.set(kbit=2000)
     roles, before = log_of(replica).count("event=role "), link.counters()
     put_large(leader.places()["api"], 1, 600000)
@@ -38,9 +38,9 @@ def test_a_snapshot_is_sent_once_over_a_slow_link(sandbox: Sandbox) -> None:
     put_large(leader.places()["api"], 20, 200000)
     leader.restart()  # so that most entries are no longer in memory
     replica = start_replica(link, cluster, leader)
-    wait_for("a part of the snapshot", 60, lambda: link.counters().down > 900000, every=0.1)
+    wait_for("a part of the snapshot", lambda: link.counters().down > 900000, every=0.1)
     link.set(kbit=0)
-    wait_for("the snapshot", 60, lambda: "event=snapshot_installed" in log_of(replica), every=0.1)
+    wait_for("the snapshot", lambda: "event=snapshot_installed" in log_of(replica), every=0.1)
     sent = counter(leader, "consensus", "slice_bytes")
     size = int(log_of(replica).split("event=snapshot_begun")[1].split("bytes=")[1].split()[0])
     check(size <= sent <= size + (256 << 10), "%d bytes were sent for a snapshot of %d" % (sent, size))

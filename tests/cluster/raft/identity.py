@@ -4,8 +4,8 @@ import re
 import shutil
 import subprocess
 
-from kit.harness import (SILENT_S, Skipped, check, leads, log_of, long_only, must_stay, put_until_done, status, tool,
-                         wait_for, wait_leader)
+from kit.harness import (PATIENCE_S, SILENT_S, Skipped, check, has_long_form, leads, log_of, long_only, must_stay,
+                         probe_status, put_until_done, status, tool, wait_for, wait_leader)
 from kit.members import wait_voters
 
 
@@ -41,7 +41,7 @@ def refused(sandbox, node):
     process = node.launch()
     sandbox.processes.append(process)
     try:
-        code = process.wait(timeout=20)
+        code = process.wait(timeout=PATIENCE_S)
     except subprocess.TimeoutExpired:
         node.kill()
         code = None
@@ -49,9 +49,10 @@ def refused(sandbox, node):
 
 
 def outside(node):
-    return (status(node) or {}).get("role") == "outside"
+    return probe_status(node).get("role") == "outside"
 
 
+@has_long_form
 def test_a_clone_of_a_living_node_is_refused_and_names_both(sandbox):
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes, rate=100)
@@ -80,7 +81,7 @@ def test_a_clone_of_a_living_node_is_refused_and_names_both(sandbox):
 
 def stays_outside(cluster, node, third):
     """Two nodes are up, one of them a copy: by number a majority, but nothing may be decided by it."""
-    wait_for("%s to say that it is outside" % node.name, 15, lambda: outside(node))
+    wait_for("%s to say that it is outside" % node.name, lambda: outside(node))
     check("waits_for" in status(node) and "admitted" in status(node)["waits_for"], "%r" % status(node))
     must_stay(SILENT_S, lambda: not any(leads(one) for one in cluster.nodes if one is not third),
               "one leads by the vote of a copy")
@@ -107,7 +108,7 @@ def test_a_copied_directory_does_not_vote(sandbox):
     cluster.write_config(copied, cluster.members(), {"node": {"name": copied.name, "data": copied.data,
                                                               "join": third.places()["api"]}})
     copied.start()
-    wait_for("it to be admitted again", 20, lambda: (status(copied) or {}).get("role") == "follower", every=0.05)
+    wait_for("it to be admitted again", lambda: status(copied).get("role") == "follower", every=0.05)
     wait_voters(cluster.nodes[0], cluster.nodes)  # one majority decides again
     cluster.nodes[0].kill()  # now its vote is needed
     wait_leader([copied, third])
@@ -136,7 +137,7 @@ def test_an_older_copy_put_back_does_not_vote(sandbox):
     stays_outside(cluster, restored, cluster.nodes[0])
     cluster.nodes[0].start()
     wait_leader([cluster.nodes[0], third])
-    wait_for("the writes to be there", 10, lambda: (status(third) or {}).get("last_id", 0) >= last["id"])
+    wait_for("the writes to be there", lambda: status(third).get("last_id", 0) >= last["id"])
 
 
 @long_only
@@ -152,7 +153,7 @@ def test_swapped_directories_do_not_vote(sandbox):
     one.start()
     other.start()
     for node in (one, other):
-        wait_for("%s to be outside" % node.name, 15, lambda at=node: outside(at))
+        wait_for("%s to be outside" % node.name, lambda at=node: outside(at))
     cluster.nodes[2].start()
     must_stay(SILENT_S, lambda: not leads(cluster.nodes[2]), "a leader by swapped votes")
 
@@ -160,7 +161,7 @@ def test_swapped_directories_do_not_vote(sandbox):
 def test_servers_of_two_clusters_name_each_other(sandbox):
     one, other = sandbox.cluster(1), sandbox.cluster(1)
     nodes = [one.nodes[0], other.nodes[0]]
-    ids = [wait_for("the id of its cluster", 15, lambda at=node: (status(at) or {}).get("cluster")) for node in nodes]
+    ids = [wait_for("the id of its cluster", lambda at=node: status(at).get("cluster")) for node in nodes]
     last = [put_until_done(node.places()["api"], "of %s" % node.name)["id"] for node in nodes]
     for cluster, stranger in ((one, nodes[1]), (other, nodes[0])):
         hint = "%s %s" % (stranger.places()["peer"], stranger.places()["key"])
@@ -170,12 +171,12 @@ def test_servers_of_two_clusters_name_each_other(sandbox):
     for node in nodes:
         node.start()
     for node in nodes:
-        wait_for("%s to name the other" % node.name, 15, lambda at=node: "event=foreign_cluster" in log_of(at))
+        wait_for("%s to name the other" % node.name, lambda at=node: "event=foreign_cluster" in log_of(at))
         line = next(line for line in log_of(node).splitlines() if "event=foreign_cluster" in line)
         for word in ids + [nodes[0].places()["peer"], nodes[1].places()["peer"], "E_CLUSTER", "advice"]:
             check(word in line, "%s is not in: %s" % (word, line))
         check(len(re.findall("event=foreign_cluster", log_of(node))) == 1, "told more than once")
     for node, cluster_id, seen in zip(nodes, ids, last):
-        wait_for("a leader", 15, lambda at=node: (status(at) or {}).get("role") == "leader")
+        wait_for("a leader", lambda at=node: status(at).get("role") == "leader")
         state = status(node)
         check(state["cluster"] == cluster_id and state["last_id"] == seen, "%r" % state)

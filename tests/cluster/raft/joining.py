@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, run_argv as run
-from kit.harness import check, log_of, put_until_done, status, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, has_long_form, log_of, put_until_done, status, tool, wait_for, wait_leader
 from kit.members import empty_cluster, init, make_node, members, row_of, wait_voters
 
 
@@ -27,7 +27,7 @@ def grown(sandbox, cluster):
     for name in ("n2", "n3"):
         make_node(cluster, name, join=first).start()
         wait_voters(first, cluster.nodes)
-        wait_for("%s to say itself that it votes" % name, 5, lambda: says_it_votes(cluster.nodes[-1]))
+        wait_for("%s to say itself that it votes" % name, lambda: says_it_votes(cluster.nodes[-1]))
         sandbox.say("%s votes" % name)
     return load
 
@@ -44,7 +44,7 @@ def test_one_node_by_init_grows_to_three_by_join(sandbox):
     put_until_done(survivors[0].places()["api"], "of two")
     first.start()
     wait_leader(cluster.nodes)
-    wait_for("the restarted node to know its cluster", 20, lambda: "cluster" in status(first))
+    wait_for("the restarted node to know its cluster", lambda: "cluster" in status(first))
     check(len({status(node)["cluster"] for node in cluster.nodes}) == 1, "more than one cluster")
     load.kill()  # it knows the first node only
     history = more.stop()
@@ -59,11 +59,12 @@ def loses_its_data(first, second, before):
         if name != "identity":
             shutil.rmtree(path) if os.path.isdir(path) else os.remove(path)
     second.start()
-    wait_for("it to vote again", 30, lambda: row_of(first, second)["incarnation"] != before[second.places()["peer"]][1]
+    wait_for("it to vote again", lambda: row_of(first, second)["incarnation"] != before[second.places()["peer"]][1]
              and row_of(first, second)["state"] == "voter", every=0.05)
     check(row_of(first, second)["node"] == before[second.places()["peer"]][0], "another node id")
 
 
+@has_long_form
 def test_who_joined_returns_as_itself_and_a_wiped_one_as_a_new_member(sandbox):
     cluster = empty_cluster(sandbox)
     load = grown(sandbox, cluster)
@@ -71,7 +72,7 @@ def test_who_joined_returns_as_itself_and_a_wiped_one_as_a_new_member(sandbox):
     before = {row["peer"]: (row["node"], row["incarnation"], row["changed"]) for row in members(first)}
     second.kill()
     second.start()  # --join again: a wish that holds already
-    wait_for("it to have joined again", 15, lambda: log_of(second).count("event=joined") == 2)
+    wait_for("it to have joined again", lambda: log_of(second).count("event=joined") == 2)
     again = {row["peer"]: (row["node"], row["incarnation"], row["changed"]) for row in members(first)}
     check(before == again, "the members changed: %r, %r" % (before, again))
 
@@ -80,12 +81,12 @@ def test_who_joined_returns_as_itself_and_a_wiped_one_as_a_new_member(sandbox):
     third.kill()  # the whole volume is lost
     shutil.rmtree(third.data)
     third.start()
-    wait_for("a new member at its address", 40, lambda: row_of(first, third)["node"] != before[third.places()["peer"]][0]
+    wait_for("a new member at its address", lambda: row_of(first, third)["node"] != before[third.places()["peer"]][0]
              and row_of(first, third)["state"] == "voter", every=0.05)
     wait_voters(first, cluster.nodes)
     wait_leader(cluster.nodes)
     # Who is removed before it knows that it has joined goes on joining, and comes back.
-    wait_for("it to know that it belongs", 15, lambda: log_of(third).count("event=joined") == 2)
+    wait_for("it to know that it belongs", lambda: log_of(third).count("event=joined") == 2)
     history = load.stop()
     check(all(write["code"] == "ok" for write in history), "a write failed")
     sandbox.judge(cluster, history, least=50)
@@ -94,7 +95,7 @@ def test_who_joined_returns_as_itself_and_a_wiped_one_as_a_new_member(sandbox):
         endpoints = ",".join(node.places()["api"] for node in cluster.nodes)
         code, _, err = run([CHANGEAGENT, "member", "remove", name, "--endpoints", endpoints])
         check(code == 0, "%s: %d %s" % (name, code, err))
-        wait_for("%s to be removed in the eyes of another" % name, 10, lambda: {gone, old} <= {
+        wait_for("%s to be removed in the eyes of another" % name, lambda: {gone, old} <= {
             row["node"] for row in members(second) if row["state"] == "removed"}, every=0.05)
 
 
@@ -158,7 +159,7 @@ def test_a_node_that_waited_for_a_cluster_founds_one(sandbox):
     cluster = empty_cluster(sandbox)
     node = make_node(cluster, "n1", extra={"consensus": {"expect": 2}})
     node.start()
-    wait_for("it to wait", 10, lambda: "2 voters" in (status(node) or {}).get("waits_for", ""))
+    wait_for("it to wait", lambda: "2 voters" in status(node).get("waits_for", ""))
     node.stop()
     founded = init(node)
     cluster.write_config(node, [], {"consensus": {"listen": node.places()["peer"]}})
@@ -176,7 +177,7 @@ def test_a_blank_node_that_others_reach_founds_nothing(sandbox):
     with open(node.config, "w") as file:
         file.write(text.replace(node.places()["peer"], "tcp://0.0.0.0:%s" % port))
     node.start()
-    wait_for("it to say what it waits for", 10, lambda: "--join" in (status(node) or {}).get("waits_for", ""))
+    wait_for("it to say what it waits for", lambda: "--join" in status(node).get("waits_for", ""))
     check(not status(node).get("cluster"), "it founded a cluster")
     node.stop()
     shutil.rmtree(node.data)
@@ -190,7 +191,7 @@ def test_an_address_of_this_machine_is_refused_where_the_cluster_is_elsewhere(sa
     node = make_node(cluster, "n1")
     process = sandbox.run([CHANGEAGENTD, "--config", node.config, "--join", "tcp://192.0.2.1:7600"],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    said = process.communicate(timeout=30)[0].decode(errors="replace")
+    said = process.communicate(timeout=PATIENCE_S)[0].decode(errors="replace")
     check(process.returncode == 100, "code %d" % process.returncode)
     check("event=join_refused" in said and "consensus/listen" in said, said[-1500:])
     other = make_node(cluster, "n2", extra={"consensus": {"member": ["tcp://192.0.2.1:7602 %s" % ("a" * 40)]}})
@@ -236,5 +237,5 @@ def test_servers_that_have_all_moved_find_each_other_by_the_file(sandbox):
         file.writelines(lines)
     for node in cluster.nodes:
         node.start()
-    wait_leader(cluster.nodes, 20)
+    wait_leader(cluster.nodes)
     put_until_done(first.places()["api"], "after the move")

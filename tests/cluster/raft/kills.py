@@ -4,11 +4,12 @@ import os
 import signal
 import subprocess
 
-from kit.harness import (Failed, check, dump, longest_gap, now_us, put, put_until_done, status, tool, wait_for,
-                         wait_leader, wait_up)
+from kit.harness import (PATIENCE_S, Failed, check, dump, has_long_form, longest_gap, now_us, put, put_until_done,
+                         status, tool, wait_for, wait_leader, wait_up)
 from kit.nodes import kill_process
 
 
+@has_long_form
 def test_each_process_and_each_node_killed_in_turn(sandbox):
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes, rate=150)
@@ -29,6 +30,7 @@ def test_each_process_and_each_node_killed_in_turn(sandbox):
     sandbox.judge(cluster, load.stop(least=100))
 
 
+@has_long_form
 def test_all_three_nodes_killed_at_once(sandbox):
     cluster = sandbox.cluster()
     for _ in range(sandbox.times(2, 10)):
@@ -39,11 +41,12 @@ def test_all_three_nodes_killed_at_once(sandbox):
         for node in cluster.nodes:
             node.kill()
         cluster.up()
-        load.wait_progress(seconds=40)
+        load.wait_progress()
         load.stop()
     sandbox.judge(cluster, [line for load in sandbox.loads for line in load.history()], least=100)
 
 
+@has_long_form
 def test_the_gap_after_the_leaders_node_is_killed(sandbox):
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes, rate=250)
@@ -78,17 +81,18 @@ def test_lines_stay_in_order_when_their_node_is_killed(sandbox):
                               "-e", ",".join(node.places()["api"] for node in [leader, *others])],
                              stdin=subprocess.PIPE, stdout=out)
     writer.stdin.write(b"".join(b"%d\n" % line for line in range(lines // 2)))
-    wait_for("the first ids", 20, lambda: os.path.getsize(ids) > 0, every=0.005)
+    wait_for("the first ids", lambda: os.path.getsize(ids) > 0, every=0.005)
     leader.kill()
     writer.stdin.write(b"".join(b"%d\n" % line for line in range(lines // 2, lines)))
     writer.stdin.close()
-    check(writer.wait(60) == 0, "put --lines ended with %s" % writer.returncode)
+    check(writer.wait(PATIENCE_S) == 0, "put --lines ended with %s" % writer.returncode)
     wait_leader(others)
     rows = [int(row["data"]) for row in dump(others[0])]
     check(rows == list(range(lines)), "%d rows, out of order behind %s" % (
         len(rows), next((a for a, b in zip(rows, rows[1:]) if b != a + 1), None)))
 
 
+@has_long_form
 def test_two_of_three_always_find_a_leader(sandbox):
     cluster = sandbox.cluster()
     put_until_done(cluster.nodes[0].places()["api"], "first")
@@ -111,7 +115,7 @@ def test_no_majority_no_acknowledgement(sandbox):
     survivor = cluster.nodes[0]
     for node in cluster.nodes[1:]:
         node.kill()
-    wait_for("the leader to step down", 10, lambda: (status(survivor) or {}).get("role") != "leader")
+    wait_for("the leader to step down", lambda: status(survivor).get("role") != "leader")
     answer = put(survivor.places()["api"], "alone", seconds=8)
     if answer is not None and answer["verb"] == "put_done":
         raise Failed("one of three nodes acknowledged a write")

@@ -4,7 +4,7 @@ import subprocess
 import threading
 
 from kit.commands import CHANGEAGENT as CLI, bench
-from kit.harness import ask_until, check, log_of, long_only, status, wait_leader
+from kit.harness import ask_until, check, log_of, long_only, probe_status, status, wait_leader
 from kit.members import add_node, id_of, rows_of, without_failures, words_to_add
 from kit.nodes import counter, wait_caught_up as wait_level
 
@@ -16,7 +16,7 @@ MEMORY_MB = 250  # of one node, all its processes
 
 
 def fill(node, megabytes, size):
-    first = (status(node) or {})["last_id"]
+    first = status(node)["last_id"]
     while status(node)["last_id"] - first < megabytes * 1000000 // size:
         bench(node, "--outstanding", "128", "--size", str(size), "--seconds", "1")
 
@@ -56,7 +56,7 @@ class Watch:
     def look(self):
         self.leader_mb.append(pss_mb(self.leader))
         self.empty_mb.append(pss_mb(self.empty))
-        state = status(self.empty) or {}
+        state = probe_status(self.empty)
         self.said.add(state.get("waits_for", ""))
         self.applied.append(state.get("applied_index", 0))
         if counter(self.leader, "consensus", "catchup_size"):

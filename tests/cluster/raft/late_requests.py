@@ -1,7 +1,7 @@
 """Requests that a node could not answer in time must not take effect after later ones."""
 import msgpack
 import zmq
-from kit.harness import ask, ask_until, check, context, must_stay, status, wait_for
+from kit.harness import PATIENCE_MS, ask, ask_until, check, context, must_stay, status, wait_for
 from kit.members import id_of, member, rows_of
 from kit.nodes import Paused, cluster_and_leader, one_node
 
@@ -19,7 +19,7 @@ class Connection:
         self.socket.send(msgpack.packb(dict(fields, verb=verb, req=self.count), use_bin_type=True))
 
     def receive(self):
-        check(self.socket.poll(20000), "no reply")
+        check(self.socket.poll(PATIENCE_MS), "no reply")
         return msgpack.unpackb(self.socket.recv_multipart()[-1], raw=False)
 
     def submit(self, verb, **fields):
@@ -41,7 +41,7 @@ def test_a_late_member_set_does_not_undo_a_later_one(sandbox):
         check(timed_out.receive()["error"] in ("E_TIMEOUT", "E_NO_LEADER"), "no timeout")
         index = member([leader], "set", id_of(leader), "name=new")["index"]
     reply = waiting.receive()
-    wait_for("the node to catch up", 20, lambda: (status(late) or {}).get("applied_index", 0) >= index)
+    wait_for("the node to catch up", lambda: status(late).get("applied_index", 0) >= index)
     must_stay(0.5, lambda: member([leader], "list")["index"] == index, "an old request was carried out: %r" % reply)
     check(reply.get("error") == "E_TIMEOUT" and "changed" in reply["detail"], "%r" % reply)
     member([late], "set", id_of(leader), "name=newer")
@@ -61,8 +61,8 @@ def test_a_member_set_that_took_effect_is_not_repeated(sandbox):
     for turn in range(3):
         old, new = "old%d" % turn, "new%d" % turn
         first.send("members", ops=set_name(old), wait_ms=10000)
-        wait_for("the first name", 10, lambda: name_now() == old, every=0.005)
-        wait_for("the second name", 10, lambda: ask(api, "members", ops=set_name(new)) and name_now() == new, 0.005)
+        wait_for("the first name", lambda: name_now() == old, every=0.005)
+        wait_for("the second name", lambda: ask(api, "members", ops=set_name(new)) and name_now() == new, every=0.005)
         reply = first.receive()
         check(name_now() == new, "the first request was carried out twice")
         check(reply.get("done") or reply["error"] == "E_ABORTED", "%r" % reply)

@@ -5,12 +5,12 @@ import subprocess
 import threading
 
 from kit.commands import command_at as command
-from kit.harness import (Failed, ask, check, leader_of, leads, log_of, longest_gap, now_us, put_until_done, status,
-                         tool, wait_for, wait_leader)
+from kit.harness import (Failed, ask, check, has_long_form, leader_of, leads, log_of, longest_gap, now_us, probe_status,
+                         put_until_done, status, tool, wait_for, wait_leader)
 
 
 def all_ready(nodes):
-    wait_for("all nodes to be ready", 20, lambda: all((status(node) or {}).get("ready") for node in nodes))
+    wait_for("all nodes to be ready", lambda: all(status(node).get("ready") for node in nodes))
 
 
 def must_be_fine(history):
@@ -23,6 +23,7 @@ def median(values):
     return sorted(values)[len(values) // 2]
 
 
+@has_long_form
 def test_sigterm_of_the_leader_hands_over_without_a_failed_write(sandbox):
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes, rate=250)
@@ -123,22 +124,22 @@ def test_a_drained_node_serves_and_does_not_lead(sandbox):
     for name in ("consensus", "api"):  # what was said outlives each of them
         victim = first.processes()[name]
         tool.send_signal(victim, signal.SIGKILL)
-        wait_for("another %s" % name, 10, lambda: first.is_up() and first.processes().get(name) != victim)
+        wait_for("another %s" % name, lambda: first.is_up() and first.processes().get(name) != victim)
         if name == "consensus":  # by the api, which is killed next: one of the two has to know
-            wait_for("consensus to be told again", 10, lambda: log_of(first).count("process=consensus event=drained") == 2)
-        wait_for("%s to be drained again" % first.name, 10, lambda: (status(first) or {}).get("drained"))
+            wait_for("consensus to be told again", lambda: log_of(first).count("process=consensus event=drained") == 2)
+        wait_for("%s to be drained again" % first.name, lambda: status(first).get("drained"))
     second.kill()
     third = next(node for node in cluster.nodes if node not in (first, second))
     # Where only the drained node has all that is committed it must lead, until the other one has it too.
-    wait_for("the node that is not drained to lead", 10, lambda: leader_of([first, third]) is third)
+    wait_for("the node that is not drained to lead", lambda: leader_of([first, third]) is third)
     second.start()
     wait_leader(cluster.nodes)
     third.kill()
     second.kill()
     second.start()  # both others were away: whoever leads now, writes go on
-    wait_leader([first, second], 30)
+    wait_leader([first, second])
     third.start()
-    wait_for("the lead to leave the drained node", 20, lambda: leader_of(cluster.nodes) not in (None, first))
+    wait_for("the lead to leave the drained node", lambda: leader_of(cluster.nodes) not in (None, first))
     code, text = command(cluster.nodes, "node", "undrain", first.name)
     check(code == 0 and "drained" not in text, "code %d: %s" % (code, text))
     check(command([first], "node", "ready", "--block", "5000")[0] == 0, "not ready after undrain")
@@ -159,10 +160,10 @@ def test_garbage_for_an_operators_verb(sandbox):
     api = node.places()["api"]
     for fields in ({}, {"action": ""}, {"action": "explode"}, {"action": "drain", "to": "1"},
                    {"action": "transfer", "to": "?"}, {"action": "transfer", "to": "z" * 13}, {"action": 7}):
-        answer = ask(api, "node", 5, **fields)
+        answer = ask(api, "node", **fields)
         check(answer["verb"] == "failed" and answer["error"] == "E_BAD_REQUEST" and answer["detail"],
               "%r: %r" % (fields, answer))
-    answer = ask(api, "node", 5, action="transfer")
+    answer = ask(api, "node", action="transfer")
     check(answer["verb"] == "failed" and answer["error"] == "E_NOT_FOUND", "%r" % answer)
     for words in (("leader",), ("leader", "give"), ("node",), ("node", "drain", "a", "b"), ("node", "fly")):
         check(command([node], *words)[0] == 2, "%r is no command" % (words,))
@@ -177,7 +178,7 @@ class Poll(threading.Thread):
         self.start()
 
     def run(self):
-        self.answer = ask(self.node.places()["api"], "list", 30, since=self.since, block_ms=60000)
+        self.answer = ask(self.node.places()["api"], "list", since=self.since, block_ms=60000)
 
 
 def test_a_long_poll_is_answered_when_its_node_stops(sandbox):
@@ -187,10 +188,10 @@ def test_a_long_poll_is_answered_when_its_node_stops(sandbox):
         polls = [Poll(node, last) for _ in range(5)]
 
         def parked():
-            counters = (status(node) or {}).get("processes", {}).get("api", {})
+            counters = probe_status(node).get("processes", {}).get("api", {})
             return counters.get("waiting_reads", 0) >= len(polls) + 1  # the status waits too
         try:
-            wait_for("the polls to wait", 10, parked)
+            wait_for("the polls to wait", parked)
         finally:
             node.stop()
             for poll in polls:
@@ -203,6 +204,7 @@ def test_a_long_poll_is_answered_when_its_node_stops(sandbox):
         wait_leader(cluster.nodes)
 
 
+@has_long_form
 def test_a_restart_of_all_nodes_in_turn_fails_no_write(sandbox):
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes, rate=200)

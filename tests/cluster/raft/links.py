@@ -7,7 +7,7 @@ import socket
 
 from kit.commands import output_of
 from kit.files import write_file
-from kit.harness import check, log_of, put_until_done, status, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, log_of, put_until_done, status, tool, wait_for, wait_leader
 from kit.machine import isolate
 from kit.nodes import cluster_and_leader
 from kit.releases import LEVEL5, PREVIOUS, older_programs, start_with
@@ -44,7 +44,7 @@ def test_a_peer_whose_dns_is_silent_delays_no_other_peer(sandbox):
     wait_leader(cluster.nodes)
     with socket.socket(type=socket.SOCK_DGRAM) as dns:
         dns.bind(("127.0.0.1", 53))
-        dns.settimeout(10)
+        dns.settimeout(PATIENCE_S)
         write_file("/etc/hosts", "")
         cluster.nodes[2].kill()
         check(b"third" in dns.recv(512), "the name was not looked up")
@@ -58,13 +58,13 @@ def test_every_address_of_a_peers_name_is_tried(sandbox):
     use_name_files(sandbox, "::1 third.test\n127.0.0.2 third.test\n192.0.2.3 third.test\n")
     cluster = start_servers(sandbox, "third.test")
     for node in cluster.nodes[:2]:
-        wait_for("the connection", 15, lambda: "event=peer_connected endpoint=tcp://third.test" in log_of(node))
+        wait_for("the connection", lambda: "event=peer_connected endpoint=tcp://third.test" in log_of(node))
 
 
 def test_a_server_is_reached_when_its_address_appears(sandbox):
     isolate()
     cluster = start_servers(sandbox, "192.0.2.3", present=2)
-    wait_for("the warning", 10, lambda: "event=address_missing" in log_of(cluster.nodes[2]))
+    wait_for("the warning", lambda: "event=address_missing" in log_of(cluster.nodes[2]))
     output_of("ip", "address", "add", "192.0.2.3/32", "dev", "lo")
     wait_leader(cluster.nodes)
 
@@ -74,12 +74,12 @@ def test_a_frozen_server_is_disconnected_and_comes_back(sandbox):
     put_until_done(leader.places()["api"], "first")
     frozen = next(node for node in cluster.nodes if node is not leader)
     lines = ["event=peer_%s endpoint=%s" % (word, frozen.places()["peer"]) for word in ("disconnected", "connected")]
-    wait_for("it to have the write", 10, lambda: status(frozen)["last_id"] == 1)
+    wait_for("it to have the write", lambda: status(frozen)["last_id"] == 1)
     consensus = frozen.processes()["consensus"]
     for number, line in zip((signal.SIGSTOP, signal.SIGCONT), lines):
         count = log_of(leader).count(line)
         tool.send_signal(consensus, number)
-        wait_for(line, 15, lambda: log_of(leader).count(line) > count)
+        wait_for(line, lambda: log_of(leader).count(line) > count)
     wait_leader(cluster.nodes)
 
 
@@ -93,7 +93,7 @@ def replace_process(node, programs, name):
     before = node.processes()[name]
     install(tool.BIN, programs, "changeagent-" + name)
     tool.send_signal(before, signal.SIGKILL)
-    wait_for("the next " + name, 15, lambda: node.processes().get(name, before) != before)
+    wait_for("the next " + name, lambda: node.processes().get(name, before) != before)
 
 
 def test_processes_of_two_releases_work_together_in_one_node(sandbox):
@@ -112,7 +112,7 @@ def test_processes_of_two_releases_work_together_in_one_node(sandbox):
             replace_process(node, programs, name)
             wait_leader(cluster.nodes)
             written = put_until_done(node.places()["api"], "with the new " + name)["id"]
-            wait_for("all to have it", 15, lambda: all(status(one)["last_id"] >= written for one in cluster.nodes))
+            wait_for("all to have it", lambda: all(status(one)["last_id"] >= written for one in cluster.nodes))
         for one in cluster.nodes:
             check("refused reason=" not in log_of(one), "%s refused a message: %s" % (one.name, log_of(one)[-2000:]))
         cluster.kill_all()

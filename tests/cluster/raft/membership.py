@@ -5,13 +5,13 @@ import os
 import subprocess
 
 from kit.commands import run_cli
-from kit.harness import (Failed, ask, check, leads, log_of, long_only, longest_gap, must_stay, now_us, put,
-                         put_until_done, status, tool, wait_for, wait_leader)
+from kit.harness import (PATIENCE_S, Failed, ask, check, has_long_form, leads, log_of, long_only, longest_gap,
+                         must_stay, now_us, put, put_until_done, status, tool, wait_for, wait_leader)
 from kit.members import add_node, id_of, member, rows_of, without_failures, words_to_add
 
 
 def terms_of(nodes):
-    return {(status(node) or {}).get("term") for node in nodes}
+    return {status(node)["term"] for node in nodes}
 
 
 def judge(sandbox, cluster, stay, load, least=100):
@@ -23,9 +23,9 @@ def judge(sandbox, cluster, stay, load, least=100):
     cluster.nodes = everybody
 
 
-def wait_role(node, role, seconds=15):
+def wait_role(node, role, seconds=PATIENCE_S):
     try:
-        wait_for("%s to be %s" % (node.name, role), seconds, lambda: (status(node) or {}).get("role") == role)
+        wait_for("%s to be %s" % (node.name, role), lambda: status(node).get("role") == role, seconds=seconds)
     except Failed as failed:
         raise Failed("%s: %s" % (failed, status(node))) from failed
 
@@ -50,6 +50,7 @@ def test_a_new_node_is_added_under_load(sandbox):
     put_until_done(four.places()["api"], "still")
 
 
+@has_long_form
 def test_removal_of_a_follower(sandbox):
     cluster = sandbox.cluster()
     leader = wait_leader(cluster.nodes)
@@ -70,6 +71,7 @@ def test_removal_of_a_follower(sandbox):
     judge(sandbox, cluster, stay, load)
 
 
+@has_long_form
 def test_removal_of_the_leader(sandbox):
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes, rate=250)
@@ -199,7 +201,7 @@ def test_a_wiped_voter_is_admitted_again(sandbox):
     node.start()
     wait_role(node, "outside")
     member(cluster.nodes[:2], *words_to_add(node))
-    wait_for("it to follow", 15, lambda: (status(node) or {}).get("role") in ("follower", "leader"))
+    wait_for("it to follow", lambda: status(node).get("role") in ("follower", "leader"))
     judge(sandbox, cluster, cluster.nodes, load)
 
 
@@ -210,7 +212,7 @@ def test_a_removal_is_not_repeated_for_a_client_that_has_left(sandbox):
     wait_leader(cluster.nodes)
     for node in others:
         node.kill()
-    wait_for("no leader", 10, lambda: (status(asked) or {}).get("leader") == "")
+    wait_for("no leader", lambda: status(asked).get("leader") == "")
     check(ask(asked.places()["api"], "members", 0.3, ops=["remove node=" + id_of(others[0])], wait_ms=60000) is None,
           "a reply without a leader")
     cluster.up()

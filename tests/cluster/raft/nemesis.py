@@ -87,8 +87,8 @@ def play_round(world, load, planned, counts):
         time.sleep(0.02)
     world.mend()
     begin = time.monotonic()
-    harness.wait_leader(world.alive(), 30)
-    load.wait_progress(seconds=30)
+    harness.wait_leader(world.alive())
+    load.wait_progress()
     counts["slowest_s"] = max(counts["slowest_s"], time.monotonic() - begin)
 
 
@@ -123,8 +123,8 @@ def play(plan, counts):
             sandbox.say("n%d %s" % (plan["damaged"] % plan["nodes"] + 1, plan["damage"]))
             damage(world, plan["damage"], plan["damaged"])
             counts["kinds"][plan["damage"]] += 1
-            harness.wait_leader(world.alive(), 30)
-            load.wait_progress(seconds=30)
+            harness.wait_leader(world.alive())
+            load.wait_progress()
             for node in list(world.outside):  # as any new server would be
                 world.admit(node)
         judge(sandbox, world, load, bank, readers, counts)

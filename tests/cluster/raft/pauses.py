@@ -10,15 +10,16 @@ import time
 import msgpack
 from kit.commands import command_at as command
 from kit.disks import mount_disk
-from kit.harness import (Skipped, ask, ask_until, check, dump, leads, log_of, percentile, put_until_done, run_tool,
-                         status, tool, wait_for, wait_leader)
+from kit.harness import (Skipped, ask, ask_until, check, dump, has_long_form, leads, log_of, percentile, probe_status,
+                         put_until_done, run_tool, status, tool, wait_for, wait_leader)
 from kit.nodes import PAUSE_S, Paused, has_written as is_written
 
 
 def wait_another(sandbox, others):
     """How soon is said here, on a machine that may be busy; how soon it must be, the simulator knows (`sim --scenarios`)."""
     begin = time.monotonic()
-    wait_for("another leader", PAUSE_S, lambda: any((status(node, 1) or {}).get("role") == "leader" for node in others))
+    wait_for("another leader", lambda: any(probe_status(node, 1).get("role") == "leader" for node in others),
+             seconds=PAUSE_S)
     sandbox.say("another leader after %.2f s" % (time.monotonic() - begin))
 
 
@@ -76,7 +77,7 @@ def test_the_leaders_disk_frozen(sandbox):
     leader, others = cluster.nodes[0], cluster.nodes[1:]
     leader.log = os.path.join(sandbox.dir, "log.txt")  # what it says goes elsewhere
     cluster.up()
-    wait_for("n1 to lead", 20, lambda: command(cluster.nodes, "leader", "transfer", "n1")[0] == 0 and leads(leader))
+    wait_for("n1 to lead", lambda: command(cluster.nodes, "leader", "transfer", "n1")[0] == 0 and leads(leader))
     load = sandbox.load(cluster.nodes, rate=150)
     load.wait_progress()
     with frozen(disk):
@@ -86,8 +87,8 @@ def test_the_leaders_disk_frozen(sandbox):
 
 
 def told_of_storage(node):
-    """(its counters, how old they are in ms); None: no status came."""
-    row = status(node, 2)
+    """(its counters, how old they are in ms); false if no status came."""
+    row = probe_status(node)
     return row and (row["processes"]["storage"], row["processes"]["api"]["storage_age_ms"])
 
 
@@ -97,22 +98,23 @@ def test_a_paused_storage_is_told_of_as_it_was(sandbox):
 
     def told_while_paused():
         """It must be asked before it is silent for a second, when its link is given up; a slow machine tries again."""
-        wait_for("its counters of now", 10, lambda: (told_of_storage(node) or ({}, 0))[0].get("segments"))
+        wait_for("its counters of now", lambda: (told_of_storage(node) or ({}, 0))[0].get("segments"))
         with Paused([node.processes()["storage"]]):
             told = told_of_storage(node)
         return told and told[0].get("segments") and told[1] >= 300
-    wait_for("counters of before the pause", 30, told_while_paused)
-    wait_for("those of now", 10, lambda: (lambda told: told and told[0].get("segments") and told[1] < 100)(told_of_storage(node)))
+    wait_for("counters of before the pause", told_while_paused)
+    wait_for("those of now",
+             lambda: (lambda told: told and told[0].get("segments") and told[1] < 100)(told_of_storage(node)))
 
 
 def test_a_dead_storage_counts_nothing(sandbox):
     node = sandbox.cluster(count=1).nodes[0]
     wait_leader([node])
-    wait_for("its counters", 10, lambda: (told_of_storage(node) or ({}, 0))[0].get("segments"))
+    wait_for("its counters", lambda: (told_of_storage(node) or ({}, 0))[0].get("segments"))
     with Paused([node.processes()["supervisor"]]):  # nobody starts another one
         check(tool.send_signal(node.processes()["storage"], signal.SIGKILL), "it was gone before")
-        wait_for("no counters of its life", 10, lambda: (told_of_storage(node) or ({"segments": 1}, 0))[0] == {})
-    wait_for("those of the next one", 20, lambda: (told_of_storage(node) or ({}, 0))[0].get("segments"))
+        wait_for("no counters of its life", lambda: (told_of_storage(node) or ({"segments": 1}, 0))[0] == {})
+    wait_for("those of the next one", lambda: (told_of_storage(node) or ({}, 0))[0].get("segments"))
 
 
 def stays(sandbox, names):
@@ -133,15 +135,17 @@ def stays(sandbox, names):
     sandbox.judge(cluster, load.stop(least=100))
 
 
+@has_long_form
 def test_api_discovery_and_supervisor_paused_cause_no_election(sandbox):
     stays(sandbox, ("api", "discovery", "supervisor"))
 
 
+@has_long_form
 def test_a_slow_heartbeat_does_not_slow_writes(sandbox):
     cluster = sandbox.cluster(extra={"consensus": {
         "heartbeat_ms": 2000, "election_min_ms": 4000, "election_max_ms": 5000}}, start=False)
     cluster.up()
-    leader = wait_leader(cluster.nodes, 30)
+    leader = wait_leader(cluster.nodes)
     follower = next(node for node in cluster.nodes if node is not leader)
     put_until_done(follower.places()["api"], "warm")
     # If each of these writes waited for a heartbeat, they would need half an hour, and wait() would fail.
@@ -175,14 +179,15 @@ def sizes_of(nodes):
             for path in (os.path.join(home, name) for name in names)}
 
 
+@has_long_form
 def test_an_idle_cluster_sleeps(sandbox):
     cluster = sandbox.cluster()
     wait_leader(cluster.nodes)
     put_until_done(cluster.nodes[0].places()["api"], "the last one")
-    wait_for("its way into all files", 10, lambda: all(map(is_written, cluster.nodes)))
+    wait_for("its way into all files", lambda: all(map(is_written, cluster.nodes)))
     seconds, limit = sandbox.times((2, 3.0), (20, 1.0))  # a short look on a busy machine is a rough one
     # The start and the write have left something to do.
-    wait_for("the nodes to come to rest", 10, lambda: max(shares_of_a_core(cluster.nodes, 0.5)) < 3.0)
+    wait_for("the nodes to come to rest", lambda: max(shares_of_a_core(cluster.nodes, 0.5)) < 3.0)
     sizes = sizes_of(cluster.nodes)
     shares = shares_of_a_core(cluster.nodes, seconds)
     check(sizes_of(cluster.nodes) == sizes, "a file of an idle node grows")
@@ -197,7 +202,8 @@ def fill_log(endpoint):
     born = ask_until(endpoint, "hello", "hello_is")["born"]
     body = msgpack.packb({"changes": [{"data": b"x" * CHANGE_BYTES}]})
     for _ in range(LOG_BYTES // CHANGE_BYTES):
-        check(ask(endpoint, "put", 10, txid=os.urandom(16), born=born, attempt=1, body=body)["verb"] == "put_done", "no put")
+        check(ask(endpoint, "put", txid=os.urandom(16), born=born, attempt=1, body=body)["verb"] == "put_done",
+              "no put")
 
 
 def slow_down(node, done):
@@ -224,7 +230,7 @@ def test_a_node_with_a_tenth_of_a_core_reads_its_log(sandbox):
     slow = threading.Thread(target=slow_down, args=(node, done))
     slow.start()
     try:
-        wait_for("the node", 40, lambda: (status(node) or {}).get("ready"))
+        wait_for("the node", lambda: status(node).get("ready"))
     finally:
         done.set()
         slow.join()

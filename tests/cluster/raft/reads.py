@@ -6,15 +6,15 @@ import signal
 import subprocess
 import time
 
-from kit.harness import (ask, ask_until, check, must_stay, now_us, percentile, put_map, put_until_done, run_tool,
-                         status, tool, wait_for, wait_leader)
+from kit.harness import (PATIENCE_S, ask, ask_until, check, has_long_form, must_stay, now_us, percentile, put_map,
+                         put_until_done, run_tool, status, tool, wait_for, wait_leader)
 from kit.nodes import LINEAR, readers_of
 
 
 def finish(sandbox, cluster, load, readers, least):
     """All reads against all writes."""
     try:
-        wait_for("%d answered reads" % least, 30, lambda: sum(len(reader.rows) for reader in readers) >= least)
+        wait_for("%d answered reads" % least, lambda: sum(len(reader.rows) for reader in readers) >= least)
     finally:
         rows = [row for reader in readers for row in reader.stop()]
     times = [row["answered"] - row["asked"] for row in rows]
@@ -27,6 +27,7 @@ def finish(sandbox, cluster, load, readers, least):
     sandbox.judge(cluster, load.stop(least=100), reads=rows)
 
 
+@has_long_form
 def test_a_linearizable_read_sees_what_was_acknowledged(sandbox):
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes, rate=150)
@@ -62,7 +63,7 @@ def check_command(endpoint, last):
     """changeagent count: for programs and for people; what it cannot count by is refused."""
     def run(*words):
         return subprocess.run([os.path.join(tool.BIN, "changeagent"), "count", "--endpoints", endpoint, *words],
-                              capture_output=True, text=True, timeout=60, check=False)
+                              capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     told = json.loads(run("-o", "json", "--since", "10").stdout)
     check(told["count"] == last - 10 and told["exact"] and told["last_id"] == last and told["bytes"] > 0, "%r" % told)
     check(run().stdout.startswith("%d changes, " % last), "count: %r" % run().stdout)
@@ -76,10 +77,11 @@ def check_command(endpoint, last):
 def check_cli_lag(endpoint, last):
     for lag, code in (("500", 0), ("3600001", 1)):
         done = subprocess.run([os.path.join(tool.BIN, "changeagent"), "head", "--max-lag", lag, "-o", "json", "--endpoints", endpoint],
-                              capture_output=True, text=True, check=False, timeout=30)
+                              capture_output=True, text=True, check=False, timeout=PATIENCE_S)
         check(done.returncode == code and (code or json.loads(done.stdout)["id"] == last), "--max-lag %s: %r" % (lag, done))
 
 
+@has_long_form
 def test_every_form_of_read_is_linearizable_at_the_other_nodes(sandbox):
     cluster = sandbox.cluster()
     wait_leader(cluster.nodes)
@@ -144,9 +146,9 @@ def test_what_a_page_leaves_out_is_read_page_by_page(sandbox):
 def check_bounded(alone, behind):
     """Cut off, it shows what a majority confirmed a while ago to who may be so late, and nothing to who may not."""
     endpoint = alone.places()["api"]
-    late = ask(endpoint, "head", 5, consistency="bounded", max_lag_ms=600000)
+    late = ask(endpoint, "head", consistency="bounded", max_lag_ms=600000)
     check(late is not None and late["verb"] == "head_is" and 0 < late["id"] < behind, "within its lag: %r" % late)
-    answer = ask(endpoint, "head", 5, consistency="bounded", max_lag_ms=1)
+    answer = ask(endpoint, "head", consistency="bounded", max_lag_ms=1)
     check(answer is not None and answer.get("error") == "E_NO_QUORUM", "later than its lag: %r" % answer)
 
 
@@ -156,7 +158,7 @@ def test_an_old_leader_cut_off_answers_no_linearizable_read(sandbox):
     leader = wait_leader(cluster.nodes)
     load.wait_progress()
     readers = readers_of(cluster.nodes)
-    wait_for("a read at the leader", 10, lambda: readers[cluster.nodes.index(leader)].rows)
+    wait_for("a read at the leader", lambda: readers[cluster.nodes.index(leader)].rows)
     rest = [node for node in cluster.nodes if node is not leader]
     between.part([leader.name], [node.name for node in rest])
     cut = now_us()
@@ -165,7 +167,7 @@ def test_an_old_leader_cut_off_answers_no_linearizable_read(sandbox):
     behind = status(new)["last_id"]
     local = ask_until(leader.places()["api"], "head", "head_is")
     check(local.get("id", 0) < behind, "the old leader knows what it cannot know")
-    answer = ask(leader.places()["api"], "head", 5, consistency=LINEAR)
+    answer = ask(leader.places()["api"], "head", consistency=LINEAR)
     check(answer is not None and answer["verb"] == "failed" and answer["retryable"], "%r" % answer)
     check(answer["error"] == "E_NO_QUORUM", "%r" % answer)
     check_bounded(leader, behind)

@@ -14,7 +14,7 @@ def test_a_lagging_follower_answers_only_for_times_that_it_has_reached(sandbox: 
     between.part([follower.name], [node.name for node in cluster.nodes if node is not follower])
     later = model.times[model.put(leader, [("b", b"2")])] + 1
     for verb, field in ("scan_at", "time"), ("list", "at_time"), ("list", "until_time"), ("estimate", "until_time"):
-        reply = ask(follower.places()["api"], verb, 30, **{field: later})
+        reply = ask(follower.places()["api"], verb, **{field: later})
         is_marked = verb != "scan_at" and reply.get("stale")
         check(is_marked or reply.get("error") == "E_NO_QUORUM", "%s with %s: %r" % (verb, field, reply))
     check(scan_at(follower, time=model.times[1]) == (1, {"a": b"1"}), "a time that it has reached needs no leader")
@@ -36,5 +36,5 @@ def test_the_log_can_be_read_until_a_time_without_a_quorum(sandbox: Sandbox) -> 
         text = check_exit(follower, "list", flag, later)
         check("survivor" in text and "stale" in text, text)
     check(expect(follower, "estimate", until_time=later).get("stale"), "a count is not marked as stale")
-    reply = ask(follower.places()["api"], "scan_at", 30, time=later)
+    reply = ask(follower.places()["api"], "scan_at", time=later)
     check(reply.get("error") == "E_NO_QUORUM", "a state that the node cannot know: %r" % reply)

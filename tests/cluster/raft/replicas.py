@@ -10,7 +10,8 @@ from kit.commands import CHANGEAGENT, CHANGEAGENTD, command, endpoints_of, execu
 from kit.credentials import Authority
 from kit.files import read_text, write_file
 from kit.gateway import EVENTS, Gateway, read_until, send
-from kit.harness import ask, ask_until, check, log_of, put_map, status, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, ask, ask_until, check, has_long_form, log_of, probe_status, put_map, status, tool,
+                         wait_for, wait_leader)
 from kit.machine import isolate
 from kit.members import make_node, row_of
 from kit.node_library import need_library, run_functions
@@ -32,9 +33,9 @@ def write(node, value):
 
 def wait_replica(replica, last_id):
     def is_current():
-        state = status(replica) or {}
+        state = probe_status(replica)
         return state.get("role") == "replica" and state["ready"] and state["last_id"] >= last_id
-    wait_for("a replica with change %d" % last_id, 60, is_current, every=0.05)
+    wait_for("a replica with change %d" % last_id, is_current, every=0.05)
 
 
 def add_replica(cluster, voter):
@@ -88,9 +89,9 @@ def check_command_line(replica, voter):
 
 def check_protocol(replica, voter):
     """Clients of earlier releases do not send `allow_stale`, and move to another node after this error."""
-    refused = ask(api(replica), "get", 30, key="a/k")
+    refused = ask(api(replica), "get", key="a/k")
     check(refused.get("error") == "E_NOT_READY" and refused["retryable"] and refused["stale"], "%r" % refused)
-    refused = ask(api(replica), "get", 30, key="a/k", allow_stale=True, consistency="linearizable")
+    refused = ask(api(replica), "get", key="a/k", allow_stale=True, consistency="linearizable")
     check(refused["verb"] == "failed" and refused["retryable"], "%r" % refused)
 
 
@@ -165,7 +166,7 @@ def append_without_commit(leader, follower, replica):
     before = status(leader)["last_index"]
     tool.send_signal(process, signal.SIGSTOP)
     put_map(api(leader), {"changes": [{"key": "a/k", "data": "uncommitted"}]}, 0.2)
-    wait_for("the leader to step down", 30, lambda: (status(leader) or {}).get("role", "leader") != "leader")
+    wait_for("the leader to step down", lambda: status(leader).get("role", "leader") != "leader")
     if status(replica)["last_index"] > before:
         return True
     tool.send_signal(process, signal.SIGCONT)
@@ -177,7 +178,7 @@ def test_a_cut_off_replica_reports_its_age_and_hides_uncommitted_entries(sandbox
     voters = list(cluster.nodes)
     replica = add_replica(cluster, voters[0])
     for _ in range(20):
-        leader = wait_leader(voters, 30)
+        leader = wait_leader(voters)
         write(leader, "old")
         last_id = status(leader)["last_id"]
         wait_replica(replica, last_id)
@@ -187,7 +188,7 @@ def test_a_cut_off_replica_reports_its_age_and_hides_uncommitted_entries(sandbox
     for voter in voters:
         voter.kill()
     cut = time.monotonic()
-    wait_for("a stale head", 30, lambda: ask_until(api(replica), "head", "head_is")["stale"])
+    wait_for("a stale head", lambda: ask_until(api(replica), "head", "head_is")["stale"])
     code, _, err = run_cli([replica], "put", "lost", "--timeout", NEVER_MS)
     check(code == 6 and "has not taken effect" in err, "put: %d %s" % (code, err))
     code, out, err = run_cli([replica, *voters], "follow", "--since", "0", "--tag", "a/*", "--count", "1")
@@ -206,6 +207,7 @@ def test_a_cut_off_replica_reports_its_age_and_hides_uncommitted_entries(sandbox
     check(re.search(r"last contact with a leader: \d+ s ago", run_cli([replica], "status")[1]), "status")
 
 
+@has_long_form
 def test_a_replica_never_votes_under_any_leader(sandbox):
     for programs in [older_programs(OLDER)] + sandbox.times([], [older_programs(PREVIOUS), tool.BIN]):
         cluster = sandbox.cluster(1, start=False)
@@ -217,7 +219,7 @@ def test_a_replica_never_votes_under_any_leader(sandbox):
         edit_config(replica, '    role = "replica"\n', "")  # `join` alone does not promote it
         joins = log_of(replica).count("event=joined")
         replica.start()
-        wait_for("the join request", 30, lambda: log_of(replica).count("event=joined") > joins)
+        wait_for("the join request", lambda: log_of(replica).count("event=joined") > joins)
         check_never_voted(voter, replica)
 
 
@@ -235,7 +237,7 @@ def test_a_replica_starts_without_a_route_to_its_cluster(sandbox):
     replica.kill()
     subprocess.run(["ip", "address", "del", *address], check=True)
     replica.start()
-    wait_for("the reason in the log", 30, lambda: "no route" in log_of(replica))
+    wait_for("the reason in the log", lambda: "no route" in log_of(replica))
     subprocess.run(["ip", "address", "add", *address], check=True)
     write(voter, "new")
     wait_replica(replica, 1)
@@ -274,15 +276,15 @@ def test_credentials_work_at_a_replica_that_is_cut_off(sandbox):
                                       "--role", "replica")
 
     def is_current():
-        state = ask("tcp://127.0.0.1:%d" % far[2], "status") or {}
+        state = ask("tcp://127.0.0.1:%d" % far[2], "status", 2) or {}
         return state.get("role") == "replica" and state["last_id"] == 2
     servers = [start_with_credentials(sandbox, authority, "n1", near, ""), start_replica()]
     for key in "shop/k", "bank/k":
         check(at(near, "operator", "put", "value", "--key", key, "--tag", key)[0] == 0, "put")
-    wait_for("the replica", 60, is_current)
+    wait_for("the replica", is_current)
     for server in servers:
         server.terminate()
-        server.wait(60)
+        server.wait(PATIENCE_S)
     start_replica()
     for words in ["get", "shop/k"], ["follow", "--since", "0", "--tag", "shop/*", "--count", "1"]:
         code, out, err = at(far, "shop", *words)

@@ -4,7 +4,7 @@ from typing import Any
 
 import msgpack
 import zmq
-from kit.harness import Sandbox, ask_until, context, wait_for
+from kit.harness import PATIENCE_MS, Sandbox, ask_until, context, wait_for
 from kit.nodes import counter, leader_and_others
 from kit.shell import same
 
@@ -21,7 +21,7 @@ def start(sandbox: Sandbox) -> tuple[Any, str, int]:
 
 def count_proposals(node: Any) -> int:
     """A stalled node does not reply in time, or replies without the counter."""
-    return int(wait_for("a proposal to be counted", 30, lambda: counter(node, "consensus", "proposals")))
+    return int(wait_for("a proposal to be counted", lambda: counter(node, "consensus", "proposals")))
 
 
 def test_a_large_retry_is_answered_without_another_entry(sandbox: Sandbox) -> None:
@@ -40,7 +40,7 @@ def test_no_put_passes_a_large_retry(sandbox: Sandbox) -> None:
     puts = [msgpack.packb({"verb": "put", "req": number + 1, "txid": os.urandom(16), "born": born, "attempt": 2,
                            "body": body_of(size)}) for number, size in enumerate((5000, 1, 5000, 5000))]
     with context.socket(zmq.DEALER) as socket:
-        socket.linger, socket.rcvtimeo = 0, 20000
+        socket.linger, socket.rcvtimeo = 0, PATIENCE_MS
         socket.connect(api)
         socket.send(msgpack.packb({"verb": "batch", "requests": puts}))
         replies = [msgpack.unpackb(socket.recv()) for _ in puts]

@@ -23,31 +23,31 @@ def remove(servers, *names):
 
 
 def members(servers):
-    rows = wait_for("the members", 30, lambda: servers.ask("n1", "member", "list"), every=0.1)["members"]
+    rows = wait_for("the members", lambda: servers.ask("n1", "member", "list"), every=0.1)["members"]
     return sorted(row["name"] for row in rows if row["state"] != "removed")
 
 
 def wait_stays_out(servers, name):
-    wait_for("%s to know that it stays out" % name, 30,
+    wait_for("%s to know that it stays out" % name,
              lambda: "member add" in status_at(servers, name).get("waits_for", ""), every=0.1)
 
 
 def test_a_removed_server_stays_out_until_it_is_restarted(sandbox):
     servers = Servers(sandbox, 3, 1)
     start_rejoining(servers, *servers.names)
-    servers.wait_voters(servers.names, 30)
+    servers.wait_voters(servers.names)
     stop_servers(servers, "n3")
     remove(servers, "n3", "n2")
     wait_stays_out(servers, "n2")
-    wait_for("a write", 30, lambda: servers.ask("n1", "put", "while they were away", "--key", "k"))
+    wait_for("a write", lambda: servers.ask("n1", "put", "while they were away", "--key", "k"))
     check(not status_at(servers, "n2").get("ready"), "a removed server is ready")
     check(members(servers) == ["n1"], "n2 has added itself")
     stop_servers(servers, "n2")
     start_rejoining(servers, "n2", "n3")
-    servers.wait_voters(servers.names, 30)
+    servers.wait_voters(servers.names)
     wait_ready(servers, "n2", "n3")
     for name in ("n2", "n3"):
-        wait_for("the change at " + name, 30, lambda at=name: servers.ask(at, "get", "k"))
+        wait_for("the change at " + name, lambda at=name: servers.ask(at, "get", "k"))
 
 
 @long_only
@@ -59,7 +59,7 @@ def test_a_server_is_removed_as_soon_as_it_has_joined(sandbox):
     for number in range(10):
         node = make_node(cluster, "new%d" % number, join=first)
         node.start()
-        wait_for("it to be listed", 30, lambda new=node: new.name in [row["name"] for row in member_rows(first)],
+        wait_for("it to be listed", lambda new=node: new.name in [row["name"] for row in member_rows(first)],
                  every=0.005)
         cli("member", "remove", node.name, "-e", first.places()["api"])
         must_stay(0.7, lambda new=node: all(row["state"] == "removed" for row in member_rows(first)
@@ -72,7 +72,7 @@ def test_three_five_three_five(sandbox):
     servers = Servers(sandbox, 5, 3)
     three = servers.names[:3]
     start_rejoining(servers, *servers.names)
-    servers.wait_voters(servers.names, 30)
+    servers.wait_voters(servers.names)
     remove(servers, "n4", "n5")
     with open(servers.data("n4") + "/run/pids.json") as file:
         os.kill(json.load(file)["pids"]["discovery"]["pid"], signal.SIGKILL)  # this is not a restart of the server
@@ -80,7 +80,7 @@ def test_three_five_three_five(sandbox):
     stop_servers(servers, "n4", "n5")
     remove(servers, "n4", "n5")
     servers.kill("n3")
-    wait_for("a write with one of three down", 30, lambda: servers.ask("n1", "put", "x"))
+    wait_for("a write with one of three down", lambda: servers.ask("n1", "put", "x"))
     start_rejoining(servers, "n3")
     servers.start("n4")  # without --rejoin
     wait_stays_out(servers, "n4")
@@ -88,5 +88,5 @@ def test_three_five_three_five(sandbox):
     stop_servers(servers, "n4")
     shutil.rmtree(servers.data("n5"))
     start_rejoining(servers, "n4", "n5")
-    servers.wait_voters(servers.names, 30)
+    servers.wait_voters(servers.names)
     wait_ready(servers, *servers.names)

@@ -7,7 +7,7 @@ import time
 from kit.commands import CHANGEAGENTD, run_merged
 from kit.credentials import Authority
 from kit.files import write_file
-from kit.harness import check, long_only, wait_for
+from kit.harness import check, has_long_form, long_only, wait_for
 from kit.servers import Dns, KubernetesApi, Pods, Servers, start_server, status_at, stop_servers, wait_ready
 
 
@@ -19,7 +19,7 @@ def wait_registered(servers, places):
     def registered():
         rows = (servers.ask(min(places.values()), "member", "list") or {}).get("members", [])
         return {row["name"]: (row["peer"], row["api"]) for row in rows if row["state"] == "voter"}
-    wait_for("the members %s" % expected, 30, lambda: registered() == expected, every=0.1)
+    wait_for("the members %s" % expected, lambda: registered() == expected, every=0.1)
 
 
 def restart_in_turn(sandbox, count, by_name):
@@ -36,15 +36,15 @@ def restart_in_turn(sandbox, count, by_name):
         pods.dns.serve({name: pods.between.address(name) for name in names})
         for name in names:
             start_at(name)
-        pods.wait_voters(names, 30)
+        pods.wait_voters(names)
         for name, place in zip(names, later):
             stop_servers(pods, name)
             begun, places[name] = time.monotonic(), place
             start_at(name)
-            wait_for("a write at " + name, 30, lambda at=place: pods.ask(at, "put", "x"), every=0.1)
+            wait_for("a write at " + name, lambda at=place: pods.ask(at, "put", "x"), every=0.1)
             sandbox.say("%s accepts writes after %.1f s" % (name, time.monotonic() - begun))
             if by_name:
-                wait_for("the others to note the address", 30, lambda new=name: all(
+                wait_for("the others to note the address", lambda new=name: all(
                     pods.between.address(places[new]) + ":" in cached_addresses(pods, other)
                     for other in names if other != new), every=0.1)
             else:
@@ -58,6 +58,7 @@ def cached_addresses(servers, name):
     return ""
 
 
+@has_long_form
 def test_servers_find_each_other_while_dns_has_their_former_addresses(sandbox):
     restart_in_turn(sandbox, sandbox.times(2, 3), by_name=True)
 
@@ -71,7 +72,7 @@ def test_servers_register_new_addresses_while_dns_has_the_former_ones(sandbox):
 def test_the_first_listed_server_registers_its_new_address(sandbox):
     servers = Servers(sandbox, 4, 3)
     servers.start("n1", "n2", "n3")
-    servers.wait_voters(["n1", "n2", "n3"], 30)
+    servers.wait_voters(["n1", "n2", "n3"])
     stop_servers(servers, "n1")
     servers.start("n1", place="n4")
     wait_registered(servers, {"n1": "n4", "n2": "n2", "n3": "n3"})
@@ -95,13 +96,13 @@ def restart_all_pods(sandbox, moved):
 
     publish(dict(zip(names, names)))
     start_all(dict(zip(names, names)))
-    wait_for("annotations", 30, lambda: sorted(api.annotations()) == ["pod-" + name for name in names], every=0.1)
+    wait_for("annotations", lambda: sorted(api.annotations()) == ["pod-" + name for name in names], every=0.1)
     wait_registered(servers, dict(zip(names, names)))
     servers.kill(*names)
     publish({})
     os.unlink(api.path("annotations.json"))
     start_all(moved)
-    wait_for("the servers to have asked as members", 30, lambda: len(api.annotations()) == len(names), every=0.1)
+    wait_for("the servers to have asked as members", lambda: len(api.annotations()) == len(names), every=0.1)
     publish(moved)
     begun = time.monotonic()
     wait_ready(servers, *moved.values())
@@ -129,6 +130,7 @@ def test_the_file_is_checked_together_with_the_flags(sandbox):
     check(code == 100 and "set all three or none" in text, "without credentials: code %d %r" % (code, text))
 
 
+@has_long_form
 def test_a_server_joins_through_a_dns_server_of_its_own(sandbox):
     """The resolver of the machine knows none of the names. Without --long, only the status is checked, and
     srv_lookup_server_test covers the lookup of the targets."""
@@ -137,10 +139,10 @@ def test_a_server_joins_through_a_dns_server_of_its_own(sandbox):
         path = write_file(os.path.join(sandbox.dir, "node.conf"), "discovery\n    dns = %s:8600\n" % dns.address)
         dns.serve({})
         start_server(pods, "n2", "n2", "--srv=changeagent.%s." % Dns.DOMAIN, "--config", path)
-        wait_for("the reason in the status", 30,
+        wait_for("the reason in the status",
                  lambda: "there is no such name" in status_at(pods, "n2").get("waits_for", ""), every=0.1)
         check("--join" not in status_at(pods, "n2").get("waits_for", ""), "it advises --join")
         if sandbox.long:
             start_server(pods, "n1", "n1", "--server", pods.between.address("n1"))
             dns.serve({"n1": pods.between.address("n1")})
-            pods.wait_voters(["n1", "n2"], 30)
+            pods.wait_voters(["n1", "n2"])

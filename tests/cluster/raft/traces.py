@@ -3,7 +3,7 @@ import glob
 import os
 import subprocess
 
-from kit.harness import ROOT, check, load_module, tool, wait_leader
+from kit.harness import PATIENCE_S, ROOT, check, has_long_form, load_module, tool, wait_leader
 from kit.nodes import kill_process, readers_of
 
 trace_check = load_module("trace_check", os.path.join(ROOT, "tests", "trace", "check.py"))
@@ -12,10 +12,11 @@ trace_check = load_module("trace_check", os.path.join(ROOT, "tests", "trace", "c
 def transfer(cluster):
     leader = wait_leader(cluster.nodes)
     done = subprocess.run([os.path.join(tool.BIN, "changeagent"), "leader", "transfer", "--endpoints", leader.places()["api"]],
-                          capture_output=True, timeout=20, check=False)
+                          capture_output=True, timeout=PATIENCE_S, check=False)
     check(done.returncode == 0, "the hand-over failed: %s" % done.stderr.decode().strip())
 
 
+@has_long_form
 def test_traces_of_killed_nodes_break_no_rule(sandbox):
     folder = os.path.join(sandbox.dir, "traces")
     os.makedirs(folder)

@@ -9,7 +9,8 @@ import msgpack
 import zmq
 from kit.commands import check_exit, endpoints_of
 from kit.files import read_text
-from kit.harness import ROOT, ask, ask_until, check, context, dump, run_tool, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, ROOT, ask, ask_until, check, context, dump, has_long_form, run_tool, tool,
+                         wait_for, wait_leader)
 from kit.nodes import cluster_and_leader, level_2, now_at, wait_caught_up
 
 
@@ -21,11 +22,11 @@ class Write:
         self.text = text
         self.body = msgpack.packb({**terms, "changes": [{"type": 1, "data": text.encode()}]}, use_bin_type=True)
 
-    def put(self, node, seconds=10, **more):
+    def put(self, node, seconds=PATIENCE_S, **more):
         return ask(node.places()["api"], "put", seconds, attempt=1, body=self.body, **self.name, **more)
 
     def outcome(self, node, **more):
-        return ask(node.places()["api"], "outcome", 10, **self.name, **more)
+        return ask(node.places()["api"], "outcome", **self.name, **more)
 
 
 def test_a_write_with_a_deadline_is_done_in_time_or_never(sandbox):
@@ -36,7 +37,7 @@ def test_a_write_with_a_deadline_is_done_in_time_or_never(sandbox):
         check(done["verb"] == "put_done", "at %s: %r" % (node.name, done))
     again = Write(leader, "in time", deadline=now_at(leader) + 200_000_000)
     done = again.put(leader)
-    wait_for("its deadline", 5, lambda: now_at(leader) > msgpack.unpackb(again.body)["deadline"])
+    wait_for("its deadline", lambda: now_at(leader) > msgpack.unpackb(again.body)["deadline"])
     for node in cluster.nodes:  # a retry after the deadline gets the outcome of the first attempt
         check(again.put(node).get("id") == done["id"], "%r, not %r" % (again.put(node), done))
     past = Write(leader, "too late", deadline=now_at(leader) - 1_000_000_000)
@@ -54,7 +55,7 @@ def test_a_write_with_a_deadline_is_done_in_time_or_never(sandbox):
         node.start()
     wait_leader(cluster.nodes)
     for node in cluster.nodes:
-        ended = wait_for("the end of the write", 10, lambda node=node: (lambda a: a if a.get("error") in (
+        ended = wait_for("the end of the write", lambda node=node: (lambda a: a if a.get("error") in (
             "E_OPEN", "E_ABORTED") else None)(write.outcome(node)))
         check(ended["outcome"] in ("open", "final"), "%r" % ended)
         check([row["data"] for row in dump(node)] == ["in time"] * 4, "something else is in the log")
@@ -71,7 +72,7 @@ def test_a_write_may_be_answered_before_it_is_committed(sandbox):
         answer = write.outcome(node)
         return answer if answer["verb"] == "outcome_is" else None
 
-    found = wait_for("its outcome", 10, outcome)
+    found = wait_for("its outcome", outcome)
     check(found["id"] == 1, "%r" % found)
     check(write.put(node, ack="leader")["ack"] == "quorum", "leader is answered with quorum")
     for each in cluster.nodes:
@@ -122,7 +123,7 @@ def test_the_outcome_of_a_write_is_the_same_at_every_node(sandbox):
         said = late.put(node)
         check((said.get("error"), said["outcome"]) == ("E_ABORTED", "final"), "a put after the abort: %r" % said)
     check([row["data"] for row in dump(second)] == ["once"], "what was aborted is in the log")
-    check(ask(first.places()["api"], "outcome", 5, txid=os.urandom(16))["error"] == "E_BAD_REQUEST", "without born")
+    check(ask(first.places()["api"], "outcome", txid=os.urandom(16))["error"] == "E_BAD_REQUEST", "without born")
 
 
 def test_without_a_majority_an_outcome_is_not_known(sandbox):
@@ -149,6 +150,7 @@ def test_of_those_who_expect_the_same_one_writes(sandbox):
             check(all(" is %d\n" % last in err for code, _, err in runs if code == 10), "not its id: %r" % runs)
 
 
+@has_long_form
 def test_many_changes_of_one_put_are_all_there_or_none(sandbox):
     cluster = sandbox.cluster()
     path = os.path.join(sandbox.dir, "changes.ndjson")
@@ -166,7 +168,7 @@ def test_many_changes_of_one_put_are_all_there_or_none(sandbox):
         leader.start()
         check(code == 0, "%d: %s%s" % (code, out, err))
         for node in cluster.nodes:
-            rows = wait_for("its changes", 20, lambda node=node, turn=turn: [
+            rows = wait_for("its changes", lambda node=node, turn=turn: [
                 row for row in dump(node) if row["data"].startswith("%d-" % turn)])
             check([row["data"] for row in rows] == ["%d-%d" % (turn, number) for number in range(500)], "not all, once")
             check(rows[-1]["id"] - rows[0]["id"] == 499 and rows[0]["id"] == int(out), "others are in between")
@@ -199,6 +201,7 @@ def test_a_name_from_the_command_line_is_the_same_write_everywhere(sandbox):
     check((code, [row["data"] for row in dump(nodes[0])][1:]) in ((0, ["open"]), (4, [])), "%d, and the log" % code)
 
 
+@has_long_form
 def test_a_deadline_holds_while_leaders_die(sandbox):
     cluster = sandbox.cluster()
     endpoints = endpoints_of(cluster.nodes)
@@ -218,7 +221,7 @@ def test_a_deadline_holds_while_leaders_die(sandbox):
     wanted = ["turn %d" % turn for turn, code in enumerate(codes) if code == 0] + ["last"]
     check(run_tool(cluster.nodes[0], "put", "last")[0] == 0, "no put")
     for node in cluster.nodes:
-        wait_for("the last change", 10, lambda node=node: dump(node)[-1]["data"] == "last")
+        wait_for("the last change", lambda node=node: dump(node)[-1]["data"] == "last")
         check([row["data"] for row in dump(node)] == wanted, "%r, not %r" % (dump(node), wanted))
     sandbox.say("%d of %d done" % (codes.count(0), len(codes)))
 
@@ -238,7 +241,7 @@ def test_disks_that_hang_end_a_write_at_its_deadline(sandbox):
     check(code == 4 and took >= 0.3, "exit code %d after %.1f s: %s" % (code, took, err))
     name = err.split("changeagent write outcome ")[1].split()[0]
     for node in cluster.nodes:
-        wait_for("the abort record", 5, lambda node=node: run_tool(node, "write", "outcome", name)[0] == 4)
+        wait_for("the abort record", lambda node=node: run_tool(node, "write", "outcome", name)[0] == 4)
     check(not dump(leader), "it was written")
 
 
@@ -261,10 +264,11 @@ def settle(node, names):
                 if said["verb"] == "outcome_is" or said["outcome"] == "final":
                     del unsettled[said["req"] - 1]
         return not unsettled
-    wait_for("the end of %d writes" % len(names), 60, ask_all)
+    wait_for("the end of %d writes" % len(names), ask_all)
     return done
 
 
+@has_long_form
 def test_of_writes_without_a_reply_the_outcome_agrees_with_the_log(sandbox):
     cluster, _ = cluster_and_leader(sandbox)
     count, names = sandbox.times(300, 100000), []
@@ -292,11 +296,12 @@ def test_of_writes_without_a_reply_the_outcome_agrees_with_the_log(sandbox):
         for turn, node in enumerate(cluster.nodes):
             done += map(str, settle(node, numbered[first + turn:first + 1500:3]))
     for node in cluster.nodes:
-        rows = wait_for("all of them", 10, lambda node=node: (lambda r: r if len(r) >= len(done) else None)(dump(node)))
+        rows = wait_for("all of them", lambda node=node: (lambda r: r if len(r) >= len(done) else None)(dump(node)))
         check(sorted(row["data"] for row in rows) == sorted(done), "the log of %s disagrees" % node.name)
     sandbox.say("%d done, %d never" % (len(done), count - len(done)))
 
 
+@has_long_form
 def test_money_between_accounts_is_neither_lost_nor_made(sandbox):
     cluster, _ = cluster_and_leader(sandbox)
     bank = sandbox.bank(cluster.nodes, clients=6)

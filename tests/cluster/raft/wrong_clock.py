@@ -36,7 +36,7 @@ def test_a_follower_with_a_fast_clock_hides_no_machine(sandbox):
     lead(nodes, leader)
     wait_level(leader, 7)
     set_clock(follower, HOUR)
-    with excused_if(lambda: wait_leader(nodes, 60) is not leader):  # as the leader, it would set the time of the log
+    with excused_if(lambda: wait_leader(nodes) is not leader):  # as the leader, it would set the time of the log
         change = reject_a_change(leader)
         check(len(consumer_rows(follower)) == 2, "the follower hides a name that has not expired")
         done = run_shifted(sandbox, follower, 0, "rollout", change)
@@ -64,4 +64,4 @@ def test_a_gateway_with_a_wrong_clock_uses_the_time_of_the_cluster(sandbox):
     command(node, "put", "app/a", "1")
     with mock.patch.dict(os.environ, shifted(sandbox, HOUR)):
         gateway = Gateway(sandbox, [node])
-    wait_for("the change of the last ten minutes", 10, lambda: ids_of(gateway.json("GET", "/changes?since-time=-10m")))
+    wait_for("the change of the last ten minutes", lambda: ids_of(gateway.json("GET", "/changes?since-time=-10m")))

@@ -82,7 +82,7 @@ def test_an_archive_is_whole_after_every_kill_and_never_of_two_logs(sandbox):
     for life in range(3):
         process = sandbox.run([COMMAND, "archive", directory, "-e", api, "--follow"], stderr=subprocess.DEVNULL)
         answer = [put_until_done(api, "life %d, %d" % (life, number)) for number in range(15)][-1]
-        wait_for("change %d in the archive" % answer["id"], 20, lambda: last_archived() == answer["id"], every=0.05)
+        wait_for("change %d in the archive" % answer["id"], lambda: last_archived() == answer["id"], every=0.05)
         code, _, text = run("archive", directory, "-e", api)
         check(code == USAGE and "another archive" in text, "two at once: code %d, %s" % (code, text))
         process.kill()
@@ -115,7 +115,7 @@ def test_an_archive_that_waits_holds_on_and_says_when_the_disk_is_full(sandbox):
     # Nothing is written: the hold is set again all the same, also if the wait for news takes longer than an ask may.
     sandbox.run([COMMAND, "archive", directory, "-e", api, "--follow", "--hold", "waits", "--for", "3s", "--timeout", "700"])
     ends = []
-    wait_for("the hold to be set three times", 20, lambda: (
+    wait_for("the hold to be set three times", lambda: (
         ends.append(holds(api).get("waits", {}).get("until")), len(set(ends) - {None}) >= 3)[-1], every=0.05)
     small = os.path.join(sandbox.dir, "small")
     sandbox.mount_tmpfs(small, "1m")

@@ -2,7 +2,8 @@
 import os
 
 from kit.disks import flip, flip_in_first_put, sealed_files, wait_mended
-from kit.harness import ask, ask_until, check, log_of, put_map, put_until_done, status, wait_for, wait_leader
+from kit.harness import (ask, ask_until, check, has_long_form, log_of, put_map, put_until_done, status, wait_for,
+                         wait_leader)
 from kit.retention import put_large
 
 
@@ -10,7 +11,7 @@ def read_all(node):
     """Every change of a node: its id and its bytes; an error ends the test."""
     rows, since = [], 0
     while True:
-        page = ask(node.places()["api"], "list", 10, since=since, limit=100, bytes=4 << 20)
+        page = ask(node.places()["api"], "list", since=since, limit=100, bytes=4 << 20)
         if page["verb"] == "failed":
             return page["error"]
         rows += [(change["id"], bytes(change["data"])) for change in page["changes"]]
@@ -19,12 +20,13 @@ def read_all(node):
         since = rows[-1][0]
 
 
+@has_long_form
 def test_a_damaged_sealed_file_is_mended_from_the_others(sandbox):
     cluster = sandbox.cluster()
     leader = wait_leader(cluster.nodes)
     put_large(leader.places()["api"], 18)
     for node in cluster.nodes:
-        wait_for("a sealed file on %s" % node.name, 20, lambda: sealed_files(node), every=0.1)
+        wait_for("a sealed file on %s" % node.name, lambda: sealed_files(node), every=0.1)
     good = read_all(leader)
     followers = [node for node in cluster.nodes if node is not leader]
     for node in [leader] + sandbox.times([], followers):
@@ -56,7 +58,7 @@ def test_a_state_that_a_damaged_log_cannot_make_comes_from_the_leader(sandbox):
     leader = wait_leader(cluster.nodes)
     put_large(leader.places()["api"], 18)
     node = next(node for node in cluster.nodes if node is not leader)
-    wait_for("a sealed file", 20, lambda: sealed_files(node), every=0.1)
+    wait_for("a sealed file", lambda: sealed_files(node), every=0.1)
     good = read_all(leader)
     node.kill()
     path = sealed_files(node)[0]
@@ -65,9 +67,9 @@ def test_a_state_that_a_damaged_log_cannot_make_comes_from_the_leader(sandbox):
         if name.startswith("state.db"):
             os.unlink(os.path.join(node.data, name))
     node.start()
-    wait_for("a snapshot", 30, lambda: "event=snapshot_installed" in log_of(node), every=0.1)
+    wait_for("a snapshot", lambda: "event=snapshot_installed" in log_of(node), every=0.1)
     last = put_until_done(node.places()["api"], "afterwards")["id"]
-    wait_for("all of it again", 20, lambda: (status(node) or {}).get("last_id") == last, every=0.1)
+    wait_for("all of it again", lambda: status(node).get("last_id") == last, every=0.1)
     log = log_of(node)
     check("event=state_cannot_be_made" in log and "directory_damaged" not in log, log[-2000:])
     seen = read_all(node)
@@ -103,7 +105,7 @@ def test_a_key_that_damage_hides_is_found_again(sandbox):
     def is_back():
         seen.append(ask(node.places()["api"], "get", key="key/077", min_id=last) or {"verb": "nothing"})
         return seen[-1]["verb"] == "get_is"
-    wait_for("the key on %s" % node.name, 30, is_back, every=0.05)
+    wait_for("the key on %s" % node.name, is_back, every=0.05)
     errors = {answer.get("error") for answer in seen}
     check("E_NOT_FOUND" not in errors, "it was said not to be there")
     check(seen[-1]["change"]["data"] == b"value 77", "%r" % seen[-1])

@@ -61,7 +61,7 @@ def test_doctor_leads_through_the_loss_of_one_disk_and_of_two(sandbox: Sandbox) 
     finding = sites.wait_finding("cluster", "2 of 3 voters have lost their data")
     check("leave it running" in sites.wait_finding("n1", "has no data")["remedy"], "no advice")
     force_as_advised(sites, finding)
-    sites.wait_voters(VOTERS, 60)
+    sites.wait_voters(VOTERS)
     sites.check_working(["a", "last"])
 
 
@@ -89,7 +89,7 @@ def test_doctor_leads_through_the_loss_of_all_disks_and_a_mistaken_restore(sandb
     sites.lose_disks(*VOTERS)
     sites.start(*VOTERS)
     restore_as_advised(sites, sites.wait_finding("cluster", "is new and empty"), backup)
-    sites.wait_voters(VOTERS, 60)
+    sites.wait_voters(VOTERS)
     sites.check_working(["a"])
 
     sites.stop(*VOTERS)
@@ -116,7 +116,7 @@ def test_doctor_leads_through_the_loss_of_a_site_and_its_return(sandbox: Sandbox
     sites.start(*VOTERS)
     finding = sites.wait_finding("n3", "at n4, which lacks any changes that this node has after change 1")
     check(rejoin_as_advised(sites, finding, VOTERS) == ["a", "only-old"], "the changes of the old site are not saved")
-    sites.wait_voters(sites.names, 60)
+    sites.wait_voters(sites.names)
     sites.check_working(["a", "b"])
 
 
@@ -128,20 +128,20 @@ def test_the_only_server_loses_its_directory(sandbox: Sandbox) -> None:
     sites.put("app/a")
     sites.run("node", "backup", backup)
     sandbox.run(["changeagent", "sync", "app/", old_machine, "--timeout", "500"], env=sites.operator, stderr=log)
-    wait_for("the file", 60, lambda: read_tree(old_machine + "/") == {"a": b"value"})
+    wait_for("the file", lambda: read_tree(old_machine + "/") == {"a": b"value"})
     sites.lose_disks("n1")
-    wait_for("sync to wait", 60, lambda: "waits:" in text_of(log))
+    wait_for("sync to wait", lambda: "waits:" in text_of(log))
     sites.start("n1")
     sites.wait_ready("n1")
     cluster = sites.status("n1")["cluster"]
-    wait_for("sync to name the other cluster", 20, lambda: "another cluster, " + cluster in text_of(log))
+    wait_for("sync to name the other cluster", lambda: "another cluster, " + cluster in text_of(log))
     said = sites.run("sync", "app/", new_machine, "--once").stderr
     check("the cluster is new and empty" in said, "a new machine says: %r" % said)
     finding = sites.wait_finding("cluster", "is new and empty")
     check("continues after" not in text_of(log), text_of(log))
     restore_as_advised(sites, finding, backup)
     sites.put("app/b")
-    wait_for("the next file", 60, lambda: sorted(read_tree(old_machine + "/")) == ["a", "b"])
+    wait_for("the next file", lambda: sorted(read_tree(old_machine + "/")) == ["a", "b"])
     sites.check_working(["app/a", "app/b"])
 
 
@@ -160,7 +160,7 @@ def test_doctor_saves_the_replica_when_all_voters_have_lost_their_disks(sandbox:
         sites.move_aside(name)
         sites.flags[name] = shlex.split(quoted(finding, "--join"))
     sites.start(*VOTERS)
-    sites.wait_voters(sites.names, 60)
+    sites.wait_voters(sites.names)
     sites.check_working(["a"])
 
 
@@ -180,7 +180,7 @@ def test_doctor_does_not_force_a_server_that_has_missed_the_retirement(sandbox: 
     said = sites.run("node", "backup", sandbox.dir + "/backup", "-e", sites.endpoint("n1")).stderr
     check("is retired" in said, "a backup of the old history says: %r" % said)
     sites.start("n3")
-    wait_for("n3 to load its data", 60, lambda: sites.status("n3").get("cluster"))
+    wait_for("n3 to load its data", lambda: sites.status("n3").get("cluster"))
     finding = sites.wait_finding("cluster", "no node knows a leader")
     check("force-new-cluster --data" not in finding["remedy"], "%r" % finding)
     sites.shell(quoted(finding, "changeagent node reinstate", ENDPOINTS=sites.endpoints("n1", "n2")))

@@ -104,7 +104,7 @@ def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None
     sites = Sites(sandbox, 3, spare=1)
     add_by_manual(sites, "n4")
     advice = "'n4' is a member at %s; add" % sites.endpoint("n4")
-    wait_for("the address of n4", 60, lambda: advice in sites.run("node", "ready", "n4", code=3).stderr)
+    wait_for("the address of n4", lambda: advice in sites.run("node", "ready", "n4", code=3).stderr)
     sites.set_names(*VOTERS, "n4")
     sites.put("app/a")
     sites.wait_applied(1, *sites.names)
@@ -120,7 +120,7 @@ def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None
     sites.start(*VOTERS)
     sites.wait_role("retired", *VOTERS)
     check_commands(sites, CHANGEAGENT, "new")
-    wait_for("a warning", 30, lambda: "two histories" in sites.run("put", "value").stderr)
+    wait_for("a warning", lambda: "two histories" in sites.run("put", "value").stderr)
 
     sites.stop(*sites.names)  # nobody is left to tell them again
     sites.start(*VOTERS)
@@ -132,7 +132,7 @@ def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None
         check(done.returncode != 0, "%r has succeeded" % words)
         return "is retired" in done.stderr
     for words in ["put", "value"], ["get", "--key", "app/a", "--linearizable"], ["member", "remove", "n4"]:
-        wait_for("%r to say that the cluster is retired" % words, 30, lambda words=words: names_retirement(words))
+        wait_for("%r to say that the cluster is retired" % words, lambda words=words: names_retirement(words))
     done = sites.run("get", "--key", "app/a")
     check("value" in done.stdout and "stale" in done.stderr, "%r" % done)
 
@@ -140,7 +140,7 @@ def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None
     for name in VOTERS:
         follow_manual(sites, REJOIN, name)
     check("app/only-old" in read_text(sandbox.dir, "old-site.ndjson"), "the changes of the old site are not saved")
-    sites.wait_voters(sites.names, 60)
+    sites.wait_voters(sites.names)
     sites.check_working(["app/a", "app/b", *["new/file"] * 3])
 
 
@@ -155,7 +155,7 @@ def test_servers_are_added_at_the_second_site_and_the_cluster_moves_back(sandbox
     for name in "n5", "n6":
         add_by_manual(sites, name, printed(JOIN_LINE).strip())
     sites.set_names(*second_site)
-    sites.wait_voters(second_site, 60)
+    sites.wait_voters(second_site)
     sites.check_working(["a"])
 
     sites.set_names(*VOTERS, *second_site)
@@ -163,13 +163,13 @@ def test_servers_are_added_at_the_second_site_and_the_cluster_moves_back(sandbox
     for name in VOTERS:
         sites.wait_finding(name, "after change 1")
         follow_manual(sites, REJOIN, name)
-    sites.wait_voters(sites.names, 60)
+    sites.wait_voters(sites.names)
     sites.wait_finding("cluster", "6 voters, an even number")
 
     follow_manual(sites, MOVE_BACK, "n1")
     sites.stop("n5", "n6")
     sites.set_names(*VOTERS, "n4")
-    sites.wait_voters(VOTERS, 60)
+    sites.wait_voters(VOTERS)
     sites.wait_role("replica", "n4")
     sites.check_working(["a", "last"])
     sites.kill("n4")
@@ -198,17 +198,17 @@ def test_running_clients_move_to_the_new_site_and_the_failover_is_undone(sandbox
     count = len(sites.keys("n4"))
     for client in clients:
         check(client.communicate("\n", 60)[0] == "value\n" and client.returncode == 0, "%s failed" % client.args[0])
-    wait_for("the gateway to read", 60, lambda: gateway.ask("GET", "/keys/app/b")[0] == 200)
+    wait_for("the gateway to read", lambda: gateway.ask("GET", "/keys/app/b")[0] == 200)
     check(gateway.ask("PUT", "/keys/gateway", "value")[0] < 300, "the gateway does not write")
     check(sites.keys("n4")[count:] == ["python", "node", "gateway"], "n4 has %r" % sites.keys("n4"))
-    wait_for("the files of the new site", 60, lambda: sorted(read_tree(machine + "/")) == ["a", "b"])
+    wait_for("the files of the new site", lambda: sorted(read_tree(machine + "/")) == ["a", "b"])
 
     sites.stop("n4")
     follow_manual(sites, UNDO, "n1")
     sites.put("undone", *VOTERS)
     sites.stop("n1")
     sites.start("n1", "n4")
-    wait_for("the replies", 60, lambda: sites.log("n4").count("former_member_not_retired") == 3)
+    wait_for("the replies", lambda: sites.log("n4").count("former_member_not_retired") == 3)
     sites.wait_ready(*VOTERS)
 
 
@@ -226,14 +226,14 @@ def test_an_old_site_of_level_7_is_reported_and_retired_after_its_upgrade(sandbo
     sites = with_replica(sandbox, dict.fromkeys(VOTERS, older_programs(LEVEL7)))
     sites.force("n4")
     sites.wait_finding("cluster", "after change 1")
-    wait_for("a warning", 30, lambda: "two histories" in sites.run("put", "value").stderr)
+    wait_for("a warning", lambda: "two histories" in sites.run("put", "value").stderr)
     sites.programs = {}
     follow_manual(sites, REJOIN, "n1")  # although the servers in its list still have a leader
-    sites.wait_voters(["n1", "n4"], 60)
+    sites.wait_voters(["n1", "n4"])
     sites.stop("n2")
     sites.start("n2")
     sites.wait_role("retired", "n2")
-    wait_for("n3 to have no leader", 60, lambda: sites.status("n3").get("leader") == "")
+    wait_for("n3 to have no leader", lambda: sites.status("n3").get("leader") == "")
     sites.put("app/b")
     check(sites.keys("n4")[-1] == "app/b", "the write is not at the new site")
 
@@ -246,7 +246,7 @@ def test_both_sites_are_forced_and_one_is_forced_again(sandbox: Sandbox) -> None
     sites.force("n1")
     sites.force("n4")
     connect_sites(sites, True)
-    wait_for("the reply of n4", 60, lambda: "former_member_not_retired" in sites.log("n1"))
+    wait_for("the reply of n4", lambda: "former_member_not_retired" in sites.log("n1"))
     for name in "n1", "n4":
         sites.put("both", name)
     sites.wait_finding("cluster", "2 different histories")
@@ -255,7 +255,7 @@ def test_both_sites_are_forced_and_one_is_forced_again(sandbox: Sandbox) -> None
     sites.move_aside("n1")
     sites.flags["n1"] = ["--join", sites.endpoint("n4")]
     sites.start("n1")
-    sites.wait_voters(["n1", "n4"], 60)
+    sites.wait_voters(["n1", "n4"])
     sites.force("n4")
     sites.start("n2", "n3")
     sites.wait_role("retired", *VOTERS)  # n1 has the second history, and the others have the first
@@ -287,6 +287,6 @@ def test_a_removed_server_or_a_drill_does_not_retire_the_cluster(sandbox: Sandbo
     sites.start("n4")
     sites.wait_ready("n4")
     drill("clone")
-    wait_for("the clone to be ignored", 60, lambda: all("forced_copy_ignored" in sites.log(at) for at in ("n1", "n2")))
+    wait_for("the clone to be ignored", lambda: all("forced_copy_ignored" in sites.log(at) for at in ("n1", "n2")))
     check("event=retired" not in sites.log("n1") + sites.log("n2"), "the clone has retired a node")
     sites.put("after", "n1", "n2")

@@ -22,8 +22,9 @@ def test_a_wiped_voter_does_not_vote(sandbox):
     # They are a majority by number; together they know nothing of the write.
     must_stay(SILENT_S, lambda: not leads(wiped) and not leads(blind), "one leads by the vote of a wiped voter")
     leader.start()
-    new = wait_leader([leader, blind], 20)
-    wait_for("the write on both", 10, lambda: all((status(node) or {}).get("last_id", 0) >= answer["id"] for node in (leader, blind)))
+    new = wait_leader([leader, blind])
+    wait_for("the write on both",
+             lambda: all(status(node).get("last_id", 0) >= answer["id"] for node in (leader, blind)))
     for node in (leader, blind):
         check(dump(node)[answer["id"] - 1]["data"] == "acknowledged by two", "the write is lost on %s" % node.name)
     put_until_done(new.places()["api"], "goes on")
@@ -38,7 +39,7 @@ def write(api, prefix):
 
 
 def check_all_there(node, last):
-    wait_for("all that was written", 30, lambda: (status(node) or {}).get("last_id", 0) >= last)
+    wait_for("all that was written", lambda: status(node).get("last_id", 0) >= last)
     check(len(dump(node)) == status(node)["last_id"], "changes are missing")
 
 
@@ -46,12 +47,12 @@ def test_a_full_disk_refuses_writes_and_returns(sandbox):
     node = node_on_small_disk(sandbox)
     filler, api, before = Filler(node.data), node.places()["api"], node.processes()
     write(api, "a")
-    wait_for("all of it in state.db", 10, lambda: has_written(node))
+    wait_for("all of it in state.db", lambda: has_written(node))
     last = write(api, "b")
     tool.send_signal(before["storage"], signal.SIGSTOP)  # a commit on its way may fail, and that would end it
     filler.fill()
     tool.send_signal(before["storage"], signal.SIGCONT)
-    wait_for("readiness to show it", 5, lambda: not is_ready(node))
+    wait_for("readiness to show it", lambda: not is_ready(node))
 
     def only_reads():
         filler.fill()
@@ -62,7 +63,7 @@ def test_a_full_disk_refuses_writes_and_returns(sandbox):
     must_stay(SILENT_S, only_reads, "a process ended, or the node calls itself ready")
     filler.free()
     put_until_done(api, "goes on")
-    wait_for("the node to be ready", 5, lambda: is_ready(node))
+    wait_for("the node to be ready", lambda: is_ready(node))
     check(node.processes() == before, "a process was started anew")
     node.kill()
     node.start()
@@ -79,7 +80,7 @@ def test_a_start_on_a_full_disk_waits_for_room(sandbox):
     filler.fill()
     node.launch()
     more = 7  # deaths within a minute; of any other reason six stop the node for good
-    wait_for("%d starts in vain" % more, 40, lambda: log_of(node).count("event=child_died child=storage") >= more)
+    wait_for("%d starts in vain" % more, lambda: log_of(node).count("event=child_died child=storage") >= more)
     filler.free()
     wait_up(node)
     check(put_until_done(api, "goes on")["id"] == last + 1, "changes are lost")
@@ -98,5 +99,5 @@ def test_a_list_that_is_filled_later_forms_the_cluster(sandbox):
     must_stay(2, lambda: not any(map(leads, cluster.nodes)), "one leads a cluster that nobody named")
     with open(watched, "w") as file:
         file.write("# servers\nnonsense\n%s\n" % "\n".join(members))
-    leader = wait_leader(cluster.nodes, 20)
+    leader = wait_leader(cluster.nodes)
     put_until_done(leader.places()["api"], "formed")

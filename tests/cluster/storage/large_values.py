@@ -21,7 +21,7 @@ def put_values(node, values, numbers, size=LARGE_SIZE):
 def trim_first_segment(leader, nodes):
     first = [segments(node)[0] for node in nodes]
     check(configure(leader.places()["api"], {"retention.min_records": 1})["verb"] == "put_done", "the retention is set")
-    wait_for("the deletion of a segment", 40, lambda: all(a != segments(b)[0] for a, b in zip(first, nodes)))
+    wait_for("the deletion of a segment", lambda: all(a != segments(b)[0] for a, b in zip(first, nodes)))
 
 
 def state_bytes(node):
@@ -39,7 +39,7 @@ def test_large_values_are_stored_once_and_survive_a_trim(sandbox):
     check(ask_until(api, "get", "get_is", id=deletion)["change"]["tags"] == ["values"], "the deletion has no tags")
     rows = check_values(leader, values)
     check(rows["value/005"] == ask_until(api, "get", "get_is", id=rows["value/005"]["id"])["change"], "the log differs")
-    wait_for("all of it in state.db", 20, lambda: has_written(leader))
+    wait_for("all of it in state.db", lambda: has_written(leader))
     check(state_bytes(leader) < 8 * LARGE_SIZE, "state.db has %d bytes" % state_bytes(leader))
 
     trim_first_segment(leader, cluster.nodes)
@@ -63,9 +63,9 @@ def damage_value(path, value):
 def test_a_damaged_large_value_is_repaired_from_another_node(sandbox):
     leader, values = wait_level(wait_leader(sandbox.cluster().nodes)), {}
     put_values(leader, values, range(SEGMENT_VALUES + 1))
-    path = wait_for("a sealed file", 20, lambda: sealed_files(leader))[0]
+    path = wait_for("a sealed file", lambda: sealed_files(leader))[0]
     damage_value(path, values["value/007"])
-    reply = ask(leader.places()["api"], "get", 10, key="value/007")
+    reply = ask(leader.places()["api"], "get", key="value/007")
     check(reply.get("error") == "E_CORRUPT" or reply["change"]["data"] == values["value/007"], "a wrong value")
     wait_mended(leader, path)
     check_values(leader, values)
@@ -74,23 +74,23 @@ def test_a_damaged_large_value_is_repaired_from_another_node(sandbox):
 def test_a_damaged_large_value_keeps_its_segment_until_the_key_is_written(sandbox):
     node, values = one_node(sandbox), {}
     put_values(node, values, list(range(3)) + [3] * SEGMENT_VALUES)
-    path, api = wait_for("a sealed file", 20, lambda: sealed_files(node))[0], node.places()["api"]
+    path, api = wait_for("a sealed file", lambda: sealed_files(node))[0], node.places()["api"]
     damage_value(path, values["value/001"])
-    check(ask(api, "get", 10, key="value/001").get("error") == "E_CORRUPT", "the damage is not reported")
+    check(ask(api, "get", key="value/001").get("error") == "E_CORRUPT", "the damage is not reported")
     check(configure(api, {"retention.min_records": 1})["verb"] == "put_done", "the retention is set")
-    wait_for("the event", 20, lambda: "event=value_damaged" in log_of(node))
+    wait_for("the event", lambda: "event=value_damaged" in log_of(node))
     check("value/001" in log_of(node) and os.path.exists(path), "the key is not named, or the segment is deleted")
     put_values(node, values, [1])
-    wait_for("the deletion of the segment", 30, lambda: not os.path.exists(path))
+    wait_for("the deletion of the segment", lambda: not os.path.exists(path))
     check_values(node, values)
 
 
 def test_the_ballast_has_room_to_trim_large_values_on_a_full_disk(sandbox):
     node, values = wait_level(node_on_small_disk(sandbox, "700m", {})), {}
     put_values(node, values, range(SEGMENT_VALUES + 2))
-    wait_for("a sealed file", 20, lambda: sealed_files(node) and has_written(node))
+    wait_for("a sealed file", lambda: sealed_files(node) and has_written(node))
     Filler(node.data).fill_what_is_free()
-    wait_for("readiness to show it", 10, lambda: not is_ready(node))
-    wait_for("the release of the ballast", 10, lambda: "event=ballast_released" in log_of(node))
+    wait_for("readiness to show it", lambda: not is_ready(node))
+    wait_for("the release of the ballast", lambda: "event=ballast_released" in log_of(node))
     trim_first_segment(node, [node])
     check_values(node, values)

@@ -55,7 +55,7 @@ def test_a_put_of_the_maximum_size_is_loaded_atomically(sandbox: Sandbox) -> Non
     check(text.count('{"id":') == 1024, "salvage has left out changes")
     follower.start()
     chain = status(source)["chain"]
-    wait_for("the put on all nodes", 60, lambda: all((status(node) or {}).get("chain") == chain for node in nodes))
+    wait_for("the put on all nodes", lambda: all(status(node).get("chain") == chain for node in nodes))
     check_exit(follower, "dump", "--format", "binary", "--file", dump + ".again")
     check(pathlib.Path(dump).read_bytes() == pathlib.Path(dump + ".again").read_bytes(), "the dumps differ")
 

@@ -37,7 +37,7 @@ def test_keys_expire_on_a_low_disk(sandbox: Sandbox) -> None:
     node.kill()
     leave_missing(node, 50)
     node.start()
-    wait_for("the expiry", 30, lambda: request(node, "get", key="a").get("error") == "E_NOT_FOUND")
+    wait_for("the expiry", lambda: request(node, "get", key="a").get("error") == "E_NOT_FOUND")
     check(put(node.places()["api"], "data").get("error") == "E_NOSPACE", "a write was accepted")
 
 
@@ -62,7 +62,7 @@ def test_past_values_give_way_on_a_low_disk(sandbox: Sandbox) -> None:
     command(node, "holder", "set", "h", "--from", str(point + 1), "--for", "1h")
     model.put(node, [("large/%d" % number, None) for number in range(35)] + [("small/old", b"2")])
     set_settings(node, min_records=1)
-    wait_for("the deletion of the log file", 60, lambda: len(segments(node)) == 1)
+    wait_for("the deletion of the log file", lambda: len(segments(node)) == 1)
     model.put(node, [("large/%d" % number, None) for number in range(35, 70)] + [("small/new", b"1")])
     take_space(node, 45)  # more than either table of past values has
     wait_for_room(node)
@@ -93,10 +93,10 @@ def test_a_trim_that_runs_out_of_space_leaves_room_for_deletions(sandbox: Sandbo
     write_large(node, model, "large/", 70)
     make_low(node, LOW_MIB - 50)
     set_settings(node, max_bytes=64 * MIB)
-    wait_for("the release of the ballast", 60, lambda: "event=ballast_released" in log_of(node))
-    wait_for("the trim to use it", 60, lambda: os.path.getsize(os.path.join(node.data, "state.db")) > 20 * MIB)
+    wait_for("the release of the ballast", lambda: "event=ballast_released" in log_of(node))
+    wait_for("the trim to use it", lambda: os.path.getsize(os.path.join(node.data, "state.db")) > 20 * MIB)
     command(node, "delete", "--prefix", "large/", "--yes")
-    wait_for("the deletion of the log file", 60, lambda: len(segments(node)) == 1)
+    wait_for("the deletion of the log file", lambda: len(segments(node)) == 1)
 
 
 def test_a_state_file_without_auto_vacuum_shrinks_on_a_low_disk(sandbox: Sandbox) -> None:

@@ -29,7 +29,7 @@ def test_deletions_through_a_follower_end_three_low_disks(sandbox: Sandbox) -> N
     model.put(nodes[2], [("small", b"1")], tags=["t"])
     for node in nodes[:2]:
         take_space(node, 30)
-    wait_for("a rejected put", 30, lambda: (put(nodes[1].places()["api"], "x") or {}).get("error") == "E_NOSPACE")
+    wait_for("a rejected put", lambda: (put(nodes[1].places()["api"], "x") or {}).get("error") == "E_NOSPACE")
     command(nodes[1], "delete", "--prefix", "large/", "--yes")
     set_settings(nodes[1], max_bytes=64 * MIB)
     for node in nodes:
@@ -45,7 +45,7 @@ def test_tags_are_forgotten_while_puts_are_rejected(sandbox: Sandbox) -> None:
     trim(node)
     make_low(node, 30)
     set_settings(node, tags_s=1)
-    wait_for("the rows to go", 30, lambda: count_rows(node, "tags") == 1)
+    wait_for("the rows to go", lambda: count_rows(node, "tags") == 1)
 
 
 def test_an_abandoned_incoming_snapshot_is_removed(sandbox: Sandbox) -> None:
@@ -57,7 +57,7 @@ def test_an_abandoned_incoming_snapshot_is_removed(sandbox: Sandbox) -> None:
     node.stop()
     shutil.copytree(backup, incoming, ignore=shutil.ignore_patterns("state.db"))
     node.start()
-    wait_for("the removal", 30, lambda: not os.path.exists(incoming))
+    wait_for("the removal", lambda: not os.path.exists(incoming))
     check("event=snapshot_resumed" in log_of(node), "the files were not those of a transfer")
 
 

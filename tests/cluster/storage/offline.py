@@ -11,7 +11,7 @@ import msgpack
 from kit.commands import CHANGEAGENT as COMMAND, CORRUPT, RETRY, USAGE, run_offline as run
 from kit.disks import flip
 from kit.files import read_bytes as read, write_file as write
-from kit.harness import check, log_of, put_until_done, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, log_of, put_until_done, wait_for, wait_leader
 
 
 def high_water(node):
@@ -59,7 +59,7 @@ def test_a_sound_node_is_verified_and_salvaged(sandbox):
 
 def test_damage_is_named_and_the_rest_given_back(sandbox):
     _, node, dump = filled(sandbox)
-    wait_for("the high-water mark", 20, lambda: high_water(node) >= 61)
+    wait_for("the high-water mark", lambda: high_water(node) >= 61)
     node.kill()  # all of it is in the WAL then
     lines, kept = dump.splitlines(True), os.path.join(sandbox.dir, "kept")
     shutil.copytree(node.data, kept, ignore=shutil.ignore_patterns("run"))
@@ -92,7 +92,7 @@ def test_damage_is_named_and_the_rest_given_back(sandbox):
 
 def test_what_a_start_cuts_off_is_salvaged(sandbox):
     _, node, dump = filled(sandbox)
-    wait_for("the high-water mark", 20, lambda: high_water(node) >= 61)
+    wait_for("the high-water mark", lambda: high_water(node) >= 61)
     node.kill()
     wal = segment_of(node) + "-wal"
     with open(wal, "rb") as file:
@@ -137,7 +137,8 @@ def odd_changes(api):
     for words in (("kept", "--key", "k", "--header", 'n=v"w', "--ctype", "text/plain", "--tag", "a", "--tag", "b/c", "--type", "7"),
                   ("", "--key", "k", "--delete"), ("of an empty key", "--key", "")):
         check(run("put", "-e", api, *words)[0] == 0, "put %s" % (words,))
-    done = subprocess.run([COMMAND, "put", "-e", api], input=b"no text \xff\x00\x8eCAC", check=False, timeout=60, stdout=subprocess.DEVNULL)
+    done = subprocess.run([COMMAND, "put", "-e", api], input=b"no text \xff\x00\x8eCAC", check=False,
+                          timeout=PATIENCE_S, stdout=subprocess.DEVNULL)
     check(done.returncode == 0, "put of what is no text")
 
 

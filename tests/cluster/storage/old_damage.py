@@ -34,14 +34,14 @@ def trimmed_node(sandbox: Sandbox) -> tuple[Any, int]:
     wait_level(wait_leader([node]))
     model.put(node, [("kept", bytes(3000))])
     model.put(node, [(f"gone/{number}", bytes(500)) for number in range(200)])
-    wait_for("the flush", 30, lambda: has_written(node))
+    wait_for("the flush", lambda: has_written(node))
     model.put(node, [(f"gone/{number}", None) for number in range(200)])
     first = segments(node)[0]
     fill_segment(node)
     model.put(node, [("a", b"1")])
     model.put(node, [("a", b"2")])
     first_id = trim(node)
-    wait_for("the deletion of a segment", 60, lambda: segments(node)[0] != first)
+    wait_for("the deletion of a segment", lambda: segments(node)[0] != first)
     return node, first_id - 1
 
 
@@ -57,7 +57,7 @@ def use_features(sandbox: Sandbox, node: Any) -> None:
         points.append(expect(node, "head")["id"])
     command(node, "rollback", "app/", "--to", str(points[1]), "--yes")
     command(node, "put", "--key", "lease", "--ttl", "1s", "--tag", "leases", "x")
-    wait_for("the expiry", 30, lambda: run_tool(node, "get", "--key", "lease")[0] != 0)
+    wait_for("the expiry", lambda: run_tool(node, "get", "--key", "lease")[0] != 0)
     command(node, "lock", "-e", node.places()["api"], "lock", "--", "true")
     command(node, "delete", "a")
 
@@ -74,7 +74,7 @@ def test_salvage_of_a_trimmed_log_knows_every_feature(sandbox: Sandbox) -> None:
     node, since = trimmed_node(sandbox)
     set_settings(node, deleted_s=1, min_records=1000)
     use_features(sandbox, node)
-    wait_for("forgotten deletions", 60, lambda: count_rows(node, "keys", "tombstones") < 100)
+    wait_for("forgotten deletions", lambda: count_rows(node, "keys", "tombstones") < 100)
     dumped = command(node, "dump", "--since", str(since))
     node.stop()
     rows = check_salvage(node, since, dumped)
@@ -87,18 +87,18 @@ def test_salvage_takes_ids_from_a_snapshot_that_is_older_than_the_log(sandbox: S
     use_features(sandbox, node)
     check(run_tool(node, "put", "rejected", "--key", "kept", "--if-absent")[0] == 10, "the condition held")
     command(node, "node", "backup", os.path.join(sandbox.dir, "backup"))
-    wait_for("the flush", 30, lambda: has_written(node))
+    wait_for("the flush", lambda: has_written(node))
     oldest, newest = "SELECT min(first) FROM outcomes", query_state(node, "SELECT max(first) FROM outcomes")
     first = segments(node)[0]
     fill_segment(node)
     command(node, "put", "x")
     dumped = command(node, "dump", "--since", str(since))
     trim(node)
-    wait_for("the deletion of a segment", 60, lambda: segments(node)[0] != first)
+    wait_for("the deletion of a segment", lambda: segments(node)[0] != first)
     fill_segment(node)  # the next seal removes the saved runs of the deleted segment
-    wait_for("a sealed file", 60, lambda: any(os.path.basename(first) not in path for path in sealed_files(node)))
+    wait_for("a sealed file", lambda: any(os.path.basename(first) not in path for path in sealed_files(node)))
     set_clock(node, 9 * DAY)
-    wait_for("expired outcomes", 60, lambda: run_tool(node, "put", "x")[0] == 0 and query_state(node, oldest) > newest)
+    wait_for("expired outcomes", lambda: run_tool(node, "put", "x")[0] == 0 and query_state(node, oldest) > newest)
     dumped += command(node, "dump", "--since", str(since + dumped.count("\n")))
     node.stop()
     done = execute(CHANGEAGENT, "salvage", node.data)
@@ -110,11 +110,11 @@ def test_the_file_that_a_repair_has_kept_is_trimmed_with_its_segment(sandbox: Sa
     node, model = one_node(sandbox), Model()
     model.put(node, [("kept", b"1")])
     fill_segment(node)
-    sealed = wait_for("a sealed file", 60, lambda: sealed_files(node))[0]
+    sealed = wait_for("a sealed file", lambda: sealed_files(node))[0]
     pathlib.Path(sealed + ".damaged").touch()
     model.put(node, [("kept", b"2")])
     trim(node)
-    wait_for("the deletion of the segment", 60, lambda: not os.path.exists(sealed))
+    wait_for("the deletion of the segment", lambda: not os.path.exists(sealed))
     check(not os.path.exists(sealed + ".damaged"), "the corrupt file remains")
 
 
@@ -122,11 +122,11 @@ def test_an_old_index_is_rebuilt(sandbox: Sandbox) -> None:
     node, since = trimmed_node(sandbox)
     use_features(sandbox, node)
     fill_segment(node)
-    index = pathlib.Path(wait_for("a sealed file", 60, lambda: sealed_files(node))[0] + ".index")
+    index = pathlib.Path(wait_for("a sealed file", lambda: sealed_files(node))[0] + ".index")
     oldest = "SELECT min(first) FROM outcomes"
     first = query_state(node, oldest)
     set_clock(node, 9 * DAY)
-    wait_for("expired outcomes", 60, lambda: run_tool(node, "put", "x")[0] == 0 and query_state(node, oldest) > first)
+    wait_for("expired outcomes", lambda: run_tool(node, "put", "x")[0] == 0 and query_state(node, oldest) > first)
     dumped = command(node, "dump", "--since", str(since))
     one_hash = bytes.fromhex(json.loads(dumped.splitlines()[3])["hash"])
 
@@ -141,5 +141,5 @@ def test_an_old_index_is_rebuilt(sandbox: Sandbox) -> None:
         if not index.exists():
             check_salvage(node, since, dumped)
         start_with_clock(node, 9 * DAY)
-        wait_for("the repair", 60, is_repaired)
+        wait_for("the repair", is_repaired)
         check(command(node, "dump", "--since", str(since)) == dumped, "the log differs")

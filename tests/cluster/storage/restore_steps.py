@@ -24,7 +24,7 @@ def daemon(node: Any, *flags: str, code: int = 0, says: str = "") -> None:
 
 def back_up(sandbox: Sandbox, nodes: list) -> str:
     """Returns a backup with change 1 of a cluster that has two."""
-    leader, backup = wait_leader(nodes, 60), sandbox.dir + "/backup"
+    leader, backup = wait_leader(nodes), sandbox.dir + "/backup"
     put_until_done(leader.places()["api"], "kept")
     command(leader, "node", "backup", backup)
     put_until_done(leader.places()["api"], "lost")
@@ -38,8 +38,8 @@ def lose_disks(*nodes: Any) -> None:
 
 
 def wait_restored(nodes: list) -> None:
-    wait_voters(nodes[0], nodes, 60)
-    wait_for("the backup on all nodes", 60, lambda: all((status(node) or {}).get("last_id") == 1 for node in nodes))
+    wait_voters(nodes[0], nodes)
+    wait_for("the backup on all nodes", lambda: all(status(node).get("last_id") == 1 for node in nodes))
 
 
 def add_listed(first: Any, others: list) -> None:
@@ -135,7 +135,7 @@ def test_a_list_with_lost_keys_does_not_prevent_a_restore(sandbox: Sandbox) -> N
     for node in nodes:
         node.kill()
         node.start()
-    wait_leader(nodes, 60)
+    wait_leader(nodes)
 
 
 def test_members_from_a_file_are_restored_with_new_keys(sandbox: Sandbox) -> None:
@@ -196,14 +196,14 @@ def test_a_sync_goes_directly_to_a_restored_point_in_time(sandbox: Sandbox) -> N
     target = Target(sandbox, node, "site")
     target.start("--reload", "head -c 2 %s/a >> reloads" % target.path)
     reloads = pathlib.Path(sandbox.dir, "reloads")
-    wait_for("the first reload", 60, lambda: reloads.exists() and reloads.read_text())
+    wait_for("the first reload", lambda: reloads.exists() and reloads.read_text())
     recover_by_the_manual(sandbox, ends[10])
     node.kill()
     wipe(node)
     daemon(node, "--restore-only", sandbox.dir + "/recovered")
     node.start()
     target.wait_files(files_at(model, ends[10]))
-    wait_for("exactly one more reload", 60, lambda: reloads.read_text() == "1110")
+    wait_for("exactly one more reload", lambda: reloads.read_text() == "1110")
 
 
 def test_a_pod_is_restored_to_a_point_in_time_only_once(sandbox: Sandbox) -> None:
@@ -221,7 +221,7 @@ def test_a_pod_is_restored_to_a_point_in_time_only_once(sandbox: Sandbox) -> Non
     try:
         pods.dns.serve(pods.addresses(*names))
         pods.start_pods(*names)
-        pods.wait_voters(names, 60)
+        pods.wait_voters(names)
         for words in (["put", "saved"], ["node", "backup", sandbox.dir + "/monday"], ["put", "good"], ["put", "bad"],
                       ["archive", sandbox.dir + "/changes"]):
             code, text = run_merged([*inside, CHANGEAGENT, *words])
@@ -231,8 +231,8 @@ def test_a_pod_is_restored_to_a_point_in_time_only_once(sandbox: Sandbox) -> Non
         code, text = run_merged(restore)
         check(code == 0, text)
         pods.start_pods(*names)
-        pods.wait_voters(names, 60)
-        wait_for("the recovered log", 60, lambda: (pods.ask("n3", "status") or {}).get("last_id") == 2)
+        pods.wait_voters(names)
+        wait_for("the recovered log", lambda: (pods.ask("n3", "status") or {}).get("last_id") == 2)
         lose_volumes(first)
         code, text = run_merged(restore)
         check(code == 100 and "serves a history other than" in text, text)
@@ -257,12 +257,12 @@ def test_scheduled_jobs_after_a_restore_that_left_a_node_out(sandbox: Sandbox) -
     node.start()
     wait_restored([node])
     # The timeout is shorter than the wait for the history of the stopped node.
-    wait_for("a sync", 30, lambda: run_merged([CHANGEAGENT, *sync, "--timeout", "2000", "-e", endpoints])[0] == 0)
+    wait_for("a sync", lambda: run_merged([CHANGEAGENT, *sync, "--timeout", "2000", "-e", endpoints])[0] == 0)
     job("archive", sandbox.dir + "/changes", code=1, says="start a new archive")
 
     history = status(node)["history"]
     remnant.start()
-    wait_for("the remnant", 60, lambda: (status(remnant) or {}).get("history"))
+    wait_for("the remnant", lambda: status(remnant).get("history"))
     job("node", "backup", backup + ".next")
     check(history in pathlib.Path(backup + ".next", "MANIFEST").read_text(), "it backed up the discarded history")
     node.kill()

@@ -6,8 +6,8 @@ import msgpack
 
 from kit.backups import backup, cursor_of, launch, restored, wait_history
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, run_merged as run
-from kit.harness import (Follower, ask, ask_until, check, dump, log_of, put_until_done, status, tool, wait_for,
-                         wait_leader)
+from kit.harness import (PATIENCE_S, Follower, ask, ask_until, check, dump, log_of, put_until_done, status, tool,
+                         wait_for, wait_leader)
 from kit.members import make_node, members, wait_voters
 from kit.nodes import wipe as clear
 from kit.retention import check_truncated, configure, put_large, segments, wait_first_id, wait_kept
@@ -29,7 +29,7 @@ def test_a_backup_starts_a_new_history_that_others_join(sandbox):
     for letter in "abcdefghijklmnopqrstuvwxyz":  # more than goes in one message to who joins
         put_until_done(api, letter * 150000)
     born = ask(api, "hello")["born"]
-    once = ask(api, "put", 10, txid=txid, born=born, attempt=1, body=body)
+    once = ask(api, "put", txid=txid, born=born, attempt=1, body=body)
     check(once["verb"] == "put_done", "%r" % once)
     directory = os.path.join(sandbox.dir, "backup")
     code, words = backup(first, directory)
@@ -42,7 +42,7 @@ def test_a_backup_starts_a_new_history_that_others_join(sandbox):
     new, there = status(node), node.places()["api"]
     check(new["cluster"] == old["cluster"] and new["history"] != old["history"], "%r %r" % (old, new))
     check(dump(node) == rows[:last] and len(rows) == last + 1, "ids, times, hashes or data are others")
-    again = ask(there, "put", 10, txid=txid, born=born, attempt=2, body=body)
+    again = ask(there, "put", txid=txid, born=born, attempt=2, body=body)
     check(again["verb"] == "put_done" and again["id"] == once["id"], "it was written twice: %r" % again)
     check(status(node)["last_id"] == last, "it was written twice")
     check_history(ask(there, "list", cursor=cursor), old, new, last)
@@ -53,9 +53,8 @@ def test_a_backup_starts_a_new_history_that_others_join(sandbox):
         other.start()
     three = [node] + join
     wait_voters(node, three)
-    wait_for("all of it everywhere", 20, lambda: len({(s["last_id"], s["chain"], s["history"]) for s in
-                                                      (status(one) or {"last_id": 0, "chain": 0, "history": 0}
-                                                       for one in three)}) == 1)
+    wait_for("all of it everywhere",
+             lambda: len({(s["last_id"], s["chain"], s["history"]) for s in map(status, three)}) == 1)
     for one in join:
         check_history(ask_until(one.places()["api"], "list", "failed", cursor=cursor), old, new, last)
     check(members(node)[0]["peer"] and len(members(node)) == 3, "%r" % members(node))
@@ -144,7 +143,7 @@ def lose_two(sandbox):
     history = load.wait()
     follower = Follower(sandbox.dir, [first], "over-the-end")
     sandbox.followers.append(follower)
-    wait_for("all of it", 20, lambda: status(first)["last_id"] == 100 == follower.last_id(), every=0.05)
+    wait_for("all of it", lambda: status(first)["last_id"] == 100 == follower.last_id(), every=0.05)
     check(len(history) == 100, "%d writes" % len(history))
     old, cursor = status(first), cursor_of(first, 50)
     code, words = force(first, "--yes")
@@ -180,19 +179,19 @@ def test_one_node_that_is_left_begins_a_new_history_by_force(sandbox):
     check(new["history"] in words and new["history"] != old["history"] and new["cluster"] == old["cluster"], "%r" % new)
     check(new["last_id"] == 100 and new["chain"] == old["chain"], "changes were lost: %r" % new)
     check_history(ask(first.places()["api"], "list", cursor=cursor), old, new, 100)
-    check(follower.process.wait(timeout=30) == 1, "the follower goes on over another log")
+    check(follower.process.wait(timeout=PATIENCE_S) == 1, "the follower goes on over another log")
     check(put_until_done(first.places()["api"], "alone")["id"] == 101, "ids do not go on")
 
     # the other two are not lost after all: once reinstated, they elect one of themselves, in the history of before
     for node in (second, third):
         node.start()
-        wait_for("%s to be retired" % node.name, 30, lambda at=node: (status(at) or {}).get("role") == "retired")
+        wait_for("%s to be retired" % node.name, lambda at=node: status(at).get("role") == "retired")
     for node in (second, third):
         check(run([CHANGEAGENT, "node", "reinstate", "-e", node.places()["api"]])[0] == 0, "it stays retired")
     wait_leader([second, third])
     put_until_done(second.places()["api"], "of before")
     for node, other in ((first, new), (second, old)):
-        wait_for("%s to tell of the other history" % node.name, 15,
+        wait_for("%s to tell of the other history" % node.name,
                  lambda text=node: "event=foreign_history" in log_of(text), every=0.1)
         check(other["history"] in log_of(node), log_of(node)[-1000:])
     check(wait_history(first) == new["history"] and status(first)["last_id"] == 101, "the histories were mixed")
@@ -212,7 +211,7 @@ def test_one_node_that_is_left_begins_a_new_history_by_force(sandbox):
     clear(second)
     launch(sandbox, second, "--join", first.places()["api"])
     wait_voters(first, [first, second])
-    wait_for("the new history everywhere", 20, lambda: (status(second) or {}).get("history") == new["history"] and
+    wait_for("the new history everywhere", lambda: status(second).get("history") == new["history"] and
              status(second)["chain"] == status(first)["chain"], every=0.05)
 
 
@@ -225,7 +224,7 @@ def test_a_backup_of_a_cut_log_is_restored(sandbox):
     check(done["verb"] == "put_done", "set: %r" % done)
     kept = wait_first_id([first], lambda now: now > 64, "a cut")
     wait_kept([first])
-    wait_for("the oldest file to go", 25, lambda: oldest not in segments(first), every=0.1)
+    wait_for("the oldest file to go", lambda: oldest not in segments(first), every=0.1)
     directory = os.path.join(sandbox.dir, "backup")
     code, words = backup(first, directory)
     check(code == 0, words)

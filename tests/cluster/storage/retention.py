@@ -3,8 +3,8 @@ import json
 import os
 
 import msgpack
-from kit.harness import (ask_until, check, log_of, must_stay, put, put_map, put_until_done, run_tool, status, tool,
-                         wait_for, wait_leader)
+from kit.harness import (ask_until, check, log_of, must_stay, probe_status, put, put_map, put_until_done, run_tool,
+                         status, tool, wait_for, wait_leader)
 from kit.members import add_node, words_to_add
 from kit.nodes import kill_process
 from kit.retention import (check_truncated, configure, first_ids, put_large, segments, set_rule, settings_of,
@@ -13,7 +13,7 @@ from kit.retention import (check_truncated, configure, first_ids, put_large, seg
 
 def wait_settings(nodes, wanted):
     """All nodes have applied these."""
-    wait_for("%r on all nodes" % wanted, 10,
+    wait_for("%r on all nodes" % wanted,
              lambda: all(wanted.items() <= settings_of(node).items() for node in nodes), every=0.05)
 
 
@@ -48,7 +48,7 @@ LONG = "x" * 1048000  # with what is around it, all that a change may have by de
 def check_long(node, ids):
     """It shows them whole, once it has them."""
     api = node.places()["api"]
-    wait_for("the long changes on %s" % node.name, 20, lambda: (status(node) or {}).get("last_id", 0) >= ids[-1])
+    wait_for("the long changes on %s" % node.name, lambda: status(node).get("last_id", 0) >= ids[-1])
     check(all(len(ask_until(api, "get", "get_is", id=one)["change"]["data"]) == len(LONG) for one in ids),
           "%s does not show a change that is longer than the limit now" % node.name)
 
@@ -86,8 +86,8 @@ def check_heals_without_state(cluster, node, first):
     wait_first_id(cluster.nodes, lambda now: now >= first, "the state of %s" % node.name)
     leader = wait_leader(cluster.nodes)
     last = put_until_done(leader.places()["api"], "with a state again")["id"]
-    wait_for("the same chain on all nodes", 20, lambda: len({
-        (state or {}).get("chain") for state in map(status, cluster.nodes)}) == 1 and status(node)["last_id"] >= last)
+    wait_for("the same chain on all nodes", lambda: len({
+        state["chain"] for state in map(status, cluster.nodes)}) == 1 and status(node)["last_id"] >= last)
     log = log_of(node)
     check("event=state_lost" in log and "event=snapshot_installed" in log, "it was not healed by a snapshot")
     check("directory_damaged" not in log, "it lost its vote")
@@ -115,7 +115,7 @@ def test_the_log_is_cut_at_the_same_id_everywhere(sandbox):
     wait_leader(cluster.nodes)
     first = wait_first_id(cluster.nodes, lambda first: first > 100, "the same cut on all three")
     check("snapshot_installed" not in log_of(follower), "it came back by a snapshot")
-    wait_for("the oldest file to go on all nodes", 25,
+    wait_for("the oldest file to go on all nodes",
              lambda: all(len(segments(node)) <= 2 for node in cluster.nodes), every=0.1)
     chain = {status(node)["chain"] for node in cluster.nodes}
     check(len(chain) == 1, "chains differ: %r" % chain)
@@ -154,7 +154,7 @@ def follow_quiet_tag(sandbox, nodes):
 
 def followed(nodes):
     """The nodes that somebody reads the stream of."""
-    return [node for node in nodes if (status(node) or {}).get("processes", {}).get("api", {}).get("topics", 0) >= 2]
+    return [node for node in nodes if probe_status(node).get("processes", {}).get("api", {}).get("topics", 0) >= 2]
 
 
 def test_a_follower_of_a_quiet_tag_outlives_a_cut_and_its_node(sandbox):
@@ -162,7 +162,7 @@ def test_a_follower_of_a_quiet_tag_outlives_a_cut_and_its_node(sandbox):
     api = wait_leader(cluster.nodes).places()["api"]
     first = put_map(api, {"changes": [{"tags": ["quiet"]}]})["id"]
     ids = follow_quiet_tag(sandbox, cluster.nodes)
-    wait_for("the first change", 20, lambda: ids() == [first], every=0.02)
+    wait_for("the first change", lambda: ids() == [first], every=0.02)
     check(configure(api, {"retention.min_records": 20})["verb"] == "put_done", "set")
     for _ in range(4):
         check(put_map(api, {"changes": [{"tags": ["loud"]}] * 50})["verb"] == "put_done", "others")
@@ -171,13 +171,13 @@ def test_a_follower_of_a_quiet_tag_outlives_a_cut_and_its_node(sandbox):
     others = [other for other in cluster.nodes if other is not node]
     reads = sum(status(other)["processes"]["api"]["reads"] for other in others)
     node.kill()
-    wait_for("the follower at another node", 20, lambda: ids() and followed(others), every=0.02)
-    wait_for("a page behind the cut", 20, lambda: ids() and sum(
+    wait_for("the follower at another node", lambda: ids() and followed(others), every=0.02)
+    wait_for("a page behind the cut", lambda: ids() and sum(
         status(other)["processes"]["api"]["reads"] for other in others) > reads, every=0.02)
     node.start()
     put_until_done(wait_leader(cluster.nodes).places()["api"], "loud")
     last = put_map(api, {"changes": [{"tags": ["quiet"]}]})["id"]
-    wait_for("the next change", 20, lambda: ids() == [first, last], every=0.02)
+    wait_for("the next change", lambda: ids() == [first, last], every=0.02)
 
 
 def hold(endpoint, name, start=0, seconds=3600):
@@ -224,7 +224,7 @@ def test_the_log_is_not_cut_past_what_a_holder_needs(sandbox):
     cluster.up()
     wait_leader(nodes)
     for node in nodes:
-        wait_for("the holders on %s" % node.name, 20,
+        wait_for("the holders on %s" % node.name,
                  lambda: [row["name"] for row in holders_of(node)] == ["fast", "slow"], every=0.05)
     must_stay(2.5, lambda: all(first in (None, 101) for first in first_ids(nodes)), "it was cut past a holder")
     code, said, _ = run_tool(nodes[1], "holder", "remove", "slow")

@@ -1,7 +1,7 @@
 """Tags that are no longer used: they leave memory, and with retention.tags_s also state.db."""
 import msgpack
 import zmq
-from kit.harness import check, wait_for, wait_leader
+from kit.harness import PATIENCE_MS, check, wait_for, wait_leader
 from kit.keys import expect, request, set_settings, trim, try_put
 from kit.nodes import count_rows, one_node, storage_counter, wait_level
 
@@ -23,7 +23,7 @@ def write_new_tags(node, puts):
 def previous_ids(node, tag):
     """Returns `prev` of the first progress message for a tag, and of the event for a new change with it."""
     with zmq.Context.instance().socket(zmq.SUB) as stream:
-        stream.linger, stream.rcvtimeo = 0, 30000
+        stream.linger, stream.rcvtimeo = 0, PATIENCE_MS
         stream.connect(node.places()["stream"])
         stream.subscribe(b"t%s\0" % tag.encode())
         progress = event = msgpack.unpackb(stream.recv_multipart()[-1])
@@ -42,7 +42,7 @@ def test_cold_tags_leave_memory_and_keep_their_answers(sandbox):
             try_put(node, {"changes": [{"data": bytes(1000000)}] * 4})
     write(node)
     trim(node)
-    wait_for("the segment to be deleted", 60, lambda: expect(node, "status")["processes"]["storage"]["segments_cut"])
+    wait_for("the segment to be deleted", lambda: expect(node, "status")["processes"]["storage"]["segments_cut"])
     node.restart()
     check(head_of(node, "cold") == cold, "the condition does not find the tag")
     check(request(node, "list", tags=["cold"], since=cold)["verb"] == "list_is", "its reader cannot continue")
@@ -62,8 +62,8 @@ def test_forgotten_tags_lose_their_rows_and_no_reader_skips_a_change(sandbox):
     set_settings(leader, tags_s=3600)
     check(head_of(leader, "other") == position, "a tag is forgotten early")
     set_settings(leader, tags_s=1)
-    wait_for("the tag to be forgotten", 60, lambda: head_of(leader, "other") == 0, every=0.1)
-    wait_for("the rows to go", 60, lambda: all(count_rows(node, "tags", "trimmed_tags") == 1 for node in nodes))
+    wait_for("the tag to be forgotten", lambda: head_of(leader, "other") == 0, every=0.1)
+    wait_for("the rows to go", lambda: all(count_rows(node, "tags", "trimmed_tags") == 1 for node in nodes))
     write(leader, "again")
     leader.restart()
     for node in nodes:

@@ -5,7 +5,8 @@ import subprocess
 import threading
 import time
 
-from kit.harness import Failed, check, must_stay, put_map, put_until_done, run_tool, status, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, Failed, check, must_stay, put_map, put_until_done, run_tool, status, tool,
+                         wait_for, wait_leader)
 from kit.retention import configure, first_ids, over_quota, rules_of, set_rule, wait_first_id
 
 
@@ -47,7 +48,7 @@ def test_changes_of_a_tag_are_kept_longer(sandbox):
     wait_leader(nodes)
     both = {"audit/*": (3600, 0, 0), "late": (7200, 0, 0)}
     for node in nodes:
-        wait_for("the rules on %s" % node.name, 20, lambda: rules_of(node) == both, every=0.05)
+        wait_for("the rules on %s" % node.name, lambda: rules_of(node) == both, every=0.05)
     must_stay(2.5, lambda: all(first in (None, 101) for first in first_ids(nodes)), "it was cut past what a rule keeps")
     code, said, _ = run_tool(nodes[1], "rule", "remove", "audit/*")
     check(code == 0 and "audit" not in said and "late" in said, "remove: %d %r" % (code, said))
@@ -55,7 +56,7 @@ def test_changes_of_a_tag_are_kept_longer(sandbox):
     check(run_tool(nodes[1], "rule", "set", "late", "--keep", "1s")[0] == 0, "a shorter one")
     wait_first_id(nodes, lambda first: first == 351, "the end of its time")
     check(run_tool(nodes[0], "rule", "set", "late", "--keep", "0")[0] == 0, "none")
-    wait_for("no rule any more", 10, lambda: all(rules_of(node) == {} for node in nodes), every=0.05)
+    wait_for("no rule any more", lambda: all(rules_of(node) == {} for node in nodes), every=0.05)
 
 
 def put_once(endpoint, tag, count=1, **more):
@@ -75,7 +76,7 @@ def fill_up(endpoint, tag, most):
 def run_put(node, lines, *words):
     return subprocess.run([os.path.join(tool.BIN, "changeagent"), "put", "--lines", *words, "--endpoints", node.places()["api"]],
                           input="".join("line %d\n" % line for line in range(lines)), capture_output=True, text=True,
-                          check=False, timeout=60)
+                          check=False, timeout=PATIENCE_S)
 
 
 def beside_it(node, lines):
@@ -102,7 +103,7 @@ def test_who_is_over_its_quota_waits_and_its_neighbour_does_not(sandbox):
     code, said, err = run_tool(nodes[2], "rule", "set", "coke/*", "--changes-per-second", "3")
     check(code == 0 and "coke/*" in said, "set: %d %r %r" % (code, said, err))
     rule = {"coke/*": (0, 3, 0)}
-    wait_for("the rule everywhere", 10, lambda: all(rules_of(node) == rule for node in nodes), every=0.05)
+    wait_for("the rule everywhere", lambda: all(rules_of(node) == rule for node in nodes), every=0.05)
     check(put_once(api, "coke/cans", 60)["verb"] == "put_done", "a large one comes in as a whole")
     refused = fill_up(api, "coke/bottles", 1)  # twenty seconds of it were taken
     check(refused["error"] == "E_QUOTA" and refused["retryable"] and refused["outcome"] == "none", "refused: %r" % refused)
@@ -113,14 +114,14 @@ def test_who_is_over_its_quota_waits_and_its_neighbour_does_not(sandbox):
     check(done.returncode == 4 and "E_QUOTA" in done.stderr and "coke/*" in done.stderr, "the command line: %r" % done)
     check(over_quota(nodes[0]) >= 2 and over_quota(nodes[1]) == 0, "it is not counted")
     check(set_rule(other, "coke/*", changes_s=20, bytes_s=100000)["verb"] == "put_done", "more")
-    wait_for("the rule", 10, lambda: rules_of(nodes[0]) == {"coke/*": (0, 20, 100000)}, every=0.05)
+    wait_for("the rule", lambda: rules_of(nodes[0]) == {"coke/*": (0, 20, 100000)}, every=0.05)
     beside_it(nodes[0], 61)
     check(over_quota(nodes[0]) > 2, "nothing was over the quota")
     check(set_rule(other, "coke/*", changes_s=0, bytes_s=50)["verb"] == "put_done", "by bytes")
-    wait_for("the rule", 10, lambda: rules_of(nodes[0]) == {"coke/*": (0, 0, 50)}, every=0.05)
+    wait_for("the rule", lambda: rules_of(nodes[0]) == {"coke/*": (0, 0, 50)}, every=0.05)
     check("50 bytes" in fill_up(api, "coke/cans", 30)["detail"], "by bytes")
     check(set_rule(other, "coke/*")["verb"] == "put_done", "removed")
-    wait_for("no rule", 10, lambda: rules_of(nodes[0]) == {}, every=0.05)
+    wait_for("no rule", lambda: rules_of(nodes[0]) == {}, every=0.05)
     check(all(put_once(api, "coke/cans")["verb"] == "put_done" for _ in range(30)), "without a rule")
 
 
@@ -130,7 +131,7 @@ def test_a_put_that_did_not_come_in_is_not_counted(sandbox):
     nodes = cluster.nodes
     api = wait_leader(nodes).places()["api"]
     check(set_rule(api, "coke/*", changes_s=3)["verb"] == "put_done", "set")
-    wait_for("the rule", 10, lambda: all(rules_of(node) == {"coke/*": (0, 3, 0)} for node in nodes), every=0.05)
+    wait_for("the rule", lambda: all(rules_of(node) == {"coke/*": (0, 3, 0)} for node in nodes), every=0.05)
     name = {"txid": os.urandom(16)}
     first = put_once(api, "coke/cans", 60, **name)
     again = put_once(api, "coke/cans", 60, attempt=2, **name)
@@ -140,7 +141,7 @@ def test_a_put_that_did_not_come_in_is_not_counted(sandbox):
     for node in nodes:
         if node is not alone:
             node.kill()
-    wait_for("a node without a leader", 20, lambda: not status(alone)["leader"], every=0.05)
+    wait_for("a node without a leader", lambda: not status(alone)["leader"], every=0.05)
     failed = put_once(alone.places()["api"], "coke/cans", 60)
     check(failed["error"] == "E_NO_LEADER" and failed["outcome"] == "none", "without a leader: %r" % failed)
     cluster.up()

@@ -36,7 +36,7 @@ def fill(sandbox: Sandbox, count: int) -> tuple[Any, Any, Model, pathlib.Path]:
     model.fill_segment(leader)
     for _ in range(2):
         model.put(leader, [("last", b"x")])
-    wait_for("sealed files", 60, lambda: all(sealed_files(node) for node in cluster.nodes))
+    wait_for("sealed files", lambda: all(sealed_files(node) for node in cluster.nodes))
     return cluster, leader, model, pathlib.Path(sealed_files(leader)[0])
 
 
@@ -44,7 +44,7 @@ def test_a_snapshot_with_a_corrupt_trimmed_file_is_replaced(sandbox: Sandbox) ->
     cluster, leader, model, path = fill(sandbox, 1)
     check(run_tool(leader, "node", "backup", os.path.join(sandbox.dir, "backup"))[0] == 0, "the backup failed")
     trim(leader)
-    wait_for("the deletion of the segment", 60, lambda: not path.exists())
+    wait_for("the deletion of the segment", lambda: not path.exists())
     corrupt(pathlib.Path(leader.data, "snapshot", "log", path.name), model.state()["a"])
     check_newcomer(cluster, leader, model)
 
@@ -58,7 +58,7 @@ def test_corrupt_values_are_fetched_from_a_server_that_has_trimmed_them(sandbox:
     backup, endpoints = os.path.join(sandbox.dir, "backup"), ",".join(node.places()["api"] for node in (leader, other))
     done = execute(CHANGEAGENT, "node", "backup", backup, "-e", endpoints)
     trim(leader)
-    wait_for("the deletion of the corrupt segment", 60, lambda: not path.exists())
+    wait_for("the deletion of the corrupt segment", lambda: not path.exists())
     sandbox.say(f"{log_of(leader).count('event=value_repaired')} values came from state.db")
     check(done.returncode == 0 and verify(backup) == 0, "the backup failed: " + done.stderr)
     check_newcomer(cluster, leader, model)

@@ -12,7 +12,8 @@ from kit.backups import launch, wait_history
 from kit.clocks import SHIM, set_clock
 from kit.commands import CHANGEAGENT as COMMAND, cli as run
 from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
-from kit.harness import ask_until, check, dump, log_of, put_until_done, status, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, ask_until, check, dump, has_long_form, log_of, put_until_done, status, tool,
+                         wait_for, wait_leader)
 from kit.members import empty_cluster, make_node
 from kit.stored_state import check_contains, read_past, read_state
 
@@ -33,8 +34,8 @@ def test_the_files_of_every_release_open(sandbox):
         start_at_its_time(node, wanted)
         wait_leader([node])
         # a state of an older form is made anew from the log
-        state = wait_for("all to be applied", 20, lambda: (lambda s: s if s and s["last_id"] >= wanted["last_id"]
-                                                           else None)(status(node)))
+        wait_for("all to be applied", lambda: status(node)["last_id"] >= wanted["last_id"])
+        state = status(node)
         check(state["last_id"] == wanted["last_id"] and state["chain"] == wanted["chain"],
               "%s: %r, not %r" % (archive, state, wanted))
         if "state" in wanted:
@@ -48,7 +49,7 @@ def test_the_files_of_every_release_open(sandbox):
         node.stop()
         node.start()
         wait_leader([node])
-        wait_for("the new change in %s" % archive, 20, lambda: status(node)["last_id"] == wanted["last_id"] + 1)
+        wait_for("the new change in %s" % archive, lambda: status(node)["last_id"] == wanted["last_id"] + 1)
 
 
 def test_the_backup_of_every_release_is_restored(sandbox):
@@ -88,6 +89,7 @@ def make_newer(path):
         os.replace(name + ".kept", name)
 
 
+@has_long_form
 def test_a_newer_file_is_refused_by_name(sandbox):
     archive = fixtures()[-1]
     for kind in sandbox.times(("ballot", "index"), ("ballot", "state", "segment", "index")):
@@ -99,8 +101,8 @@ def test_a_newer_file_is_refused_by_name(sandbox):
         make_newer(path)
         process = node.launch()
         sandbox.processes.append(process)
-        code = process.wait(timeout=30)
+        code = process.wait(timeout=PATIENCE_S)
         said = log_of(node)
         check("file_is_newer" in said and "schema=%s" % kind in said, "%s: %s" % (kind, said[-1500:]))
         check(code == 100, "%s: exit code %d" % (kind, code))
-        wait_for("the end of it", 10, lambda: not node.processes())
+        wait_for("the end of it", lambda: not node.processes())
