@@ -8,7 +8,7 @@ from kit.gateway import (EVENTS, JSON, Gateway, ids_of, ids_until_live, last_eve
                          token_flags)
 from kit.harness import check, wait_for, wait_leader
 from kit.nodes import feature_level, one_node, restart_node, wait_level
-from kit.releases import LEVEL, LEVEL5, LEVEL7, LEVELS, PREVIOUS, older_programs, start_with
+from kit.releases import LEVEL, LEVEL10, LEVEL5, LEVEL7, LEVELS, PREVIOUS, older_programs, start_with
 
 
 def issue(gateway, token, name):
@@ -39,7 +39,7 @@ def upgrade_gateway(sandbox, release):
     node = sandbox.cluster(1, start=False).nodes[0]
     start_with(programs, [node])
     wait_leader([node])
-    wait_for("the level of that release", 20, lambda: feature_level(node) == LEVELS[release])
+    wait_for("the level of that release", lambda: feature_level(node) == LEVELS[release])
     coke, coke_line = new_token("coke", "--read", "coke/*", "--write", "coke/*", programs=programs)
     admin, admin_line = new_token("admin", "--read", "*", "--write", "*", programs=programs)
     flags = token_flags(sandbox, coke_line, admin_line)
@@ -47,7 +47,7 @@ def upgrade_gateway(sandbox, release):
                      for more in (flags, ())]
     checks = [issue(old, coke, "a"), issue(old, admin, "b"), issue(old_open, {}, "c")]
     restart_node(node)
-    wait_for("the newest level", 20, lambda: feature_level(node) == LEVEL)
+    wait_for("the newest level", lambda: feature_level(node) == LEVEL)
     new, new_open = [Gateway(sandbox, [node], *more, name="new%d" % len(more)) for more in (flags, ())]
     for verify, gateway in zip(checks, (new, new, new_open)):
         verify(gateway)
@@ -64,6 +64,10 @@ def test_gateway_accepts_what_the_release_of_level_5_has_issued(sandbox):
 
 def test_gateway_accepts_what_the_release_of_level_7_has_issued(sandbox):
     upgrade_gateway(sandbox, LEVEL7)
+
+
+def test_gateway_accepts_what_the_release_of_level_10_has_issued(sandbox):
+    upgrade_gateway(sandbox, LEVEL10)
 
 
 def hand_over(holder, session, other):
@@ -87,8 +91,10 @@ def test_the_consul_lock_of_every_release_is_still_held(sandbox):
         hand_over(consul, record["session"], consul)
 
 
-def test_gateways_of_this_release_and_level_7_share_a_consul_lock(sandbox):
-    for programs in itertools.permutations((older_programs(LEVEL7), None)):
+def test_gateways_of_this_release_and_earlier_ones_share_a_consul_lock(sandbox):
+    for programs in itertools.permutations((older_programs(LEVEL7), older_programs(LEVEL10), None), 2):
+        if None not in programs:
+            continue
         node = wait_level(one_node(sandbox), LEVEL)
         holder, other = (Consul(Gateway(sandbox, [node], name="gateway%d" % number, programs=each))
                          for number, each in enumerate(programs))

@@ -9,7 +9,7 @@ from kit.files import text_of
 from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
 from kit.harness import Sandbox, check, wait_for, wait_leader
 from kit.node_library import need_library
-from kit.releases import LEVEL5, LEVEL7, older_programs, run_older
+from kit.releases import LEVEL10, LEVEL5, LEVEL7, older_programs, run_older
 from kit.stages import HOOK, Fleet, staged, start_fleet, version
 
 
@@ -53,16 +53,16 @@ def test_an_earlier_sync_never_switches_to_part_of_a_large_publish(sandbox: Sand
                                 cwd=whole.home, stderr=log, env=environment)
     sandbox.run([earlier, "sync", "app/d0/", below, "-e", fleet.endpoint], stderr=log)
     whole.check_reloads("v1")
-    wait_for("the subdirectory", 60, below.exists)
+    wait_for("the subdirectory", below.exists)
 
     fleet.kill_behind_marker(large)
     for marker in "app//incomplete", "app/d0//incomplete":
-        wait_for("sync to reject " + marker, 60, lambda: marker in text_of(log))
+        wait_for("sync to reject " + marker, lambda: marker in text_of(log))
     check(whole.files() == version("v1", "d0/0") and (below / "0").read_bytes() == b"", "a part is live")
     fleet.publish(large, "--large")
     whole.wait_live(large)
     whole.check_reloads("v1", "v2")
-    wait_for("the subdirectory", 60, lambda: (below / "0").read_bytes() == b"v2\n")
+    wait_for("the subdirectory", lambda: (below / "0").read_bytes() == b"v2\n")
     check(len(os.listdir(below)) == sum(name.startswith("d0/") for name in large), "the subdirectory is incomplete")
 
 
@@ -87,8 +87,50 @@ def test_the_open_release_of_every_release_is_finished(sandbox: Sandbox) -> None
             node.stop()
 
 
-def test_machines_and_publishers_of_level_7_take_part_in_releases(sandbox: Sandbox) -> None:
-    earlier = os.path.join(older_programs(LEVEL7), "changeagent")
+def test_the_release_that_waits_for_an_approval_is_finished(sandbox: Sandbox) -> None:
+    """The canary was killed during its trial, so the approval must find that it no longer runs the release."""
+    for archive in fixtures("approval"):
+        for action in "approve", "abort":
+            node = unpack(sandbox, archive)[1]
+            os.remove(os.path.join(extract(sandbox, archive, "approval"), "events"))
+            start_at_its_time(node, record_of(archive))
+            fleet = Fleet(sandbox, wait_leader([node]), "approval")
+            check("approv" in fleet.release("status", code=None).stdout, "the release does not wait for an approval")
+            canary, other = fleet.add("gate.canary").start(), fleet.add("gate.b").start()
+            canary.wait_live(version("v1"))
+            said = fleet.release(action, code=int(action == "approve")).stderr
+            check(action == "abort" or "gate.canary" in said, said)
+            fleet.publish(version("v3"), "--stages", "gate.canary,approve,100%", "--expect", "2", "--bake", "0s")
+            fleet.release("approve")
+            canary.check_reloads("v1", "v3")
+            other.check_reloads("v3")
+            fleet.check_published("v1", "v3")
+            for machine in fleet.machines:
+                machine.end(signal.SIGTERM)
+            node.stop()
+
+
+def test_the_states_of_sync_of_every_release_continue(sandbox: Sandbox) -> None:
+    """Only a machine that has lost its edit, or that still owes a reload, reloads the version that it had."""
+    expected = {"idle": [], "edited": ["v2"], "unreloaded": ["v2"]}
+    for archive in fixtures("states"):
+        node = unpack(sandbox, archive)[1]
+        os.remove(os.path.join(extract(sandbox, archive, "states"), "events"))
+        start_at_its_time(node, record_of(archive))
+        fleet = Fleet(sandbox, wait_leader([node]), "states")
+        machines = {name: fleet.add("state." + name) for name in expected}
+        check(machines["edited"].files() == version("v2", "hotfix"), "the fixture has no edit")
+        for name, machine in machines.items():
+            machine.start().wait_event("healthy", "v2")
+            wait_for("the files of " + name, lambda machine=machine: machine.files() == version("v2"))
+            machine.check_reloads(*expected[name])
+        fleet.publish(version("v3"), "--wait-for", "state.*", "--expect", "3")
+        for name, machine in machines.items():
+            machine.check_reloads(*expected[name], "v3")
+
+
+def mix_machines_and_publishers(sandbox: Sandbox, release: str) -> None:
+    earlier = os.path.join(older_programs(release), "changeagent")
     fleet = start_fleet(sandbox, ["new.canary", "new.b"])
     for name in "old.canary", "old.b":
         machine = fleet.add(name)
@@ -104,3 +146,26 @@ def test_machines_and_publishers_of_level_7_take_part_in_releases(sandbox: Sandb
     fleet.program = CHANGEAGENT
     fleet.release("promote")
     fleet.check_published("v1", "v2", "v3", "v4")
+
+
+def test_machines_and_publishers_of_level_7_take_part_in_releases(sandbox: Sandbox) -> None:
+    mix_machines_and_publishers(sandbox, LEVEL7)
+
+
+def test_machines_and_publishers_of_level_10_take_part_in_releases(sandbox: Sandbox) -> None:
+    mix_machines_and_publishers(sandbox, LEVEL10)
+
+
+def test_a_release_of_level_10_is_approved_by_this_one_and_the_other_way_round(sandbox: Sandbox) -> None:
+    earlier = os.path.join(older_programs(LEVEL10), "changeagent")
+    fleet = start_fleet(sandbox, ["new.canary", "new.b"])
+    machine = fleet.add("old.canary")
+    machine.program = earlier
+    machine.start().check_reloads("v1")
+    for name, fleet.program, approver in ("v2", earlier, CHANGEAGENT), ("v3", CHANGEAGENT, earlier):
+        fleet.publish(version(name), "--stages", "*.canary,approve,100%", "--expect", "3", "--bake", "0s")
+        check(fleet.machines[1].files() != version(name), "the release did not wait for the approval")
+        fleet.program = approver
+        fleet.release("approve")
+    for machine in fleet.machines:
+        machine.check_reloads("v1", "v2", "v3")

@@ -32,7 +32,7 @@ def part_of(archive, part):
 
 
 def extract(sandbox, archive, part):
-    """Returns the directory with the backup, the copies or the trial that belong to a data directory."""
+    """Returns the directory with a part that belongs to a data directory, such as its backup."""
     directory = os.path.join(sandbox.dir, part)
     shutil.rmtree(directory, ignore_errors=True)
     subprocess.run(["tar", "-xpzf", part_of(archive, part), "-C", sandbox.dir], check=True)

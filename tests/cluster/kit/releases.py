@@ -10,7 +10,8 @@ OLDER = os.path.join(ROOT, "build", "older")
 PREVIOUS = os.path.join(ROOT, "build", "previous")
 LEVEL5 = os.path.join(ROOT, "build", "level5")
 LEVEL7 = os.path.join(ROOT, "build", "level7")
-LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7}
+LEVEL10 = os.path.join(ROOT, "build", "level10")
+LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7, LEVEL10: 10}
 LEVEL = int(re.search(r"#define SETTINGS_FEATURE_LEVEL (\d+)", read_text(ROOT, "protocol/tables/settings.h"))[1])
 
 
@@ -39,4 +40,4 @@ def older_node(sandbox, release):
     """Starts a cluster of one node with the programs of this release, and returns the node when it leads."""
     nodes = sandbox.cluster(1, start=False).nodes
     start_with(older_programs(release), nodes)
-    return wait_leader(nodes, 60)
+    return wait_leader(nodes)

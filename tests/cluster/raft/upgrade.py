@@ -12,7 +12,7 @@ from kit.files import write_file
 from kit.harness import ROOT, ask_until, check, dump, run_tool, status, tool, wait_for, wait_leader
 from kit.keys import Model, scan_at, trim, try_put
 from kit.nodes import cluster_and_leader, feature_level
-from kit.releases import LEVEL, LEVEL5, LEVEL7, LEVELS, OLDER, PREVIOUS, older_programs, run_older, start_with
+from kit.releases import LEVEL, LEVEL10, LEVEL5, LEVEL7, LEVELS, OLDER, PREVIOUS, older_programs, run_older, start_with
 import msgpack
 
 
@@ -43,7 +43,7 @@ def upgrade_node_by_node(sandbox, release):
     for node in others + [leader]:
         endpoints = endpoints_of(cluster.nodes)
         execute(CHANGEAGENT, "leader", "transfer", node.name, "--endpoints", endpoints, code=0)
-        wait_for("%s to lead" % node.name, 10, lambda node=node: (status(node) or {}).get("role") == "leader")
+        wait_for("%s to lead" % node.name, lambda node=node: status(node).get("role") == "leader")
         load.wait_progress()
     sandbox.judge(cluster, load.stop())
     start_again = cluster.nodes[0]  # its directory was written by both, and the older programs still open it
@@ -66,7 +66,7 @@ def upgrade_node_by_node(sandbox, release):
         node.stop()
         node.start()
         wait_leader(cluster.nodes)
-    wait_for("the newest feature level", 5, lambda: all(feature_level(node) == LEVEL for node in cluster.nodes))
+    wait_for("the newest feature level", lambda: all(feature_level(node) == LEVEL for node in cluster.nodes))
     for key, txid in names.items():
         check(delete(cluster.nodes[2], key, txid) == deleted[key], "a retry after the upgrade gets another result")
     check(delete(start_again, "kept")[1] == ["lamps"], "a key from before the upgrade passes on no tags")
@@ -89,6 +89,10 @@ def test_a_cluster_of_level_7_is_upgraded_node_by_node(sandbox):
     upgrade_node_by_node(sandbox, LEVEL7)
 
 
+def test_a_cluster_of_level_10_is_upgraded_node_by_node(sandbox):
+    upgrade_node_by_node(sandbox, LEVEL10)
+
+
 def raise_level_under_load(sandbox, release):
     """The cluster begins with both releases, at the highest level that both know."""
     cluster = sandbox.cluster(start=False)
@@ -96,12 +100,12 @@ def raise_level_under_load(sandbox, release):
     start_with(older_programs(release), [old])
     start_with(tool.BIN, cluster.nodes[1:])
     wait_leader(cluster.nodes)
-    wait_for("the level of that release", 5, lambda: feature_level(new) == LEVELS[release])
+    wait_for("the level of that release", lambda: feature_level(new) == LEVELS[release])
     load = sandbox.load(cluster.nodes)
     load.wait_progress()
     old.stop()
     old.start()
-    wait_for("the newest feature level", 10, lambda: feature_level(new) == LEVEL)
+    wait_for("the newest feature level", lambda: feature_level(new) == LEVEL)
     load.wait_progress()
     sandbox.judge(cluster, load.stop())
 
@@ -126,7 +130,7 @@ def exchange_snapshots(sandbox, release):
         *others, late = cluster.nodes
         start_with(sender, others)
         start_with(receiver, [late])
-        wait_for("the level of that release", 30, lambda: feature_level(late) == LEVELS[release])
+        wait_for("the level of that release", lambda: feature_level(late) == LEVELS[release])
         late.stop()
         leader = wait_leader(others)
         for number in range(100):
@@ -134,10 +138,10 @@ def exchange_snapshots(sandbox, release):
             model.put(leader, values, ["t/%d" % number])
         model.fill_segment(leader)
         model.put(leader, [("k/99", b"newer")])
-        wait_for("a sealed segment", 30, lambda: sealed_files(leader))
+        wait_for("a sealed segment", lambda: sealed_files(leader))
         point = trim(leader, keep=9) - 1
         start_with(receiver, [late])
-        wait_for("a snapshot", 60, lambda: "event=snapshot_installed" in harness.log_of(late), every=0.1)
+        wait_for("a snapshot", lambda: "event=snapshot_installed" in harness.log_of(late), every=0.1)
         conditions = [{"tag": "t/0", "id": 2}, {"key": "k/0", "id": 0}, {"prefix": "k/", "id": len(model.changes)}]
         done = try_put(late, {"expect": conditions, "changes": [{"data": b"checked"}]})
         check(done["verb"] == "put_done", "conditions after the snapshot: %r" % done)
@@ -154,6 +158,10 @@ def test_snapshots_go_both_ways_between_this_release_and_level_5(sandbox):
 
 def test_snapshots_go_both_ways_between_this_release_and_level_7(sandbox):
     exchange_snapshots(sandbox, LEVEL7)
+
+
+def test_snapshots_go_both_ways_between_this_release_and_level_10(sandbox):
+    exchange_snapshots(sandbox, LEVEL10)
 
 
 def use_older_clients(sandbox, release):
