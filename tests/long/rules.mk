@@ -1,4 +1,7 @@
-# make long  Run all long tests that this machine supports, resuming an earlier run. LONG="row …" repeats some.
-.PHONY: long
+# make long       Run the long tests that this machine supports, in two hours. It resumes; LONG="row …" repeats some.
+# make platforms  Do the same for the packages, real services, other compilers and other systems.
+.PHONY: long platforms
 long:
 	@tests/long/run $(LONG)
+platforms:
+	@tests/long/run --platforms $(LONG)

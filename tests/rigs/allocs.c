@@ -1,6 +1,6 @@
 /* allocs.c - every allocation of a life of the disk fails once: ours (bytes_*), then SQLite's.
  *
- *   allocs [EVERY]     each EVERY-th n only; ends with `N passed, N failed`
+ *   allocs [EVERY [FIRST]]   each EVERY-th n only; ends with `N passed, N failed`
  *
  * One life is a process without sockets: recovery, a vote, batches over several segments, cuts,
  * marks, a state and an index. The n-th allocation fails in it, for every n, until a life passes
@@ -235,10 +235,10 @@ static int run_one(long ours, long sqlites, bool *fine)
     return code;
 }
 
-static bool sweep(bool is_sqlite, long every)
+static bool sweep(bool is_sqlite, long every, long first)
 {
     bool fine = true;
-    long number = 0, lives = 0;
+    long number = first % every, lives = 0;
     int counts[3] = {0}, code = 0;
     for (; fine && code != 77; number += every, lives++) {
         code = run_one(is_sqlite ? -1 : number, is_sqlite ? number : -1, &fine);
@@ -252,10 +252,12 @@ static bool sweep(bool is_sqlite, long every)
 int main(int argc, char **argv)
 {
     long every = argc > 1 ? strtol(argv[1], NULL, 10) : 1;
+    long first = argc > 2 ? strtol(argv[2], NULL, 10) : 0;
+    every = every > 0 ? every : 1;
     log_open("allocs", LOG_ERROR);
     take_over_sqlite();
     setvbuf(stdout, NULL, _IOLBF, 0);
-    int passed = sweep(false, every > 0 ? every : 1) + sweep(true, every > 0 ? every : 1);
+    int passed = sweep(false, every, first) + sweep(true, every, first);
     printf("%d passed, %d failed\n", passed, 2 - passed);
     return passed == 2 ? 0 : 1;
 }

@@ -3,7 +3,7 @@
 a life passes without reaching n (shim.c). Clean is: storage goes on or ends with a code that says why, starts anew without
 the shim, and has lost nothing that it promised (drive.c).
 
-  fail_nth.py [--every K] [--calls NAME,NAME] [--only NAME:HOW] [--from N] [--seconds S] [--quick]
+  fail_nth.py [--every K] [--part I] [--calls NAME,NAME] [--only NAME:HOW] [--from N] [--seconds S] [--quick]
 
 --every K takes each K-th n only, beginning with a random one; --seconds S ends after so long and says where to go on
 (--only, --from), so that a whole plan can be run in slices. Ends with `N passed, N failed`.
@@ -81,7 +81,7 @@ def run_plan(base, call, how, args, chance, seal_s):
     """All n of one kind, some lives at a time. Gives the n to go on from, if the time was over first."""
     number, lives, codes, start = args.begin, 0, {}, time.monotonic()
     if number is None:
-        number = 1 if args.every == 1 else chance.randrange(1, args.every + 1)
+        number = 1 + (chance.randrange(args.every) if args.part is None else args.part % args.every)
 
     def one(at):
         try:
@@ -109,6 +109,7 @@ def main(argv):
     signal.signal(signal.SIGTERM, lambda *unused: sys.exit(1))
     reader = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     reader.add_argument("--every", type=int, default=1)
+    reader.add_argument("--part", type=int, default=None, help="which of the K shares; by default, a random one")
     reader.add_argument("--from", dest="begin", type=int, default=None)
     reader.add_argument("--calls", default="write,sync,open,rename,unlink,truncate,read")
     reader.add_argument("--only", default=None, help="one kind, as write:EIO")

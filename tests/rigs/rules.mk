@@ -25,23 +25,23 @@ $(OUT)/tests/rigs/shim.so: tests/rigs/shim.c
 	@mkdir -p $(@D)
 	$(CC) -std=gnu17 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -U_FORTIFY_SOURCE -fPIC -shared $< -o $@
 
-# make fail-nth [EVERY=k]  Make the n-th disk operation fail, for every k-th value of n.
+# make fail-nth [EVERY=k SHARE=i]  Make the n-th disk operation fail, for every k-th value of n.
 # make fail-nth-quick  Run a sample of fail-nth.
 .PHONY: fail-nth fail-nth-quick
 fail-nth: rig-build
-	@$(call RIGS,rig) /usr/bin/python3 tests/rigs/fail_nth.py --every $(or $(EVERY),1) $(if $(SEED),--seed $(SEED)) $(FAIL_NTH)
+	@$(call RIGS,rig) /usr/bin/python3 tests/rigs/fail_nth.py --every $(or $(EVERY),1) $(if $(SHARE),--part $(SHARE)) $(if $(SEED),--seed $(SEED)) $(FAIL_NTH)
 fail-nth-quick: rig-programs
 	@$(call RIGS,plain) /usr/bin/python3 tests/rigs/fail_nth.py --every 150 --quick
 
-# make fail-alloc [EVERY=k]  Make the n-th memory allocation of storage or SQLite fail, for every k-th value of n.
+# make fail-alloc [EVERY=k SHARE=i]  Make the n-th memory allocation of storage or SQLite fail, for every k-th value of n.
 $(OUT)/tests/rigs/allocs: $(OUT)/tests/rigs/allocs.o $(OUT)/libinternal.a
 	$(LINK) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc $^ -lcmocka $(LIBS) -o $@
 .PHONY: fail-alloc
 fail-alloc:
 	@$(MAKE) --no-print-directory -s VARIANT=rig build/rig/tests/rigs/allocs
-	@build/rig/tests/rigs/allocs $(or $(EVERY),1) 2>build/rig/allocs.log
+	@build/rig/tests/rigs/allocs $(or $(EVERY),1) $(SHARE) 2>build/rig/allocs.log
 
-# make page-sweep [EVERY=k]  Corrupt every k-th page of each file of a small node, in several ways.
+# make page-sweep [EVERY=k SHARE=i]  Corrupt every k-th page of each file of a small node, in several ways.
 .PHONY: page-sweep
 page-sweep: rig-build
-	@$(call RIGS,rig) /usr/bin/python3 tests/rigs/page_sweep.py --every $(or $(EVERY),1) $(if $(SEED),--seed $(SEED))
+	@$(call RIGS,rig) /usr/bin/python3 tests/rigs/page_sweep.py --every $(or $(EVERY),1) $(if $(SHARE),--part $(SHARE)) $(if $(SEED),--seed $(SEED))
