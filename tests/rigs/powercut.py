@@ -202,7 +202,7 @@ def cut_alone(machines, chance, tally, load):
     def rest():
         for _ in range(40):  # a deadline for all of it would be a test of speed
             if have_room(machines):
-                load.wait_progress(seconds=120, bytes_more=2000)
+                load.wait_progress(bytes_more=2000)
     victims = chance.sample(machines, chance.choice((1, 1, 2, 3)))
     long = len(victims) == 1 and chance.random() < 0.2
     cut_once(victims, chance, tally, rest if long else None)
@@ -214,7 +214,7 @@ def cut_twice(sandbox, cluster, machines, chance, tally, loads):
     victims = chance.sample(machines, chance.choice((1, 3, 3)))
     cut_once(victims, chance, tally, lambda: [load.signal(signal.SIGSTOP) for load in loads])
     few = sandbox.load(cluster.nodes, rate=20, clients=1, size=9000, keys=KEYS)
-    few.wait_progress(seconds=120, bytes_more=100)
+    few.wait_progress(bytes_more=100)
     cut_once(victims, chance, tally, lambda: [load.signal(signal.SIGCONT) for load in loads])
     few.stop()
 
@@ -297,13 +297,13 @@ def cluster_life(long, cuts, chance, tally):
             large = sandbox.load(cluster.nodes, rate=LARGE_PER_S, clients=2, size=LARGE_BYTES, keys=KEYS)
             round_end = min(end, tally.total() + ROUND)
             while tally.total() < round_end and have_room(machines):
-                load.wait_progress(seconds=120, bytes_more=1000)
+                load.wait_progress(bytes_more=1000)
                 time.sleep(chance.uniform(0, 0.2))
                 if chance.random() < 0.5:
                     cut_alone(machines, chance, tally, load)
                 else:
                     cut_twice(sandbox, cluster, machines, chance, tally, (load, large))
-            load.wait_progress(seconds=120)
+            load.wait_progress()
             load.stop()
             large.stop()
             judge(sandbox, cluster, [line for load in sandbox.loads for line in load.history()])
