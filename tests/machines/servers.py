@@ -73,7 +73,7 @@ class Servers:
 
     def start_all(self) -> None:
         def is_complete() -> bool:
-            members = (ask(self.nodes[0].places()["api"], "members") or {}).get("members", ())
+            members = (ask(self.nodes[0].places()["api"], "members", 2) or {}).get("members", ())
             states = sorted(member["state"] for member in members if member["state"] != "removed")
             return states == ["replica"] + ["voter"] * 3 and all(probe_status(n).get("ready") for n in self.nodes)
         for node in self.nodes:

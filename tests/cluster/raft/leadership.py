@@ -178,7 +178,7 @@ class Poll(threading.Thread):
         self.start()
 
     def run(self):
-        self.answer = ask(self.node.places()["api"], "list", since=self.since, block_ms=60000)
+        self.answer = ask(self.node.places()["api"], "list", 30, since=self.since, block_ms=60000)
 
 
 def test_a_long_poll_is_answered_when_its_node_stops(sandbox):

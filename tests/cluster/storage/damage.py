@@ -103,7 +103,7 @@ def test_a_key_that_damage_hides_is_found_again(sandbox):
     seen = []
 
     def is_back():
-        seen.append(ask(node.places()["api"], "get", key="key/077", min_id=last) or {"verb": "nothing"})
+        seen.append(ask(node.places()["api"], "get", 2, key="key/077", min_id=last) or {"verb": "nothing"})
         return seen[-1]["verb"] == "get_is"
     wait_for("the key on %s" % node.name, is_back, every=0.05)
     errors = {answer.get("error") for answer in seen}
