@@ -2,8 +2,9 @@
  *
  * A busy machine can stop a thread for seconds, and the timeouts of the code under test would then
  * expire. So the clock runs at most STEADY_LEAD_MS beyond the moment at which each joined thread
- * last read it, or was last seen asleep. A thread that sleeps or blocks is not stalled: that time
- * counts, in whichever call it is spent. The main thread has joined from the start.
+ * last read it, or was last seen asleep. So the time counts in which a thread sleeps, or waits for
+ * a socket, a lock or another thread. Computing and waiting for the disk do not count, because they
+ * depend on the machine's speed. The main thread has joined from the start.
  *
  * A test that needs time to pass must watch the clock, as steady_clock_sleep() does.
  * clock_now_us() and the timers of libzmq keep the real time. All atomics are relaxed, because any
