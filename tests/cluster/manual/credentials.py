@@ -31,6 +31,7 @@ def block(text, start):
 
 class Site:
     """Moves this test into a network without a way out, which has the addresses of the manual. It has one server."""
+    name = "n1"
 
     def __init__(self, sandbox):
         isolate()
