@@ -12,15 +12,15 @@
 #include <strings.h>
 
 #define PLAN_SUFFIX "/plan"
-/* No consumer can have this name. An earlier publisher prints it as that of a silent member. */
+/* No consumer can have this name. An earlier publisher prints it as that of a silent machine. */
 #define GUARD_NAME "(this release needs a newer changeagent)"
 
-enum { OVERDUE_MARGIN_S = 30, MEMBERS_MIN = 16 };
+enum { OVERDUE_MARGIN_S = 30, MACHINES_MIN = 16 };
 
-static const char *const state_names[] = {[RELEASE_CALLING] = "calling",
-                                          [RELEASE_RUNNING] = "running",
-                                          [RELEASE_PROMOTED] = "promoted",
-                                          [RELEASE_ABORTED] = "aborted"};
+static const char *const state_names[] = {[RELEASE_STATE_CALLING] = "calling",
+                                          [RELEASE_STATE_RUNNING] = "running",
+                                          [RELEASE_STATE_PROMOTED] = "promoted",
+                                          [RELEASE_STATE_ABORTED] = "aborted"};
 
 static const char *const cause_names[] = {[RELEASE_CAUSE_NONE] = "",
                                           [RELEASE_CAUSE_REQUEST] = "request",
@@ -171,15 +171,15 @@ static int compare_firsts(const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
-/* Returns the number of ranges, of which `ranges` has room for one for each member. */
+/* Returns the number of ranges, of which `ranges` has room for one for each machine. */
 static size_t gather_ranges(const struct release_plan *plan, struct release_range *ranges)
 {
     size_t count = 0;
-    for (size_t i = 0; i < plan->member_count; i++)
-        ranges[i] = (struct release_range){plan->members[i].place, 1, plan->members[i].stage,
-                                           plan->members[i].role};
-    qsort(ranges, plan->member_count, sizeof *ranges, compare_firsts);
-    for (size_t i = 0; i < plan->member_count; i++) {
+    for (size_t i = 0; i < plan->machine_count; i++)
+        ranges[i] = (struct release_range){plan->machines[i].place, 1, plan->machines[i].stage,
+                                           plan->machines[i].role};
+    qsort(ranges, plan->machine_count, sizeof *ranges, compare_firsts);
+    for (size_t i = 0; i < plan->machine_count; i++) {
         struct release_range *last = &ranges[sub_or_zero(count, 1)];
         if (count > 0 && last->first + last->count == ranges[i].first &&
             last->stage == ranges[i].stage && last->role == ranges[i].role)
@@ -228,7 +228,7 @@ static void encode_all_ranges(const struct release_plan *plan, struct bytes *out
         encode_ranges(plan->ranges, plan->range_count, out);
         return;
     }
-    struct release_range *ranges = bytes_zeroed(plan->member_count + 1, sizeof *ranges);
+    struct release_range *ranges = bytes_zeroed(plan->machine_count + 1, sizeof *ranges);
     encode_ranges(ranges, gather_ranges(plan, ranges), out);
     bytes_free(ranges);
 }
@@ -257,7 +257,7 @@ bool release_plan_decode_ranges(struct release_plan *plan, struct span text)
 
 static bool is_unfinished(const struct release_plan *plan)
 {
-    return plan->state == RELEASE_CALLING || plan->state == RELEASE_RUNNING;
+    return plan->state == RELEASE_STATE_CALLING || plan->state == RELEASE_STATE_RUNNING;
 }
 
 /* Returns true if an earlier publisher would admit machines, or promote, too early. */
@@ -266,7 +266,7 @@ static bool needs_guard(const struct release_plan *plan)
     return plan->is_ordered && is_unfinished(plan) &&
            (release_plan_last_approval(plan) >= max_u64(plan->stage, 1) || plan->at_once > 0 ||
             plan->survey != RELEASE_SURVEY_NONE || release_plan_has_next_round(plan) ||
-            (plan->state == RELEASE_CALLING && plan->stage > 0));
+            (plan->state == RELEASE_STATE_CALLING && plan->stage > 0));
 }
 
 /* An earlier `sync` finds what it needs in these flags. An earlier publisher takes them for another
@@ -282,16 +282,16 @@ static void guard_flags(struct release_plan *plan)
     plan->tree[0] ^= 1;
     plan->no_promote = true;
     plan->tolerate_percent = 0;
-    if (plan->state == RELEASE_CALLING || plan->list_count > 0)
+    if (plan->state == RELEASE_STATE_CALLING || plan->list_count > 0)
         plan->expect = UINT32_MAX;
 }
 
 /* A reader of `members` treats those up to the current stage as admitted. */
-static bool is_in_members(const struct release_plan *plan, const struct release_member *member,
+static bool is_in_members(const struct release_plan *plan, const struct release_machine *machine,
                           bool is_guarded)
 {
-    return member->role == RELEASE_ROLE_ADMITTED ||
-           (member->role == RELEASE_ROLE_WAITING && member->stage > plan->stage && !is_guarded);
+    return machine->role == RELEASE_ROLE_ADMITTED ||
+           (machine->role == RELEASE_ROLE_WAITING && machine->stage > plan->stage && !is_guarded);
 }
 
 /* For each stage, the names that it adds. */
@@ -302,10 +302,10 @@ static void encode_members(const struct release_plan *plan, bool is_guarded, str
     json_out_begin(json, "members", '[');
     for (uint32_t stage = 1; stage <= count; stage++) {
         json_out_begin(json, NULL, '[');
-        for (size_t i = 0; i < plan->member_count; i++)
-            if (plan->members[i].stage == stage &&
-                is_in_members(plan, &plan->members[i], is_guarded))
-                json_out_string(json, NULL, plan->members[i].name);
+        for (size_t i = 0; i < plan->machine_count; i++)
+            if (plan->machines[i].stage == stage &&
+                is_in_members(plan, &plan->machines[i], is_guarded))
+                json_out_string(json, NULL, plan->machines[i].name);
         if (is_guarded && stage == 1)
             json_out_string(json, NULL, GUARD_NAME);
         json_out_end(json, ']');
@@ -329,14 +329,14 @@ static void encode_flags(const struct release_plan *plan, struct json_out *json)
 static void encode_others(const struct release_plan *plan, bool is_guarded, struct json_out *json)
 {
     json_out_begin(json, "others", '[');
-    for (size_t i = 0; i < plan->member_count; i++) {
-        const struct release_member *member = &plan->members[i];
-        if (is_in_members(plan, member, is_guarded))
+    for (size_t i = 0; i < plan->machine_count; i++) {
+        const struct release_machine *machine = &plan->machines[i];
+        if (is_in_members(plan, machine, is_guarded))
             continue;
         json_out_begin(json, NULL, '[');
-        json_out_string(json, NULL, member->name);
-        json_out_string(json, NULL, role_names[member->role]);
-        json_out_number(json, NULL, member->stage);
+        json_out_string(json, NULL, machine->name);
+        json_out_string(json, NULL, role_names[machine->role]);
+        json_out_number(json, NULL, machine->stage);
         json_out_end(json, ']');
     }
     json_out_end(json, ']');
@@ -381,7 +381,7 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out)
     if (is_guarded)
         guard_flags(&shown);
     if (plan->list_count > 0)
-        shown.member_count = 0;
+        shown.machine_count = 0;
     snprintf(history, sizeof history, "%016" PRIx64, plan->history);
     json_out_begin(&json, NULL, '{');
     json_out_number(&json, "format", RELEASE_FORMAT);
@@ -389,7 +389,7 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out)
     json_out_string(&json, "state", state_names[plan->state]);
     json_out_number(&json, "stage", plan->stage);
     json_out_flag(&json, "passed", plan->has_passed);
-    json_out_flag(&json, "hurried", plan->is_hurried);
+    json_out_flag(&json, "hurried", plan->skips_to_promotion);
     json_out_string(&json, "cause", cause_names[plan->cause]);
     json_out_string(&json, "reason", plan->reason);
     json_out_string(&json, "message", plan->message);
@@ -464,7 +464,7 @@ static bool decode_members(struct release_plan *plan, struct span stages)
             if (!decode_string(value, name, sizeof name))
                 return false;
             if (strcmp(name, GUARD_NAME) != 0 || (!plan->is_ordered && is_unfinished(plan)))
-                release_plan_add_member(plan, SPAN_TEXT(name), stage);
+                release_plan_add_machine(plan, SPAN_TEXT(name), stage);
         }
     }
     return true;
@@ -476,16 +476,17 @@ static bool decode_others(struct release_plan *plan, struct span others)
     if (!is_kind(others, '['))
         return false;
     while (json_next_item(&others, &row)) {
-        struct release_member *member = release_plan_add_member(plan, SPAN("", 0), 0);
+        struct release_machine *machine = release_plan_add_machine(plan, SPAN("", 0), 0);
         uint64_t number;
         if (!is_kind(row, '[') || !json_next_item(&row, &name) || !json_next_item(&row, &role) ||
             !json_next_item(&row, &stage) ||
-            !decode_string(name, member->name, sizeof member->name) ||
+            !decode_string(name, machine->name, sizeof machine->name) ||
             !decode_number(stage, RELEASE_STAGES_MAX, &number))
             return false;
         size_t slot = decode_name(role, role_names, COUNT_OF(role_names));
-        member->role = slot < COUNT_OF(role_names) ? (enum release_role)slot : RELEASE_ROLE_DROPPED;
-        member->stage = (uint32_t)number;
+        machine->role =
+            slot < COUNT_OF(role_names) ? (enum release_role)slot : RELEASE_ROLE_DROPPED;
+        machine->stage = (uint32_t)number;
     }
     return true;
 }
@@ -556,7 +557,7 @@ static bool decode_progress(struct release_plan *plan, struct span object)
     plan->cause = cause < COUNT_OF(cause_names) ? (enum release_cause)cause : RELEASE_CAUSE_NONE;
     plan->stage = (uint32_t)stage;
     plan->has_passed = span_is(find(object, "passed"), "true");
-    plan->is_hurried = span_is(find(object, "hurried"), "true");
+    plan->skips_to_promotion = span_is(find(object, "hurried"), "true");
     return decode_string(find(object, "reason"), plan->reason, sizeof plan->reason);
 }
 
@@ -592,7 +593,7 @@ static bool decode_object(struct release_plan *plan, struct span object)
         !(has_lists ? decode_roster(plan, extension) : decode_named(plan, object, extension)))
         return false;
     decode_record(plan, object);
-    release_plan_sort_members(plan);
+    release_plan_sort_machines(plan);
     return true;
 }
 
@@ -609,76 +610,78 @@ bool release_plan_decode(struct release_plan *plan, struct span text)
     return false;
 }
 
-/* ---- members --------------------------------------------------------------------------------- */
+/* ---- machines -------------------------------------------------------------------------------- */
 
 void release_plan_copy(struct release_plan *to, const struct release_plan *from)
 {
     release_plan_close(to);
     *to = *from;
-    to->members = NULL;
-    to->member_count = 0;
+    to->machines = NULL;
+    to->machine_count = 0;
     to->ranges = NULL;
     if (from->range_count > 0)
         to->ranges = memcpy(bytes_zeroed(from->range_count, sizeof *to->ranges), from->ranges,
                             from->range_count * sizeof *to->ranges);
-    for (size_t i = 0; i < from->member_count; i++)
-        *release_plan_add_member(to, SPAN("", 0), 0) = from->members[i];
+    for (size_t i = 0; i < from->machine_count; i++)
+        *release_plan_add_machine(to, SPAN("", 0), 0) = from->machines[i];
 }
 
 void release_plan_close(struct release_plan *plan)
 {
-    bytes_free(plan->members);
+    bytes_free(plan->machines);
     bytes_free(plan->ranges);
     *plan = (struct release_plan){0};
 }
 
-struct release_member *release_plan_add_member(struct release_plan *plan, struct span name,
-                                               uint32_t stage)
+struct release_machine *release_plan_add_machine(struct release_plan *plan, struct span name,
+                                                 uint32_t stage)
 {
-    size_t count = plan->member_count;
+    size_t count = plan->machine_count;
     if ((count & (count - 1)) == 0)
-        plan->members =
-            bytes_resize(plan->members, max_u64(2 * count, MEMBERS_MIN), sizeof *plan->members);
-    struct release_member *member = &plan->members[plan->member_count++];
-    *member = (struct release_member){
+        plan->machines =
+            bytes_resize(plan->machines, max_u64(2 * count, MACHINES_MIN), sizeof *plan->machines);
+    struct release_machine *machine = &plan->machines[plan->machine_count++];
+    *machine = (struct release_machine){
         .stage = stage,
         .role = stage > 0 && stage <= plan->stage ? RELEASE_ROLE_ADMITTED : RELEASE_ROLE_WAITING};
-    span_to_string(member->name, sizeof member->name, name);
-    return member;
+    span_to_string(machine->name, sizeof machine->name, name);
+    return machine;
 }
 
-/* A member begins with its name. */
+/* A machine begins with its name. */
 static int compare_names(const void *one, const void *other)
 {
     return strcmp(one, other);
 }
 
-void release_plan_sort_members(struct release_plan *plan)
+void release_plan_sort_machines(struct release_plan *plan)
 {
-    if (plan->member_count > 0)
-        qsort(plan->members, plan->member_count, sizeof *plan->members, compare_names);
+    if (plan->machine_count > 0)
+        qsort(plan->machines, plan->machine_count, sizeof *plan->machines, compare_names);
 }
 
-const struct release_member *release_plan_find(const struct release_plan *plan, const char *name)
+const struct release_machine *release_plan_find(const struct release_plan *plan, const char *name)
 {
-    if (plan->member_count == 0)
+    if (plan->machine_count == 0)
         return NULL;
-    return bsearch(name, plan->members, plan->member_count, sizeof *plan->members, compare_names);
+    return bsearch(name, plan->machines, plan->machine_count, sizeof *plan->machines,
+                   compare_names);
 }
 
 size_t release_plan_count(const struct release_plan *plan, enum release_role role)
 {
     size_t count = 0;
-    for (size_t i = 0; i < plan->member_count; i++)
-        count += plan->members[i].role == role;
+    for (size_t i = 0; i < plan->machine_count; i++)
+        count += plan->machines[i].role == role;
     return count;
 }
 
 uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stage)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < plan->member_count; i++)
-        count += plan->members[i].stage == stage && plan->members[i].role <= RELEASE_ROLE_ADMITTED;
+    for (size_t i = 0; i < plan->machine_count; i++)
+        count +=
+            plan->machines[i].stage == stage && plan->machines[i].role <= RELEASE_ROLE_ADMITTED;
     for (size_t i = 0; i < plan->range_count; i++)
         if (plan->ranges[i].stage == stage && plan->ranges[i].role <= RELEASE_ROLE_ADMITTED)
             count += plan->ranges[i].count;
@@ -690,15 +693,15 @@ static bool is_due(const struct release_plan *plan, enum release_role role, uint
     return role == RELEASE_ROLE_WAITING && stage > 0 && stage <= plan->stage;
 }
 
-bool release_plan_is_due(const struct release_plan *plan, const struct release_member *member)
+bool release_plan_is_due(const struct release_plan *plan, const struct release_machine *machine)
 {
-    return is_due(plan, member->role, member->stage);
+    return is_due(plan, machine->role, machine->stage);
 }
 
 bool release_plan_has_next_round(const struct release_plan *plan)
 {
-    for (size_t i = 0; i < plan->member_count; i++)
-        if (release_plan_is_due(plan, &plan->members[i]))
+    for (size_t i = 0; i < plan->machine_count; i++)
+        if (release_plan_is_due(plan, &plan->machines[i]))
             return true;
     for (size_t i = 0; i < plan->range_count; i++)
         if (is_due(plan, plan->ranges[i].role, plan->ranges[i].stage))
@@ -708,14 +711,14 @@ bool release_plan_has_next_round(const struct release_plan *plan)
 
 uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name)
 {
-    const struct release_member *member = release_plan_find(plan, name);
-    return member != NULL ? member->stage : 0;
+    const struct release_machine *machine = release_plan_find(plan, name);
+    return machine != NULL ? machine->stage : 0;
 }
 
-bool release_plan_is_member(const struct release_plan *plan, const char *name)
+bool release_plan_is_admitted(const struct release_plan *plan, const char *name)
 {
-    const struct release_member *member = release_plan_find(plan, name);
-    return member != NULL && member->role == RELEASE_ROLE_ADMITTED;
+    const struct release_machine *machine = release_plan_find(plan, name);
+    return machine != NULL && machine->role == RELEASE_ROLE_ADMITTED;
 }
 
 /* ---- state ----------------------------------------------------------------------------------- */
@@ -727,7 +730,7 @@ bool release_plan_is_open(const struct release_plan *plan, uint64_t history)
 
 uint64_t release_plan_bake_s(const struct release_plan *plan)
 {
-    bool is_brief = plan->is_hurried || release_plan_has_next_round(plan) ||
+    bool is_brief = plan->skips_to_promotion || release_plan_has_next_round(plan) ||
                     release_plan_current_stage(plan).kind == RELEASE_STAGE_APPROVE;
     return is_brief ? 0 : plan->bake_s;
 }
@@ -740,9 +743,23 @@ uint64_t release_plan_ttl_s(const struct release_plan *plan)
 /* Each slice gets a second to be written or read. */
 bool release_plan_is_overdue(const struct release_plan *plan, uint64_t age_s)
 {
-    uint64_t bake_s = plan->state == RELEASE_RUNNING ? release_plan_bake_s(plan) : 0;
+    uint64_t bake_s = plan->state == RELEASE_STATE_RUNNING ? release_plan_bake_s(plan) : 0;
     return is_unfinished(plan) && !plan->has_passed &&
            sub_or_zero(age_s, plan->slices) > bake_s + plan->wait_s + OVERDUE_MARGIN_S;
+}
+
+bool release_state_may_follow(enum release_state from, enum release_state to)
+{
+    /* clang-format off */
+    static const bool is_legal[RELEASE_STATE_ABORTED + 1][RELEASE_STATE_ABORTED + 1] = {
+        /* from \ to                calling running promoted aborted */
+        [RELEASE_STATE_CALLING]  = {true,   true,   false,   true},
+        [RELEASE_STATE_RUNNING]  = {true,   true,   true,    true},
+        [RELEASE_STATE_PROMOTED] = {false,  false,  false,   false},
+        [RELEASE_STATE_ABORTED]  = {false,  false,  false,   false},
+    };
+    /* clang-format on */
+    return is_legal[from][to];
 }
 
 const char *release_state_name(enum release_state state)

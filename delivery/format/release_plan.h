@@ -9,7 +9,7 @@
  *   plan                      acknowledged                  failure
  *   none, or not open         the machine exists            -
  *   calling                   it is ready                   it is left out
- *   running, for a member     it has passed this plan       its trial has failed
+ *   running, if admitted      it has passed this plan       its trial has failed
  *   running, for the others   ignored                       it has dropped out
  *
  * If the plan asks for them, the flags of a report say more; see release_answer.h. */
@@ -38,7 +38,13 @@ enum {
     RELEASE_LISTS_MAX = 10000,
 };
 
-enum release_state { RELEASE_CALLING, RELEASE_RUNNING, RELEASE_PROMOTED, RELEASE_ABORTED };
+/* The legal transitions are in release_state_may_follow. */
+enum release_state {
+    RELEASE_STATE_CALLING,  /* the publisher asks which machines are ready; none may switch */
+    RELEASE_STATE_RUNNING,  /* the admitted machines try the change */
+    RELEASE_STATE_PROMOTED, /* the change was written to the prefix */
+    RELEASE_STATE_ABORTED,  /* the machines revert */
+};
 
 /* Why a release was aborted. */
 enum release_cause {
@@ -54,7 +60,7 @@ enum release_cause {
     RELEASE_CAUSE_UNTESTED,   /* no machine is known to be affected, and some have not answered */
 };
 
-/* If no member is affected by the change, the other machines render it without switching. */
+/* If no admitted machine is affected by the change, the others render it without switching. */
 enum release_survey { RELEASE_SURVEY_NONE, RELEASE_SURVEY_OPEN, RELEASE_SURVEY_DONE };
 
 /* Identifies a state of a prefix. Every key counts, also one with a TTL. */
@@ -72,7 +78,7 @@ enum release_role {
     RELEASE_ROLE_LEFT,      /* it signed off on the new version, without having failed */
 };
 
-struct release_member {
+struct release_machine {
     char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
     uint32_t stage; /* that adds it, or is expected to; the first is 1, and 0 is none */
     enum release_role role;
@@ -85,13 +91,13 @@ struct release_range {
     enum release_role role;
 };
 
-/* A zeroed plan is empty. Only `members` and `ranges` are allocated. */
+/* A zeroed plan is empty. Only `machines` and `ranges` are allocated. */
 struct release_plan {
     char id[RELEASE_ID_SIZE];
     enum release_state state;
     uint32_t stage;  /* from 1; 0 during the first call. A later call keeps it. */
     bool has_passed; /* it waits for `release approve`, or after the last stage for `promote` */
-    bool is_hurried; /* by `release promote`: this stage has no bake, and is the last */
+    bool skips_to_promotion; /* by `release promote`: this stage has no bake, and is the last */
     enum release_cause cause;
     char reason[RELEASE_REASON_SIZE];
 
@@ -103,7 +109,7 @@ struct release_plan {
     char message[RELEASE_MESSAGE_SIZE], writer[RELEASE_WRITER_SIZE]; /* UTF-8; may be empty */
     uint64_t at_once;                                                /* 0: a stage is one round */
     bool is_at_once_percent, include_unhealthy;
-    bool is_ordered; /* `members` has all ready machines, and their stages may still change */
+    bool is_ordered; /* `machines` has all ready machines, and their stages may still change */
     bool asks;       /* for release_answer.h; false after a call in which no machine has used it */
     enum release_survey survey;
     uint32_t approved; /* the last stage `approve` that was approved, or 0 */
@@ -115,8 +121,8 @@ struct release_plan {
     uint8_t sha256[HASH_SIZE]; /* of the body */
 
     /* In the order of their names. There are none during the first call, or after the promotion. */
-    struct release_member *members;
-    size_t member_count;
+    struct release_machine *machines;
+    size_t machine_count;
 
     /* Format 2; see release_roster.h. */
     uint32_t list_count; /* 0: the plan itself names its machines */
@@ -180,32 +186,32 @@ bool release_plan_decode(struct release_plan *plan, struct span text);
  * number of places unless that is 1. Returns false if the text is not valid. */
 bool release_plan_decode_ranges(struct release_plan *plan, struct span text);
 
-/* Replaces `to` by a copy with its own members. */
+/* Replaces `to` by a copy with its own machines. */
 void release_plan_copy(struct release_plan *to, const struct release_plan *from);
 void release_plan_close(struct release_plan *plan);
 
 /* Adds a machine that is not yet listed. It is admitted if the plan has reached its stage. Call
- * release_plan_sort_members after the last one. */
-struct release_member *release_plan_add_member(struct release_plan *plan, struct span name,
-                                               uint32_t stage);
-void release_plan_sort_members(struct release_plan *plan);
+ * release_plan_sort_machines after the last one. */
+struct release_machine *release_plan_add_machine(struct release_plan *plan, struct span name,
+                                                 uint32_t stage);
+void release_plan_sort_machines(struct release_plan *plan);
 
 /* Returns NULL if the machine is not listed. */
-const struct release_member *release_plan_find(const struct release_plan *plan, const char *name);
+const struct release_machine *release_plan_find(const struct release_plan *plan, const char *name);
 size_t release_plan_count(const struct release_plan *plan, enum release_role role);
 
 /* Returns the number of admitted and waiting machines that a stage adds, also in a packed plan. */
 uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stage);
 
 /* Return true if this machine, or any, belongs to the current stage but waits for its round. */
-bool release_plan_is_due(const struct release_plan *plan, const struct release_member *member);
+bool release_plan_is_due(const struct release_plan *plan, const struct release_machine *machine);
 bool release_plan_has_next_round(const struct release_plan *plan);
 
 /* Returns the stage that adds a machine, or 0. */
 uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name);
 
 /* Returns true if the machine is admitted. */
-bool release_plan_is_member(const struct release_plan *plan, const char *name);
+bool release_plan_is_admitted(const struct release_plan *plan, const char *name);
 
 /* Returns true if the plan is calling or running, and is of this history. */
 bool release_plan_is_open(const struct release_plan *plan, uint64_t history);
@@ -218,6 +224,9 @@ uint64_t release_plan_ttl_s(const struct release_plan *plan);
 
 /* Returns true if a publisher would have replaced an open plan that was written `age_s` ago. */
 bool release_plan_is_overdue(const struct release_plan *plan, uint64_t age_s);
+
+/* Returns true if a publisher may replace a plan in the state `from` by one in the state `to`. */
+bool release_state_may_follow(enum release_state from, enum release_state to);
 
 /* The name in JSON, such as "running". */
 const char *release_state_name(enum release_state state);

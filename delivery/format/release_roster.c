@@ -27,7 +27,7 @@ static const struct release_range *find_range(const struct release_plan *plan, u
 static bool must_be_listed(const struct release_plan *plan, enum release_role role)
 {
     bool is_called = role == RELEASE_ROLE_WAITING || role == RELEASE_ROLE_DROPPED;
-    return !is_called || plan->state == RELEASE_RUNNING;
+    return !is_called || plan->state == RELEASE_STATE_RUNNING;
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -44,7 +44,7 @@ static bool open_list(const struct release_plan *plan, struct span list, struct 
 
 /* Skips the places that the plan does not use. */
 static bool next_member(const struct release_plan *plan, struct span *places,
-                        struct release_member *member)
+                        struct release_machine *machine)
 {
     SCOPED(bytes) text = {0};
     struct span name, value;
@@ -55,9 +55,9 @@ static bool next_member(const struct release_plan *plan, struct span *places,
         bytes_clear(&text);
         if (range == NULL || !json_decode_text(name, &text))
             continue;
-        *member = (struct release_member){
+        *machine = (struct release_machine){
             .stage = range->stage, .role = range->role, .place = (uint32_t)place};
-        if (span_to_string(member->name, sizeof member->name, bytes_span(&text)))
+        if (span_to_string(machine->name, sizeof machine->name, bytes_span(&text)))
             return true;
     }
     return false;
@@ -86,10 +86,10 @@ void release_roster_encode_lists(const struct release_plan *plan, struct bytes *
         json_out_string(&jsons[i], "id", plan->id);
         json_out_begin(&jsons[i], "places", '{');
     }
-    for (size_t i = 0; i < plan->member_count; i++) {
-        const struct release_member *member = &plan->members[i];
-        json_out_number(&jsons[release_roster_list_of(plan, member->name)], member->name,
-                        member->place);
+    for (size_t i = 0; i < plan->machine_count; i++) {
+        const struct release_machine *machine = &plan->machines[i];
+        json_out_number(&jsons[release_roster_list_of(plan, machine->name)], machine->name,
+                        machine->place);
     }
     for (uint32_t i = 0; i < plan->list_count; i++) {
         json_out_end(&jsons[i], '}');
@@ -100,12 +100,12 @@ void release_roster_encode_lists(const struct release_plan *plan, struct bytes *
 
 bool release_roster_add_list(struct release_plan *plan, struct span list)
 {
-    struct release_member member;
+    struct release_machine machine;
     struct span places;
     if (!open_list(plan, list, &places))
         return false;
-    while (next_member(plan, &places, &member))
-        *release_plan_add_member(plan, SPAN("", 0), 0) = member;
+    while (next_member(plan, &places, &machine))
+        *release_plan_add_machine(plan, SPAN("", 0), 0) = machine;
     return true;
 }
 
@@ -114,14 +114,14 @@ bool release_roster_unpack(struct release_plan *plan)
     uint64_t expected = 0, found = 0;
     for (size_t i = 0; i < plan->range_count; i++)
         expected += must_be_listed(plan, plan->ranges[i].role) ? plan->ranges[i].count : 0;
-    for (size_t i = 0; i < plan->member_count; i++)
-        found += must_be_listed(plan, plan->members[i].role);
+    for (size_t i = 0; i < plan->machine_count; i++)
+        found += must_be_listed(plan, plan->machines[i].role);
     if (found != expected) {
-        plan->member_count = 0;
+        plan->machine_count = 0;
         return false;
     }
     plan->range_count = 0;
-    release_plan_sort_members(plan);
+    release_plan_sort_machines(plan);
     return true;
 }
 
@@ -135,25 +135,25 @@ bool release_roster_needs_list(const struct release_plan *plan, const struct rel
 bool release_roster_locate(const struct release_plan *plan, struct span list, const char *name,
                            struct release_place *place)
 {
-    struct release_member member;
+    struct release_machine machine;
     struct span places;
     if (!open_list(plan, list, &places))
         return false;
     *place = (struct release_place){.last_place = plan->last_place};
     memcpy(place->id, plan->id, sizeof place->id);
-    while (next_member(plan, &places, &member))
-        if (strcmp(member.name, name) == 0)
-            place->place = member.place;
+    while (next_member(plan, &places, &machine))
+        if (strcmp(machine.name, name) == 0)
+            place->place = machine.place;
     return true;
 }
 
 bool release_roster_find(const struct release_plan *plan, const struct release_place *place,
-                         struct release_member *member)
+                         struct release_machine *machine)
 {
     const struct release_range *range = find_range(plan, place->place);
     if (range == NULL || strcmp(place->id, plan->id) != 0)
         return false;
-    *member =
-        (struct release_member){.stage = range->stage, .role = range->role, .place = place->place};
+    *machine =
+        (struct release_machine){.stage = range->stage, .role = range->role, .place = place->place};
     return true;
 }

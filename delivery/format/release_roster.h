@@ -6,7 +6,8 @@
  * end of a call. A later call keeps the places of the machines that were admitted, and gives the
  * others new ones, so new lists also fit the plan that they are written under.
  *
- * A plan that was decoded is *packed*: it has `ranges`, and no `members` until all lists are added.
+ * A plan that was decoded is *packed*: it has `ranges`, and no `machines` until all lists are
+ * added.
  */
 #ifndef DELIVERY_FORMAT_RELEASE_ROSTER_H
 #define DELIVERY_FORMAT_RELEASE_ROSTER_H
@@ -36,16 +37,16 @@ void release_roster_encode_lists(const struct release_plan *plan, struct bytes *
 bool release_roster_add_list(struct release_plan *plan, struct span list);
 
 /* Call it after the last list. If a machine is missing, it returns false, and the plan stays packed
- * and has no members. */
+ * and has no machines. */
 bool release_roster_unpack(struct release_plan *plan);
 
 /* For a single machine and a packed plan. The first returns true if the machine must read its list.
  * The second replaces `place`, unless it returns false because that is no list of this release. The
- * third returns false if the plan does not list the machine; the name of `member` stays empty. */
+ * third returns false if the plan does not list the machine; the name of `machine` stays empty. */
 bool release_roster_needs_list(const struct release_plan *plan, const struct release_place *place);
 bool release_roster_locate(const struct release_plan *plan, struct span list, const char *name,
                            struct release_place *place);
 bool release_roster_find(const struct release_plan *plan, const struct release_place *place,
-                         struct release_member *member);
+                         struct release_machine *machine);
 
 #endif

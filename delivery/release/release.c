@@ -37,7 +37,7 @@ enum ca_code release_read(struct release *release, struct ca *ca, const char *pr
     return code;
 }
 
-enum ca_code release_read_members(struct release *release, struct ca *ca, const char *prefix)
+enum ca_code release_read_machines(struct release *release, struct ca *ca, const char *prefix)
 {
     return release_lists_read(ca, prefix, release->change, &release->plan);
 }
@@ -146,19 +146,19 @@ const char *release_machine_state(const struct release *release,
                                   const struct release_report *report)
 {
     static const char *const names[] = {
-        [RELEASE_MACHINE_READY] = "ready",     [RELEASE_MACHINE_CHECKING] = "checking",
-        [RELEASE_MACHINE_SILENT] = "silent",   [RELEASE_MACHINE_LEFT_OUT] = "left_out",
-        [RELEASE_MACHINE_TRYING] = "trying",   [RELEASE_MACHINE_PASSED] = "passed",
-        [RELEASE_MACHINE_FAILED] = "failed",   [RELEASE_MACHINE_LEFT] = "left",
-        [RELEASE_MACHINE_WAITING] = "waiting", [RELEASE_MACHINE_UNAFFECTED] = "unaffected",
-        [RELEASE_MACHINE_DROPPED] = "left_out"};
+        [RELEASE_STANDING_READY] = "ready",     [RELEASE_STANDING_CHECKING] = "checking",
+        [RELEASE_STANDING_SILENT] = "silent",   [RELEASE_STANDING_LEFT_OUT] = "left_out",
+        [RELEASE_STANDING_TRYING] = "trying",   [RELEASE_STANDING_PASSED] = "passed",
+        [RELEASE_STANDING_FAILED] = "failed",   [RELEASE_STANDING_LEFT] = "left",
+        [RELEASE_STANDING_WAITING] = "waiting", [RELEASE_STANDING_UNAFFECTED] = "unaffected",
+        [RELEASE_STANDING_DROPPED] = "left_out"};
     const struct release_plan *plan = &release->plan;
     if (!release_is_open(release))
         return "idle";
     enum release_standing standing = release_rules_standing(plan, report->name, report);
     bool has_no_stage =
-        standing == RELEASE_MACHINE_WAITING && release_plan_stage_of(plan, report->name) == 0;
-    return names[has_no_stage ? RELEASE_MACHINE_LEFT_OUT : standing];
+        standing == RELEASE_STANDING_WAITING && release_plan_stage_of(plan, report->name) == 0;
+    return names[has_no_stage ? RELEASE_STANDING_LEFT_OUT : standing];
 }
 
 static void write_stages(const struct release_plan *plan, struct json_out *json)
@@ -465,17 +465,18 @@ static enum ca_code try_abort(struct ca *ca, const char *prefix, struct release_
     memcpy(request->found_id, release.plan.id, RELEASE_ID_SIZE);
     request->found_change = release.change;
     release_rules_next(run, &facts, &action);
-    request->outcome = action.step == RELEASE_STOP ? action.outcome : RELEASE_IS_ABORTED;
-    if (action.step != RELEASE_STOP && release_put_plan(ca, prefix, &action, &result) == CA_OK) {
+    request->outcome = action.step == RELEASE_STEP_STOP ? action.outcome : RELEASE_OUTCOME_ABORTED;
+    if (action.step != RELEASE_STEP_STOP &&
+        release_put_plan(ca, prefix, &action, &result) == CA_OK) {
         struct ca_result ignored; /* the next release deletes what remains */
         memcpy(request->aborted_id, action.plan.id, RELEASE_ID_SIZE);
         release_delete_body(ca, prefix, result.last_id, &ignored);
     }
     request->error = result.error;
     release_plan_close(&action.plan);
-    if (request->error.code == CA_OK && request->outcome == RELEASE_IS_ABORTED &&
+    if (request->error.code == CA_OK && request->outcome == RELEASE_OUTCOME_ABORTED &&
         release.plan.is_large && !request->keeps_claim) {
-        uint64_t aborted = action.step == RELEASE_STOP ? release.change : result.last_id;
+        uint64_t aborted = action.step == RELEASE_STEP_STOP ? release.change : result.last_id;
         if (release_delete_claim(ca, prefix, aborted, &result) != CA_OK)
             request->error = *ca_last_error(ca);
     }
@@ -490,7 +491,7 @@ enum ca_code release_abort(struct ca *ca, const char *prefix, struct release_abo
     span_to_string(run.plan.reason, sizeof run.plan.reason, SPAN_TEXT(request->reason));
     if (request->id != NULL &&
         !span_to_string(run.plan.id, sizeof run.plan.id, SPAN_TEXT(request->id))) {
-        request->outcome = RELEASE_IS_OTHER;
+        request->outcome = RELEASE_OUTCOME_OTHER;
         request->error = (struct ca_error){0};
         return CA_OK;
     }

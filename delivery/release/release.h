@@ -25,8 +25,8 @@ struct release {
 /* Reads the plan, and replaces the previous one. It is no error if there is none. */
 enum ca_code release_read(struct release *release, struct ca *ca, const char *prefix);
 
-/* Reads the lists of a large release, without which its plan has no members. */
-enum ca_code release_read_members(struct release *release, struct ca *ca, const char *prefix);
+/* Reads the lists of a large release, without which its plan has no machines. */
+enum ca_code release_read_machines(struct release *release, struct ca *ca, const char *prefix);
 
 /* Reads what the machines have answered to the plan that was written as `change`. The first
  * function is for the release that was read last, and the second for the release `id`. */
@@ -42,8 +42,8 @@ bool release_is_open(const struct release *release);
 const char *release_state(const struct release *release);
 
 /* Returns "ready", "checking", "left_out" or "silent" during the call; "passed", "failed", "trying"
- * or "left" for a member; "unaffected"; "waiting" for a machine of a later stage or round, and
- * "left_out" for one of none. Returns "idle" if the release is not open. */
+ * or "left" for an admitted machine; "unaffected"; "waiting" for a machine of a later stage or
+ * round, and "left_out" for one of none. Returns "idle" if the release is not open. */
 const char *release_machine_state(const struct release *release,
                                   const struct release_report *report);
 
@@ -86,7 +86,7 @@ struct release_abort {
     const char *id;     /* only this release; NULL: any */
     const char *reason; /* for the plan */
     bool keeps_claim;   /* for a caller that deletes it together with its own changes */
-    /* The results. The outcome is RELEASE_IS_ABORTED also if it had been aborted earlier. */
+    /* The results. The outcome is RELEASE_OUTCOME_ABORTED also if it had been aborted earlier. */
     enum release_outcome outcome;
     char aborted_id[RELEASE_ID_SIZE]; /* empty unless this call has aborted it */
     char found_id[RELEASE_ID_SIZE];   /* of the plan that was stored, if any */

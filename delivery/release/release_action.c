@@ -8,7 +8,7 @@
 struct release_plan *release_action_write(struct release_action *action,
                                           const struct release_plan *plan)
 {
-    action->step = RELEASE_WRITE_PLAN;
+    action->step = RELEASE_STEP_WRITE_PLAN;
     release_plan_copy(&action->plan, plan);
     return &action->plan;
 }
@@ -18,7 +18,7 @@ void release_action_abort(struct release_action *action, const struct release_pl
 {
     struct release_plan *next = release_action_write(action, plan);
     va_list arguments;
-    next->state = RELEASE_ABORTED;
+    next->state = RELEASE_STATE_ABORTED;
     next->cause = cause;
     next->has_passed = false;
     va_start(arguments, format);

@@ -6,27 +6,29 @@
 #include "delivery/format/release_plan.h"
 
 enum release_outcome {
-    RELEASE_IS_PROMOTED,
-    RELEASE_HAS_PASSED, /* all stages, with `no_promote` */
-    RELEASE_IS_ABORTED, /* see `cause` and `reason` of the run's plan */
-    RELEASE_HAS_EXPIRED,
-    RELEASE_IS_VOID,     /* the cluster was restored */
-    RELEASE_IS_MISSING,  /* there is no release */
-    RELEASE_IS_OTHER,    /* another release is open, or the id differs */
-    RELEASE_IS_OUTDATED, /* the prefix changed before the plan was written */
-    RELEASE_AWAITS_APPROVAL,
-    RELEASE_NEEDS_NO_APPROVAL, /* RELEASE_INTENT_APPROVE, but it has not reached an `approve` */
-    RELEASE_HAS_OTHER_STAGES,  /* the given ones omit a stage that has passed, or an `approve` */
-    RELEASE_IS_NEEDLESS,       /* `is_empty`, and no release is open any more */
+    RELEASE_OUTCOME_PROMOTED,
+    RELEASE_OUTCOME_PASSED,  /* all stages, with `no_promote` */
+    RELEASE_OUTCOME_ABORTED, /* see `cause` and `reason` of the run's plan */
+    RELEASE_OUTCOME_EXPIRED,
+    RELEASE_OUTCOME_VOID,     /* the cluster was restored */
+    RELEASE_OUTCOME_MISSING,  /* there is no release */
+    RELEASE_OUTCOME_OTHER,    /* another release is open, or the id differs */
+    RELEASE_OUTCOME_OUTDATED, /* the prefix changed before the plan was written */
+    RELEASE_OUTCOME_AWAITS_APPROVAL,
+    RELEASE_OUTCOME_NEEDS_NO_APPROVAL, /* RELEASE_INTENT_APPROVE, but it has not reached an
+                                          `approve` */
+    RELEASE_OUTCOME_OTHER_STAGES, /* the given ones omit a stage that has passed, or an `approve` */
+    RELEASE_OUTCOME_NEEDLESS,     /* `is_empty`, and no release is open any more */
 };
 
 enum release_step {
-    RELEASE_WAIT,
-    RELEASE_WRITE_PLAN, /* write `plan` */
-    RELEASE_WRITE_BODY, /* delete the slices that exist, and write the new ones */
-    RELEASE_PROMOTE,    /* write the changes of the body and `plan` in one put */
-    RELEASE_STOP,
-    RELEASE_SUPERSEDE, /* write `plan`, which aborts another release, and wait for its members */
+    RELEASE_STEP_WAIT,
+    RELEASE_STEP_WRITE_PLAN, /* write `plan` */
+    RELEASE_STEP_WRITE_BODY, /* delete the slices that exist, and write the new ones */
+    RELEASE_STEP_PROMOTE,    /* write the changes of the body and `plan` in one put */
+    RELEASE_STEP_STOP,
+    RELEASE_STEP_SUPERSEDE, /* write `plan`, which aborts another release, and wait for its machines
+                             */
 };
 
 /* A zeroed action is empty. Close `plan` at the end. */
@@ -36,7 +38,7 @@ struct release_action {
     bool writes_lists;    /* those of `plan`, before it; see release_roster.h */
     uint64_t plan_change; /* every put requires that this is the last change of the plan's key */
     bool checks_prefix;   /* and, if set, that the prefix has not changed after plan.base */
-    enum release_outcome outcome; /* of RELEASE_STOP */
+    enum release_outcome outcome; /* of RELEASE_STEP_STOP */
 };
 
 /* Makes the action write a copy of `plan`, and returns that copy for the caller to change. */

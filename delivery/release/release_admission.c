@@ -6,7 +6,7 @@
 
 struct candidate {
     uint8_t rank[HASH_SIZE];
-    struct release_member *member;
+    struct release_machine *machine;
 };
 
 /* Some of the machines, in their order. */
@@ -20,28 +20,28 @@ static int compare_ranks(const void *one, const void *other)
     return memcmp(one, other, HASH_SIZE);
 }
 
-static bool is_waiting(const struct release_member *member)
+static bool is_waiting(const struct release_machine *machine)
 {
-    return member->role == RELEASE_ROLE_WAITING;
+    return machine->role == RELEASE_ROLE_WAITING;
 }
 
-static bool has_no_place(const struct release_member *member)
+static bool has_no_place(const struct release_machine *machine)
 {
-    return member->place == 0;
+    return machine->place == 0;
 }
 
 static void queue_open(struct queue *queue, struct release_plan *plan,
-                       bool (*belongs)(const struct release_member *member))
+                       bool (*belongs)(const struct release_machine *machine))
 {
-    queue->at = bytes_zeroed(plan->member_count + 1, sizeof *queue->at);
-    for (size_t i = 0; i < plan->member_count; i++) {
+    queue->at = bytes_zeroed(plan->machine_count + 1, sizeof *queue->at);
+    for (size_t i = 0; i < plan->machine_count; i++) {
         struct sha256_state state;
-        if (!belongs(&plan->members[i]))
+        if (!belongs(&plan->machines[i]))
             continue;
-        queue->at[queue->count].member = &plan->members[i];
+        queue->at[queue->count].machine = &plan->machines[i];
         sha256_begin(&state);
         sha256_add(&state, SPAN_TEXT(plan->id));
-        sha256_add(&state, SPAN_TEXT(plan->members[i].name));
+        sha256_add(&state, SPAN_TEXT(plan->machines[i].name));
         sha256_end(&state, queue->at[queue->count++].rank);
     }
     qsort(queue->at, queue->count, sizeof *queue->at, compare_ranks);
@@ -61,7 +61,7 @@ static size_t count_excluded(const struct release_plan *plan)
 
 static uint64_t share_of(const struct release_plan *plan, uint64_t percent)
 {
-    return ((plan->member_count - count_excluded(plan)) * percent + 99) / 100;
+    return ((plan->machine_count - count_excluded(plan)) * percent + 99) / 100;
 }
 
 static bool wants(const struct release_stage *stage, const char *name, size_t taken, uint64_t size)
@@ -82,15 +82,15 @@ static void assign(struct release_plan *plan, const struct queue *queue)
     if (!plan->is_ordered)
         return;
     for (size_t i = 0; i < queue->count; i++)
-        queue->at[i].member->stage = 0;
+        queue->at[i].machine->stage = 0;
     for (uint32_t number = plan->stage; number <= count; number++) {
         const struct release_stage *stage = &stages[number - 1];
         uint64_t size =
             stage->kind == RELEASE_STAGE_PERCENT ? share_of(plan, stage->amount) : stage->amount;
         for (size_t i = 0; i < queue->count; i++) {
-            struct release_member *member = queue->at[i].member;
-            if (member->stage == 0 && wants(stage, member->name, taken, size)) {
-                member->stage = number;
+            struct release_machine *machine = queue->at[i].machine;
+            if (machine->stage == 0 && wants(stage, machine->name, taken, size)) {
+                machine->stage = number;
                 taken++;
             }
         }
@@ -105,9 +105,9 @@ static uint64_t round_size(const struct release_plan *plan)
 }
 
 /* A machine that no stage adds comes last. */
-static uint32_t turn_of(const struct release_member *member)
+static uint32_t turn_of(const struct release_machine *machine)
 {
-    return member->stage > 0 ? member->stage : UINT32_MAX;
+    return machine->stage > 0 ? machine->stage : UINT32_MAX;
 }
 
 void release_admission_assign(struct release_plan *plan)
@@ -124,8 +124,8 @@ void release_admission_admit(struct release_plan *plan)
     queue_open(&queue, plan, is_waiting);
     assign(plan, &queue);
     for (size_t i = 0; i < queue.count && room > 0; i++)
-        if (release_plan_is_due(plan, queue.at[i].member)) {
-            queue.at[i].member->role = RELEASE_ROLE_ADMITTED;
+        if (release_plan_is_due(plan, queue.at[i].machine)) {
+            queue.at[i].machine->role = RELEASE_ROLE_ADMITTED;
             room--;
         }
 }
@@ -133,13 +133,13 @@ void release_admission_admit(struct release_plan *plan)
 void release_admission_admit_one(struct release_plan *plan, const bool *is_eligible)
 {
     SCOPED(queue) queue = {0};
-    struct release_member *first = NULL;
+    struct release_machine *first = NULL;
     queue_open(&queue, plan, is_waiting);
     for (size_t i = 0; i < queue.count; i++) {
-        struct release_member *member = queue.at[i].member;
-        if ((is_eligible == NULL || is_eligible[member - plan->members]) &&
-            (first == NULL || turn_of(member) < turn_of(first)))
-            first = member;
+        struct release_machine *machine = queue.at[i].machine;
+        if ((is_eligible == NULL || is_eligible[machine - plan->machines]) &&
+            (first == NULL || turn_of(machine) < turn_of(first)))
+            first = machine;
     }
     if (first != NULL) {
         first->role = RELEASE_ROLE_ADMITTED;
@@ -156,6 +156,6 @@ void release_admission_place(struct release_plan *plan)
     queue_open(&queue, plan, has_no_place);
     for (uint32_t turn = 1; turn <= count + 1; turn++)
         for (size_t i = 0; i < queue.count; i++)
-            if (min_u64(turn_of(queue.at[i].member), count + 1) == turn)
-                queue.at[i].member->place = ++plan->last_place;
+            if (min_u64(turn_of(queue.at[i].machine), count + 1) == turn)
+                queue.at[i].machine->place = ++plan->last_place;
 }

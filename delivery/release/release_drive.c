@@ -89,8 +89,8 @@ static enum ca_code read_answers(struct release_driver *driver, const struct rel
     return code;
 }
 
-/* A run has the members of its own plan, and does not care for a release that ended before it. */
-static bool needs_members(const struct release_driver *driver)
+/* A run has the machines of its own plan, and does not care for a release that ended before it. */
+static bool needs_machines(const struct release_driver *driver)
 {
     const struct release *seen = &driver->seen;
     return seen->change != driver->run->change &&
@@ -117,8 +117,8 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
                                                                             : reports_code;
     if (run->has_joined && (!seen->has_plan || strcmp(seen->plan.id, run->plan.id) != 0))
         recall_end(driver);
-    else if (needs_members(driver))
-        code = release_read_members(seen, ca, prefix);
+    else if (needs_machines(driver))
+        code = release_read_machines(seen, ca, prefix);
     if (code != CA_OK)
         return code;
     *facts = (struct release_facts){.now_ms = now_ms,
@@ -147,7 +147,7 @@ static void pause_since(const struct release_driver *driver, uint64_t since_ms)
 {
     uint64_t now_ms = clock_now_ms();
     uint64_t age_ms = since_ms != 0 ? now_ms - since_ms : PAUSE_MAX_MS;
-    uint64_t rows = max_u64(driver->seen.consumers.all.count, driver->seen.plan.member_count);
+    uint64_t rows = max_u64(driver->seen.consumers.all.count, driver->seen.plan.machine_count);
     uint64_t until_ms = now_ms + max_u64(min_u64(PAUSE_MIN_MS + age_ms / 10, PAUSE_MAX_MS),
                                          rows * PAUSE_PER_ROW_US / 1000);
     for (; now_ms < until_ms; now_ms = clock_now_ms())
@@ -239,12 +239,12 @@ static void record(struct release_driver *driver, uint64_t change)
     struct ca_result ignored; /* the next release deletes what remains */
     notify(driver, RELEASE_EVENT_STEP);
     release_rules_done(run, &driver->action, change, clock_now_ms());
-    driver->has_promoted = driver->action.step == RELEASE_PROMOTE;
+    driver->has_promoted = driver->action.step == RELEASE_STEP_PROMOTE;
     if (!release_plan_is_open(plan, plan->history))
         release_delete_body(target->ca, target->prefix, change, &ignored);
-    if (plan->state == RELEASE_ABORTED && plan->is_large)
+    if (plan->state == RELEASE_STATE_ABORTED && plan->is_large)
         release_delete_claim(target->ca, target->prefix, change, &ignored);
-    if (driver->action.step == RELEASE_SUPERSEDE)
+    if (driver->action.step == RELEASE_STEP_SUPERSEDE)
         await_revert(driver, plan, change);
 }
 
@@ -269,15 +269,15 @@ static enum release_drive_end perform(struct release_driver *driver)
     const struct ca_error *error = &outcome.result.error;
     if (!driver->run->has_joined && !driver->run->is_empty)
         release_promotion_rehearse(&driver->promotion,
-                                   action->step == RELEASE_SUPERSEDE ? &driver->run->plan
-                                                                     : &action->plan,
+                                   action->step == RELEASE_STEP_SUPERSEDE ? &driver->run->plan
+                                                                          : &action->plan,
                                    &outcome.result);
     if (error->code != CA_OK)
         return fail(driver, RELEASE_DRIVE_UNSTARTED, error);
     outcome = (struct prefix_outcome){0};
-    if (action->step == RELEASE_WRITE_PLAN || action->step == RELEASE_SUPERSEDE)
+    if (action->step == RELEASE_STEP_WRITE_PLAN || action->step == RELEASE_STEP_SUPERSEDE)
         release_put_plan(target->ca, target->prefix, action, &outcome.result);
-    else if (action->step == RELEASE_WRITE_BODY)
+    else if (action->step == RELEASE_STEP_WRITE_BODY)
         write_slices(driver, &outcome.result);
     else
         release_promotion_write(&driver->promotion, action, &outcome);
@@ -288,7 +288,7 @@ static enum release_drive_end perform(struct release_driver *driver)
     }
     if (error->code == CA_OK) {
         /* Behind a marker, the plan is not the last change of the last put. */
-        bool is_marked = action->step == RELEASE_PROMOTE && outcome.put_count > 1 &&
+        bool is_marked = action->step == RELEASE_STEP_PROMOTE && outcome.put_count > 1 &&
                          release_read(&driver->seen, target->ca, target->prefix) == CA_OK &&
                          strcmp(driver->seen.plan.id, action->plan.id) == 0;
         record(driver, is_marked ? driver->seen.change : outcome.result.last_id);
@@ -343,12 +343,12 @@ static enum release_drive_end conclude(struct release_driver *driver)
 {
     const struct publication *target = driver->promotion.target;
     struct ca_result ignored;
-    if (driver->action.outcome == RELEASE_IS_ABORTED && driver->run->change != 0)
+    if (driver->action.outcome == RELEASE_OUTCOME_ABORTED && driver->run->change != 0)
         await_revert(driver, &driver->run->plan, max_u64(driver->run->change, driver->seen.change));
     notify(driver, RELEASE_EVENT_STOP);
-    if (driver->action.outcome == RELEASE_IS_PROMOTED && !driver->has_promoted)
+    if (driver->action.outcome == RELEASE_OUTCOME_PROMOTED && !driver->has_promoted)
         return finish_promotion(driver);
-    if (driver->action.outcome == RELEASE_HAS_EXPIRED)
+    if (driver->action.outcome == RELEASE_OUTCOME_EXPIRED)
         release_delete_body(target->ca, target->prefix, 0, &ignored);
     return RELEASE_DRIVE_CONCLUDED;
 }
@@ -371,9 +371,9 @@ enum release_drive_end release_drive(struct release_driver *driver)
         driver->reached_ms = clock_now_ms();
         driver->rounds++;
         release_rules_next(run, &facts, &driver->action);
-        if (driver->action.step == RELEASE_STOP)
+        if (driver->action.step == RELEASE_STEP_STOP)
             return conclude(driver);
-        if (driver->action.step == RELEASE_WAIT) {
+        if (driver->action.step == RELEASE_STEP_WAIT) {
             if (facts.plan_change == run->change)
                 notify(driver, RELEASE_EVENT_WAIT);
             pause_briefly(driver);

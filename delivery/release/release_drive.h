@@ -22,8 +22,8 @@ enum release_drive_end {
  * run's plan so far; at RELEASE_EVENT_STEP, `action` has succeeded, but `run` does not yet show it;
  * and at RELEASE_EVENT_STOP, `action` has the outcome.
  *
- * After an abort, and after the step RELEASE_SUPERSEDE, the driver waits for the members to revert.
- * `aborted` is then that plan, and `seen` has the answers for release_rules_return. At each
+ * After an abort, and after the step RELEASE_STEP_SUPERSEDE, the driver waits for the machines to
+ * revert. `aborted` is then that plan, and `seen` has the answers for release_rules_return. At each
  * RELEASE_EVENT_REVERTING, `done` of `total` are back; RELEASE_EVENT_REVERTED ends the wait, and
  * precedes RELEASE_EVENT_STOP. */
 struct release_driver {

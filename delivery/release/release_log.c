@@ -52,7 +52,7 @@ static void note_beginning(struct release_log *log, const struct ca_row *row,
     record->began_ns = row->ts;
     span_to_string(record->writer, sizeof record->writer, SPAN_TEXT(plan->writer));
     /* Any later plan may be the work of someone who has only resumed or aborted the release. */
-    if (plan->state != RELEASE_CALLING || plan->stage > 0 || row->writer.size == 0)
+    if (plan->state != RELEASE_STATE_CALLING || plan->stage > 0 || row->writer.size == 0)
         return;
     struct span name = writer_name(&log->writers, row->writer);
     if (name.size > 0)

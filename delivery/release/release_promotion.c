@@ -116,7 +116,7 @@ void release_promotion_rehearse(struct release_promotion *promotion,
     struct change extra;
     struct release_plan promoted = *plan;
     struct prefix_write write = publication_writer(promotion->target, NULL);
-    promoted.state = RELEASE_PROMOTED;
+    promoted.state = RELEASE_STATE_PROMOTED;
     release_plan_change(write.prefix, &promoted, &storage, &extra);
     write.extra = &extra;
     write.on_progress = note_progress;

@@ -51,8 +51,8 @@ enum ca_code release_promotion_check(struct release_promotion *promotion,
 void release_promotion_rehearse(struct release_promotion *promotion,
                                 const struct release_plan *plan, struct ca_result *result);
 
-/* Performs RELEASE_PROMOTE with the stored body, after release_promotion_check. Without an error,
- * the target's id and cursor move to the last put. */
+/* Performs RELEASE_STEP_PROMOTE with the stored body, after release_promotion_check. Without an
+ * error, the target's id and cursor move to the last put. */
 void release_promotion_write(struct release_promotion *promotion,
                              const struct release_action *action, struct prefix_outcome *outcome);
 

@@ -2,11 +2,12 @@
 
 #include "delivery/release/release_stages.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 static void stop(struct release_action *action, enum release_outcome outcome)
 {
-    action->step = RELEASE_STOP;
+    action->step = RELEASE_STEP_STOP;
     action->outcome = outcome;
 }
 
@@ -27,7 +28,7 @@ static void drive(struct release_run *run, const struct release_facts *facts,
         release_action_abort(action, &run->plan, RELEASE_CAUSE_INCOMPLETE,
                              "the lists of its machines are incomplete");
     else if (run->owns_body)
-        action->step = RELEASE_WRITE_BODY;
+        action->step = RELEASE_STEP_WRITE_BODY;
     else if (facts->reports_change == run->change)
         release_stages_judge(run, facts, action);
 }
@@ -36,16 +37,16 @@ static void drive(struct release_run *run, const struct release_facts *facts,
 
 static bool stop_if_closed(const struct release_plan *plan, struct release_action *action)
 {
-    if (plan->state == RELEASE_PROMOTED)
-        stop(action, RELEASE_IS_PROMOTED);
-    else if (plan->state == RELEASE_ABORTED)
-        stop(action, RELEASE_IS_ABORTED);
-    return action->step == RELEASE_STOP;
+    if (plan->state == RELEASE_STATE_PROMOTED)
+        stop(action, RELEASE_OUTCOME_PROMOTED);
+    else if (plan->state == RELEASE_STATE_ABORTED)
+        stop(action, RELEASE_OUTCOME_ABORTED);
+    return action->step == RELEASE_STEP_STOP;
 }
 
 static void call_again(struct release_plan *next)
 {
-    next->state = RELEASE_CALLING;
+    next->state = RELEASE_STATE_CALLING;
     next->is_ordered = next->asks = true;
     if (next->survey == RELEASE_SURVEY_OPEN)
         next->survey = RELEASE_SURVEY_NONE;
@@ -58,7 +59,7 @@ static bool can_continue(const struct release_run *run, const struct release_pla
     struct release_stage old[RELEASE_STAGES_MAX], new[RELEASE_STAGES_MAX];
     uint64_t fixed = max_u64(sub_or_zero(stored->stage, !stored->has_passed),
                              release_plan_last_approval(stored));
-    if (release_plan_parse_stages(run->wishes.stages, new) < fixed ||
+    if (release_plan_parse_stages(run->overrides.stages, new) < fixed ||
         release_plan_parse_stages(stored->stages, old) < fixed)
         return false;
     for (uint64_t i = 0; i < fixed; i++)
@@ -69,19 +70,20 @@ static bool can_continue(const struct release_run *run, const struct release_pla
 
 static bool has_other_stages(const struct release_run *run)
 {
-    return run->intent == RELEASE_INTENT_START && strcmp(run->wishes.stages, run->plan.stages) != 0;
+    return run->intent == RELEASE_INTENT_START &&
+           strcmp(run->overrides.stages, run->plan.stages) != 0;
 }
 
 static void adopt_stages(const struct release_run *run, struct release_plan *next)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
-    memcpy(next->stages, run->wishes.stages, sizeof next->stages);
+    memcpy(next->stages, run->overrides.stages, sizeof next->stages);
     next->stage = (uint32_t)min_u64(next->stage, release_plan_parse_stages(next->stages, stages));
-    for (size_t i = 0; i < next->member_count; i++) {
-        struct release_member *member = &next->members[i];
-        member->stage = member->role == RELEASE_ROLE_WAITING
-                            ? 0
-                            : (uint32_t)min_u64(member->stage, next->stage);
+    for (size_t i = 0; i < next->machine_count; i++) {
+        struct release_machine *machine = &next->machines[i];
+        machine->stage = machine->role == RELEASE_ROLE_WAITING
+                             ? 0
+                             : (uint32_t)min_u64(machine->stage, next->stage);
     }
     call_again(next);
 }
@@ -92,14 +94,14 @@ static struct release_plan *repeat_stage(const struct release_run *run,
 {
     struct release_plan *next = release_action_write(action, &run->plan);
     next->has_passed = false;
-    next->is_hurried = run->intent == RELEASE_INTENT_PROMOTE;
+    next->skips_to_promotion = run->intent == RELEASE_INTENT_PROMOTE;
     next->no_promote = run->no_promote;
     return next;
 }
 
 static void resume(const struct release_run *run, struct release_action *action)
 {
-    const struct release_wishes *wishes = &run->wishes;
+    const struct resume_overrides *overrides = &run->overrides;
     struct release_plan *next = repeat_stage(run, action);
     if (run->intent == RELEASE_INTENT_APPROVE && release_plan_awaits_approval(next)) {
         next->approved = next->stage;
@@ -107,14 +109,14 @@ static void resume(const struct release_run *run, struct release_action *action)
     }
     if (has_other_stages(run))
         adopt_stages(run, next);
-    if (wishes->at_once > 0) {
-        next->at_once = wishes->at_once;
-        next->is_at_once_percent = wishes->is_at_once_percent;
+    if (overrides->at_once > 0) {
+        next->at_once = overrides->at_once;
+        next->is_at_once_percent = overrides->is_at_once_percent;
     }
-    if ((wishes->at_once > 0 && !next->is_ordered) ||
-        (wishes->include_unhealthy && !next->include_unhealthy))
+    if ((overrides->at_once > 0 && !next->is_ordered) ||
+        (overrides->include_unhealthy && !next->include_unhealthy))
         call_again(next);
-    next->include_unhealthy |= wishes->include_unhealthy;
+    next->include_unhealthy |= overrides->include_unhealthy;
 }
 
 static void take_over(struct release_run *run, const struct release_facts *facts,
@@ -125,17 +127,17 @@ static void take_over(struct release_run *run, const struct release_facts *facts
     if (stop_if_closed(&run->plan, action))
         return;
     if (run->plan.history != facts->history)
-        stop(action, RELEASE_IS_VOID);
+        stop(action, RELEASE_OUTCOME_VOID);
     else if (facts->has_prefix_changed)
         abort_for_change(action, &run->plan);
     else if (!facts->is_body_complete)
         release_action_abort(action, &run->plan, RELEASE_CAUSE_INCOMPLETE,
                              "the publisher had not stored all changes");
     else if (has_other_stages(run) && !can_continue(run, &run->plan))
-        stop(action, RELEASE_HAS_OTHER_STAGES);
+        stop(action, RELEASE_OUTCOME_OTHER_STAGES);
     else if (run->intent == RELEASE_INTENT_APPROVE && run->plan.approved == 0 &&
              !release_plan_awaits_approval(&run->plan))
-        stop(action, RELEASE_NEEDS_NO_APPROVAL);
+        stop(action, RELEASE_OUTCOME_NEEDS_NO_APPROVAL);
     else
         resume(run, action);
 }
@@ -149,7 +151,7 @@ static void supersede(const struct release_run *run, const struct release_plan *
     else
         release_action_abort(action, stored, RELEASE_CAUSE_REQUEST, "release %s took its place",
                              run->plan.id);
-    action->step = RELEASE_SUPERSEDE;
+    action->step = RELEASE_STEP_SUPERSEDE;
 }
 
 static void start(struct release_run *run, const struct release_facts *facts,
@@ -157,22 +159,22 @@ static void start(struct release_run *run, const struct release_facts *facts,
 {
     const struct release_plan *subject = release_rules_subject(run, facts->plan, facts->history);
     run->no_promote = run->plan.no_promote;
-    run->wishes = (struct release_wishes){.at_once = run->plan.at_once,
-                                          .is_at_once_percent = run->plan.is_at_once_percent,
-                                          .include_unhealthy = run->plan.include_unhealthy};
-    memcpy(run->wishes.stages, run->plan.stages, sizeof run->wishes.stages);
+    run->overrides = (struct resume_overrides){.at_once = run->plan.at_once,
+                                               .is_at_once_percent = run->plan.is_at_once_percent,
+                                               .include_unhealthy = run->plan.include_unhealthy};
+    memcpy(run->overrides.stages, run->plan.stages, sizeof run->overrides.stages);
     if (subject == NULL && (run->supersedes || run->is_empty))
         supersede(run, facts->plan, action);
     else if (subject == NULL)
-        stop(action, RELEASE_IS_OTHER);
+        stop(action, RELEASE_OUTCOME_OTHER);
     else if (subject != &run->plan)
         take_over(run, facts, action);
     else if (run->plan.history != facts->history)
-        stop(action, RELEASE_IS_VOID);
+        stop(action, RELEASE_OUTCOME_VOID);
     else if (facts->has_prefix_changed)
-        stop(action, RELEASE_IS_OUTDATED);
+        stop(action, RELEASE_OUTCOME_OUTDATED);
     else if (run->is_empty)
-        stop(action, RELEASE_IS_NEEDLESS);
+        stop(action, RELEASE_OUTCOME_NEEDLESS);
     else
         call_again(release_action_write(action, &run->plan));
 }
@@ -194,9 +196,9 @@ static void join(struct release_run *run, const struct release_facts *facts,
     if (run->intent == RELEASE_INTENT_START) {
         start(run, facts, action);
     } else if (facts->plan == NULL) {
-        stop(action, RELEASE_IS_MISSING);
+        stop(action, RELEASE_OUTCOME_MISSING);
     } else if (release_rules_subject(run, facts->plan, facts->history) == NULL) {
-        stop(action, RELEASE_IS_OTHER);
+        stop(action, RELEASE_OUTCOME_OTHER);
     } else if (run->intent == RELEASE_INTENT_ABORT) {
         request_abort(run, facts, action);
     } else {
@@ -207,7 +209,8 @@ static void join(struct release_run *run, const struct release_facts *facts,
 
 static void stop_at_pass(const struct release_plan *plan, struct release_action *action)
 {
-    stop(action, release_plan_awaits_approval(plan) ? RELEASE_AWAITS_APPROVAL : RELEASE_HAS_PASSED);
+    stop(action, release_plan_awaits_approval(plan) ? RELEASE_OUTCOME_AWAITS_APPROVAL
+                                                    : RELEASE_OUTCOME_PASSED);
 }
 
 /* Another publisher has written the plan. It ends at an approval, or once all stages have passed
@@ -218,7 +221,7 @@ static void observe(struct release_run *run, const struct release_facts *facts,
     release_plan_copy(&run->plan, facts->plan);
     if (stop_if_closed(&run->plan, action))
         return;
-    if (run->change == 0 && (has_other_stages(run) || run->wishes.at_once > 0 ||
+    if (run->change == 0 && (has_other_stages(run) || run->overrides.at_once > 0 ||
                              run->intent == RELEASE_INTENT_APPROVE)) {
         take_over(run, facts, action);
         return;
@@ -238,17 +241,30 @@ static void follow(struct release_run *run, const struct release_facts *facts,
     if (run->change != 0 && stop_if_closed(&run->plan, action))
         return;
     if (run->plan.history != facts->history)
-        stop(action, RELEASE_IS_VOID);
+        stop(action, RELEASE_OUTCOME_VOID);
     else if (facts->plan == NULL)
-        stop(action, RELEASE_HAS_EXPIRED);
+        stop(action, RELEASE_OUTCOME_EXPIRED);
     else if (strcmp(facts->plan->id, run->plan.id) != 0)
-        stop(action, RELEASE_IS_OTHER);
+        stop(action, RELEASE_OUTCOME_OTHER);
     else if (facts->plan_change != run->change)
         observe(run, facts, action);
     else if (run->plan.has_passed)
         stop_at_pass(&run->plan, action);
     else
         drive(run, facts, action);
+}
+
+/* A publisher that crashed would leave its machines in their trials until the release expires, so
+ * an open release is aborted instead. */
+static void check_transition(const struct release_plan *stored, struct release_action *action)
+{
+    if (stored == NULL || strcmp(stored->id, action->plan.id) != 0 ||
+        release_state_may_follow(stored->state, action->plan.state))
+        return;
+    assert(release_state_may_follow(stored->state, RELEASE_STATE_ABORTED));
+    release_action_abort(action, stored, RELEASE_CAUSE_REJECTED,
+                         "internal error: a release that is %s cannot become %s",
+                         release_state_name(stored->state), release_state_name(action->plan.state));
 }
 
 const struct release_plan *release_rules_subject(const struct release_run *run,
@@ -275,18 +291,19 @@ void release_rules_next(struct release_run *run, const struct release_facts *fac
         follow(run, facts, action);
     else
         join(run, facts, action);
+    check_transition(facts->plan, action);
 }
 
 void release_rules_done(struct release_run *run, const struct release_action *action,
                         uint64_t change, uint64_t now_ms)
 {
-    if (action->step == RELEASE_SUPERSEDE)
+    if (action->step == RELEASE_STEP_SUPERSEDE)
         return;
     run->owns_body = !run->has_joined && run->intent == RELEASE_INTENT_START;
     run->has_joined = true;
     run->since_ms = run->answered_ms = now_ms;
     run->answers = 0;
-    if (action->step == RELEASE_WRITE_BODY)
+    if (action->step == RELEASE_STEP_WRITE_BODY)
         return;
     release_plan_copy(&run->plan, &action->plan);
     run->change = change;

@@ -1,8 +1,8 @@
 /* release_rules.h - PURE: decides the next step of the publisher of a staged release.
  *
  * The caller reads the facts, performs the action, and repeats that until the action is
- * RELEASE_STOP. After a put whose condition did not hold, it only reads the facts again. What the
- * answers of the machines lead to is decided in release_stages.h. */
+ * RELEASE_STEP_STOP. After a put whose condition did not hold, it only reads the facts again. What
+ * the answers of the machines lead to is decided in release_stages.h. */
 #ifndef DELIVERY_RELEASE_RELEASE_RULES_H
 #define DELIVERY_RELEASE_RELEASE_RULES_H
 
@@ -39,15 +39,15 @@ struct release_facts {
 };
 
 /* What a repeated `publish` changes in the release that it resumes. */
-struct release_wishes {
+struct resume_overrides {
     char stages[RELEASE_STAGES_SIZE];
     uint64_t at_once;
     bool is_at_once_percent, include_unhealthy;
 };
 
 /* One publisher. Set `intent`, and zero the rest. RELEASE_INTENT_START needs the whole `plan`, in
- * the state RELEASE_CALLING. The others accept only the release `plan.id`, unless that is empty,
- * and RELEASE_INTENT_ABORT writes `plan.reason`. Close `plan` at the end. */
+ * the state RELEASE_STATE_CALLING. The others accept only the release `plan.id`, unless that is
+ * empty, and RELEASE_INTENT_ABORT writes `plan.reason`. Close `plan` at the end. */
 struct release_run {
     enum release_intent intent;
     /* For RELEASE_INTENT_START. Both abort an open release of other files. */
@@ -57,7 +57,7 @@ struct release_run {
     uint64_t change;          /* of this publisher's last write of the plan; 0: none */
     bool has_joined;          /* it has written the plan, or tried to take it over */
     bool no_promote;          /* what this publisher wants, whatever others write */
-    struct release_wishes wishes;
+    struct resume_overrides overrides;
     bool owns_body;                /* it has begun the release, and has yet to write the body */
     uint64_t since_ms;             /* when it wrote the plan or the body */
     uint64_t answers, answered_ms; /* during the call: their number, and when it last rose */
@@ -74,7 +74,7 @@ void release_rules_next(struct release_run *run, const struct release_facts *fac
                         struct release_action *action);
 
 /* Records that the action has succeeded. `change` is the id that the plan's key got, and is ignored
- * after RELEASE_WRITE_BODY. */
+ * after RELEASE_STEP_WRITE_BODY. */
 void release_rules_done(struct release_run *run, const struct release_action *action,
                         uint64_t change, uint64_t now_ms);
 

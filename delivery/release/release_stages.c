@@ -21,7 +21,7 @@ static void view_close(struct view *view)
 
 static enum release_standing standing_of(const struct view *view, size_t slot)
 {
-    return release_rules_standing_of(view->plan, &view->plan->members[slot], view->reports[slot]);
+    return release_rules_standing_of(view->plan, &view->plan->machines[slot], view->reports[slot]);
 }
 
 static bool says(const struct view *view, size_t slot, uint64_t answers)
@@ -29,42 +29,42 @@ static bool says(const struct view *view, size_t slot, uint64_t answers)
     return view->reports[slot] != NULL && (view->reports[slot]->answers & answers) != 0;
 }
 
-/* Without its members, the plan takes little of the put that it shares with the changes. */
+/* Without its machines, the plan takes little of the put that it shares with the changes. */
 static void promote(struct release_action *action, const struct release_plan *plan)
 {
-    action->step = RELEASE_PROMOTE;
+    action->step = RELEASE_STEP_PROMOTE;
     action->checks_prefix = true;
     action->plan = *plan;
-    action->plan.state = RELEASE_PROMOTED;
-    action->plan.members = NULL;
+    action->plan.state = RELEASE_STATE_PROMOTED;
+    action->plan.machines = NULL;
     action->plan.ranges = NULL;
-    action->plan.member_count = action->plan.list_count = action->plan.last_place = 0;
+    action->plan.machine_count = action->plan.list_count = action->plan.last_place = 0;
 }
 
 /* ---- admitting ------------------------------------------------------------------------------- */
 
-/* A member that has not even begun to switch in all that time has fallen silent. */
+/* A machine that has not even begun to switch in all that time has fallen silent. */
 static enum release_role role_of(const struct view *view, size_t slot)
 {
-    enum release_role role = view->plan->members[slot].role;
+    enum release_role role = view->plan->machines[slot].role;
     enum release_standing standing = standing_of(view, slot);
-    if (standing == RELEASE_MACHINE_UNAFFECTED)
+    if (standing == RELEASE_STANDING_UNAFFECTED)
         return RELEASE_ROLE_UNAFFECTED;
-    if (standing == RELEASE_MACHINE_LEFT)
+    if (standing == RELEASE_STANDING_LEFT)
         return RELEASE_ROLE_LEFT;
     if (role == RELEASE_ROLE_WAITING || role == RELEASE_ROLE_DROPPED)
-        return standing == RELEASE_MACHINE_DROPPED ? RELEASE_ROLE_DROPPED : role;
-    bool is_stuck = standing == RELEASE_MACHINE_TRYING && view->is_late && view->plan->asks &&
+        return standing == RELEASE_STANDING_DROPPED ? RELEASE_ROLE_DROPPED : role;
+    bool is_stuck = standing == RELEASE_STANDING_TRYING && view->is_late && view->plan->asks &&
                     says(view, slot, RELEASE_ANSWER_UNSWITCHED);
-    return standing == RELEASE_MACHINE_DROPPED || is_stuck ? RELEASE_ROLE_WITHDRAWN
-                                                           : RELEASE_ROLE_ADMITTED;
+    return standing == RELEASE_STANDING_DROPPED || is_stuck ? RELEASE_ROLE_WITHDRAWN
+                                                            : RELEASE_ROLE_ADMITTED;
 }
 
 static struct release_plan *write_roles(const struct view *view, struct release_action *action)
 {
     struct release_plan *next = release_action_write(action, view->plan);
-    for (size_t i = 0; i < next->member_count; i++)
-        next->members[i].role = role_of(view, i);
+    for (size_t i = 0; i < next->machine_count; i++)
+        next->machines[i].role = role_of(view, i);
     return next;
 }
 
@@ -81,14 +81,14 @@ static void begin_round(struct release_plan *next)
         release_admission_admit_one(next, NULL);
     else
         release_admission_admit(next);
-    next->has_passed = release_plan_awaits_approval(next) && !next->is_hurried;
+    next->has_passed = release_plan_awaits_approval(next) && !next->skips_to_promotion;
 }
 
 /* ---- the call -------------------------------------------------------------------------------- */
 
 static bool is_ready(const struct release_plan *plan, const struct release_report *report)
 {
-    return release_rules_standing(plan, report->name, report) == RELEASE_MACHINE_READY;
+    return release_rules_standing(plan, report->name, report) == RELEASE_STANDING_READY;
 }
 
 static bool is_met(const struct view *view, struct span pattern)
@@ -114,16 +114,16 @@ static struct span find_unmet_pattern(const struct view *view)
 }
 
 /* An earlier `sync` that has passed a stage is ready again only after a restart. */
-static const char *find_restarted_member(const struct view *view)
+static const char *find_restarted_machine(const struct view *view)
 {
     const struct release_plan *plan = view->plan;
     uint64_t tolerated =
         release_plan_count(plan, RELEASE_ROLE_ADMITTED) * plan->tolerate_percent / 100;
-    for (size_t i = 0; i < plan->member_count; i++)
-        if (plan->members[i].stage < plan->stage &&
-            standing_of(view, i) == RELEASE_MACHINE_PASSED && view->reports[i]->answers == 0 &&
+    for (size_t i = 0; i < plan->machine_count; i++)
+        if (plan->machines[i].stage < plan->stage &&
+            standing_of(view, i) == RELEASE_STANDING_PASSED && view->reports[i]->answers == 0 &&
             tolerated-- == 0)
-            return plan->members[i].name;
+            return plan->machines[i].name;
     return NULL;
 }
 
@@ -131,20 +131,20 @@ static void end_call(const struct view *view, struct release_action *action)
 {
     const struct release_plan *plan = view->plan;
     struct release_plan *next = release_action_write(action, plan);
-    next->member_count = 0;
+    next->machine_count = 0;
     next->is_ordered = true;
     next->asks = false;
-    for (size_t i = 0; i < plan->member_count; i++)
-        if (!release_rules_is_called(plan, plan->members[i].name))
-            *release_plan_add_member(next, SPAN("", 0), 0) = plan->members[i];
+    for (size_t i = 0; i < plan->machine_count; i++)
+        if (!release_rules_is_called(plan, plan->machines[i].name))
+            *release_plan_add_machine(next, SPAN("", 0), 0) = plan->machines[i];
     for (size_t i = 0; i < view->facts->report_count; i++) {
         const struct release_report *report = &view->facts->reports[i];
         next->asks |= report->answers != 0;
         if (is_ready(plan, report))
-            release_plan_add_member(next, SPAN_TEXT(report->name), 0);
+            release_plan_add_machine(next, SPAN_TEXT(report->name), 0);
     }
-    release_plan_sort_members(next);
-    next->state = RELEASE_RUNNING;
+    release_plan_sort_machines(next);
+    next->state = RELEASE_STATE_RUNNING;
     next->stage = plan->stage > 0 ? plan->stage : 1;
     if (plan->stage == 0)
         begin_round(next);
@@ -160,7 +160,7 @@ static void call(struct release_run *run, const struct view *view, struct releas
     const struct release_plan *plan = view->plan;
     const struct release_tally *tally = &view->tally;
     struct span unmet = find_unmet_pattern(view);
-    const char *restarted = find_restarted_member(view);
+    const char *restarted = find_restarted_machine(view);
     uint64_t expected = max_u64(plan->expect, 1), now_ms = view->facts->now_ms;
     uint64_t ready = tally->passed + release_plan_count(plan, RELEASE_ROLE_ADMITTED) +
                      release_plan_count(plan, RELEASE_ROLE_UNAFFECTED);
@@ -195,7 +195,7 @@ static bool abort_if_untested(const struct view *view, struct release_action *ac
     for (size_t i = 0; i < view->facts->report_count; i++) {
         const struct release_report *report = &view->facts->reports[i];
         unknown +=
-            release_rules_standing(view->plan, report->name, report) != RELEASE_MACHINE_UNAFFECTED;
+            release_rules_standing(view->plan, report->name, report) != RELEASE_STANDING_UNAFFECTED;
     }
     if (view->tally.unaffected == 0)
         release_action_abort(action, view->plan, RELEASE_CAUSE_SHRUNK,
@@ -205,15 +205,15 @@ static bool abort_if_untested(const struct view *view, struct release_action *ac
                              "no machine has tried the change: it does not affect %" PRIu64
                              ", and %" PRIu64 " could not say whether it affects them",
                              view->tally.unaffected, unknown);
-    return action->step != RELEASE_WAIT;
+    return action->step != RELEASE_STEP_WAIT;
 }
 
 static void run_survey(const struct view *view, struct release_action *action)
 {
-    bool *is_affected = bytes_zeroed(view->plan->member_count + 1, sizeof *is_affected);
+    bool *is_affected = bytes_zeroed(view->plan->machine_count + 1, sizeof *is_affected);
     uint64_t affected = 0, pending = 0;
-    for (size_t i = 0; i < view->plan->member_count; i++) {
-        if (standing_of(view, i) != RELEASE_MACHINE_WAITING)
+    for (size_t i = 0; i < view->plan->machine_count; i++) {
+        if (standing_of(view, i) != RELEASE_STANDING_WAITING)
             continue;
         is_affected[i] = says(view, i, RELEASE_ANSWER_AFFECTED);
         affected += is_affected[i];
@@ -230,16 +230,16 @@ static void run_survey(const struct view *view, struct release_action *action)
 /* ---- the stages ------------------------------------------------------------------------------ */
 
 /* The share is of the whole stage, or it would matter in which round a broken machine has its turn.
- * No round begins unless a member has passed. */
+ * No round begins unless a machine has passed. */
 static uint64_t count_tolerated(const struct view *view)
 {
     const struct release_plan *plan = view->plan;
     uint64_t size = view->tally.total;
     if (plan->survey == RELEASE_SURVEY_OPEN)
         return 0;
-    for (size_t i = 0; i < plan->member_count && !plan->is_hurried; i++)
-        size += release_plan_is_due(plan, &plan->members[i]) &&
-                standing_of(view, i) == RELEASE_MACHINE_WAITING;
+    for (size_t i = 0; i < plan->machine_count && !plan->skips_to_promotion; i++)
+        size += release_plan_is_due(plan, &plan->machines[i]) &&
+                standing_of(view, i) == RELEASE_STANDING_WAITING;
     return min_u64(size * plan->tolerate_percent / 100, sub_or_zero(view->tally.total, 1));
 }
 
@@ -247,12 +247,12 @@ static bool has_lost_pattern(const struct view *view)
 {
     const struct release_plan *plan = view->plan;
     uint64_t added = 0, lost = 0;
-    for (size_t i = 0; i < plan->member_count; i++) {
+    for (size_t i = 0; i < plan->machine_count; i++) {
         enum release_standing standing = standing_of(view, i);
-        if (plan->members[i].stage != plan->stage)
+        if (plan->machines[i].stage != plan->stage)
             continue;
         added++;
-        lost += standing == RELEASE_MACHINE_DROPPED || standing == RELEASE_MACHINE_LEFT;
+        lost += standing == RELEASE_STANDING_DROPPED || standing == RELEASE_STANDING_LEFT;
     }
     return release_plan_current_stage(plan).kind == RELEASE_STAGE_PATTERN && added > 0 &&
            lost == added;
@@ -264,7 +264,7 @@ static bool abort_if_shrunk(const struct view *view, struct release_action *acti
     const struct release_plan *plan = view->plan;
     const struct release_tally *tally = &view->tally;
     struct span stage = release_plan_current_stage(plan).text;
-    bool needs_queue = !plan->is_hurried && !release_plan_awaits_approval(plan);
+    bool needs_queue = !plan->skips_to_promotion && !release_plan_awaits_approval(plan);
     if (tally->left > 1 && tally->left * 10 > tally->total + tally->left)
         release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
                              "%" PRIu64 " of %" PRIu64
@@ -277,19 +277,19 @@ static bool abort_if_shrunk(const struct view *view, struct release_action *acti
         release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
                              "no machine of stage %u (%.*s) remains", plan->stage, (int)stage.size,
                              (const char *)stage.data);
-    else if (needs_queue && tally->dropped > 2 && tally->dropped * 3 > plan->member_count)
+    else if (needs_queue && tally->dropped > 2 && tally->dropped * 3 > plan->machine_count)
         release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
                              "%" PRIu64 " of the %zu ready machines have dropped out",
-                             tally->dropped, plan->member_count);
-    return action->step != RELEASE_WAIT;
+                             tally->dropped, plan->machine_count);
+    return action->step != RELEASE_STEP_WAIT;
 }
 
 /* The machine may be switching at this moment. Its place is therefore filled only by the next plan,
  * for which its report is read again. */
 static bool withdraw(const struct view *view, struct release_action *action)
 {
-    for (size_t i = 0; i < view->plan->member_count; i++)
-        if (view->plan->members[i].role == RELEASE_ROLE_ADMITTED &&
+    for (size_t i = 0; i < view->plan->machine_count; i++)
+        if (view->plan->machines[i].role == RELEASE_ROLE_ADMITTED &&
             role_of(view, i) == RELEASE_ROLE_WITHDRAWN) {
             release_admission_assign(write_roles(view, action));
             return true;
@@ -300,9 +300,9 @@ static bool withdraw(const struct view *view, struct release_action *action)
 /* Silence that is tolerated must not let rounds overlap. */
 static bool is_round_busy(const struct view *view)
 {
-    for (size_t i = 0; view->plan->at_once > 0 && !view->is_late && i < view->plan->member_count;
+    for (size_t i = 0; view->plan->at_once > 0 && !view->is_late && i < view->plan->machine_count;
          i++)
-        if (standing_of(view, i) == RELEASE_MACHINE_TRYING && view->reports[i] != NULL &&
+        if (standing_of(view, i) == RELEASE_STANDING_TRYING && view->reports[i] != NULL &&
             !view->reports[i]->is_silent)
             return true;
     return false;
@@ -312,8 +312,8 @@ static void pass_stage(const struct view *view, struct release_action *action)
 {
     const struct release_plan *plan = view->plan;
     struct release_stage stages[RELEASE_STAGES_MAX];
-    bool is_held = !plan->is_hurried && release_plan_awaits_approval(plan);
-    if (!is_held && !plan->is_hurried &&
+    bool is_held = !plan->skips_to_promotion && release_plan_awaits_approval(plan);
+    if (!is_held && !plan->skips_to_promotion &&
         plan->stage < release_plan_parse_stages(plan->stages, stages)) {
         struct release_plan *next = write_roles(view, action);
         next->stage++;
@@ -330,7 +330,7 @@ static void pass_round(const struct view *view, struct release_action *action)
     const struct release_plan *plan = view->plan;
     bool is_untried =
         view->tally.total == 0 && release_plan_current_stage(plan).kind != RELEASE_STAGE_APPROVE;
-    if (release_plan_has_next_round(plan) && (!plan->is_hurried || is_untried))
+    if (release_plan_has_next_round(plan) && (!plan->skips_to_promotion || is_untried))
         begin_round(write_roles(view, action));
     else if (is_untried && plan->survey == RELEASE_SURVEY_NONE && view->tally.unaffected > 0)
         write_roles(view, action)->survey = RELEASE_SURVEY_OPEN;
@@ -342,7 +342,7 @@ static void pass_round(const struct view *view, struct release_action *action)
 
 static uint64_t patience_s(const struct release_plan *plan)
 {
-    bool is_baking = plan->state == RELEASE_RUNNING && plan->survey != RELEASE_SURVEY_OPEN;
+    bool is_baking = plan->state == RELEASE_STATE_RUNNING && plan->survey != RELEASE_SURVEY_OPEN;
     return (is_baking ? release_plan_bake_s(plan) : 0) + plan->wait_s;
 }
 
@@ -370,15 +370,15 @@ static void run_stage(const struct view *view, struct release_action *action)
                              tally->silent, tally->total, plan->stage, patience_s(plan));
 }
 
-/* The name of a member may expire before the next plan records its last answer. Writing one now
+/* The name of a machine may expire before the next plan records its last answer. Writing one now
  * would restart the bake. */
 static void remember_answers(struct release_plan *plan, const struct view *view)
 {
-    for (size_t i = 0; i < plan->member_count; i++) {
+    for (size_t i = 0; i < plan->machine_count; i++) {
         enum release_role role = role_of(view, i);
-        if (plan->members[i].role == RELEASE_ROLE_ADMITTED &&
+        if (plan->machines[i].role == RELEASE_ROLE_ADMITTED &&
             (role == RELEASE_ROLE_LEFT || role == RELEASE_ROLE_UNAFFECTED))
-            plan->members[i].role = role;
+            plan->machines[i].role = role;
     }
 }
 
@@ -393,7 +393,7 @@ void release_stages_judge(struct release_run *run, const struct release_facts *f
             .tally = release_rules_tally(plan, facts->reports, facts->report_count),
             .is_late = facts->now_ms >= run->since_ms + patience_s(plan) * 1000};
     remember_answers(&run->plan, &view);
-    if (plan->state == RELEASE_CALLING)
+    if (plan->state == RELEASE_STATE_CALLING)
         call(run, &view, action);
     else
         run_stage(&view, action);

@@ -20,14 +20,14 @@ static enum release_standing standing_at_call(const struct release_plan *plan,
                                               const struct release_report *report)
 {
     if (report == NULL || report->is_silent)
-        return RELEASE_MACHINE_SILENT;
+        return RELEASE_STANDING_SILENT;
     if (plan->list_count > 0 && lacks_flags(report))
-        return RELEASE_MACHINE_LEFT_OUT;
+        return RELEASE_STANDING_LEFT_OUT;
     if (report->state == ROLLOUT_HAS)
-        return RELEASE_MACHINE_READY;
+        return RELEASE_STANDING_READY;
     if (says(report, RELEASE_ANSWER_CHECKING))
-        return RELEASE_MACHINE_CHECKING;
-    return report->state == ROLLOUT_FAILED ? RELEASE_MACHINE_LEFT_OUT : RELEASE_MACHINE_SILENT;
+        return RELEASE_STANDING_CHECKING;
+    return report->state == ROLLOUT_FAILED ? RELEASE_STANDING_LEFT_OUT : RELEASE_STANDING_SILENT;
 }
 
 /* During a survey, a failure is that of the render or the check. */
@@ -35,40 +35,40 @@ static enum release_standing standing_in_queue(const struct release_plan *plan,
                                                const struct release_report *report)
 {
     if (!plan->is_ordered)
-        return RELEASE_MACHINE_WAITING;
+        return RELEASE_STANDING_WAITING;
     if (says(report, RELEASE_ANSWER_UNAFFECTED))
-        return RELEASE_MACHINE_UNAFFECTED;
+        return RELEASE_STANDING_UNAFFECTED;
     if (is_away(report))
-        return RELEASE_MACHINE_DROPPED;
+        return RELEASE_STANDING_DROPPED;
     if (report->state != ROLLOUT_FAILED)
-        return RELEASE_MACHINE_WAITING;
+        return RELEASE_STANDING_WAITING;
     return plan->survey == RELEASE_SURVEY_OPEN && says(report, RELEASE_ANSWER_UNSWITCHED)
-               ? RELEASE_MACHINE_FAILED
-               : RELEASE_MACHINE_DROPPED;
+               ? RELEASE_STANDING_FAILED
+               : RELEASE_STANDING_DROPPED;
 }
 
 /* Without a word to the contrary, an admitted machine may have switched. */
-static enum release_standing standing_of_member(const struct release_plan *plan,
-                                                const struct release_report *report)
+static enum release_standing standing_of_admitted(const struct release_plan *plan,
+                                                  const struct release_report *report)
 {
     if (report == NULL)
-        return RELEASE_MACHINE_TRYING;
+        return RELEASE_STANDING_TRYING;
     if (plan->asks && says(report, RELEASE_ANSWER_UNAFFECTED))
-        return RELEASE_MACHINE_UNAFFECTED;
+        return RELEASE_STANDING_UNAFFECTED;
     if (plan->asks && says(report, RELEASE_ANSWER_LEFT))
-        return RELEASE_MACHINE_LEFT;
+        return RELEASE_STANDING_LEFT;
     if (plan->asks && says(report, RELEASE_ANSWER_UNSWITCHED) && is_away(report))
-        return RELEASE_MACHINE_DROPPED;
+        return RELEASE_STANDING_DROPPED;
     if (report->state == ROLLOUT_FAILED)
-        return RELEASE_MACHINE_FAILED;
-    return report->state == ROLLOUT_HAS ? RELEASE_MACHINE_PASSED : RELEASE_MACHINE_TRYING;
+        return RELEASE_STANDING_FAILED;
+    return report->state == ROLLOUT_HAS ? RELEASE_STANDING_PASSED : RELEASE_STANDING_TRYING;
 }
 
-static bool is_called(const struct release_plan *plan, const struct release_member *member)
+static bool is_called(const struct release_plan *plan, const struct release_machine *machine)
 {
-    return (plan->state == RELEASE_CALLING || plan->stage == 0) &&
-           (member == NULL || member->role == RELEASE_ROLE_WAITING ||
-            member->role == RELEASE_ROLE_DROPPED);
+    return (plan->state == RELEASE_STATE_CALLING || plan->stage == 0) &&
+           (machine == NULL || machine->role == RELEASE_ROLE_WAITING ||
+            machine->role == RELEASE_ROLE_DROPPED);
 }
 
 bool release_rules_is_called(const struct release_plan *plan, const char *name)
@@ -83,30 +83,30 @@ enum release_standing release_rules_standing(const struct release_plan *plan, co
 }
 
 enum release_standing release_rules_standing_of(const struct release_plan *plan,
-                                                const struct release_member *member,
+                                                const struct release_machine *machine,
                                                 const struct release_report *report)
 {
-    if (is_called(plan, member))
+    if (is_called(plan, machine))
         return standing_at_call(plan, report);
-    if (member == NULL)
-        return RELEASE_MACHINE_LEFT_OUT;
-    switch (member->role) {
+    if (machine == NULL)
+        return RELEASE_STANDING_LEFT_OUT;
+    switch (machine->role) {
     case RELEASE_ROLE_WAITING:
         return standing_in_queue(plan, report);
     case RELEASE_ROLE_ADMITTED:
-        return standing_of_member(plan, report);
+        return standing_of_admitted(plan, report);
     case RELEASE_ROLE_UNAFFECTED:
-        return RELEASE_MACHINE_UNAFFECTED;
+        return RELEASE_STANDING_UNAFFECTED;
     case RELEASE_ROLE_LEFT:
-        return RELEASE_MACHINE_LEFT;
+        return RELEASE_STANDING_LEFT;
     case RELEASE_ROLE_WITHDRAWN: /* it may have switched just before that plan was written */
         if (says(report, RELEASE_ANSWER_SWITCHING))
-            return standing_of_member(plan, report);
+            return standing_of_admitted(plan, report);
         break;
     case RELEASE_ROLE_DROPPED:
         break;
     }
-    return RELEASE_MACHINE_DROPPED;
+    return RELEASE_STANDING_DROPPED;
 }
 
 enum release_return release_rules_return(const struct release_plan *plan, const char *name,
@@ -117,7 +117,7 @@ enum release_return release_rules_return(const struct release_plan *plan, const 
                                                       : RELEASE_RETURN_HEALTHY;
     if (says(report, RELEASE_ANSWER_SWITCHING))
         return is_away(report) ? RELEASE_RETURN_UNKNOWN : RELEASE_RETURN_PENDING;
-    return release_plan_is_member(plan, name) && !says(report, RELEASE_ANSWER_UNSWITCHED)
+    return release_plan_is_admitted(plan, name) && !says(report, RELEASE_ANSWER_UNSWITCHED)
                ? RELEASE_RETURN_UNKNOWN
                : RELEASE_RETURN_NEEDLESS;
 }
@@ -139,11 +139,11 @@ const struct release_report **release_rules_match(const struct release_plan *pla
                                                   const struct release_report *reports,
                                                   size_t count)
 {
-    const struct release_report **matched = bytes_zeroed(plan->member_count + 1, sizeof(void *));
+    const struct release_report **matched = bytes_zeroed(plan->machine_count + 1, sizeof(void *));
     for (size_t i = 0; i < count; i++) {
-        const struct release_member *member = release_plan_find(plan, reports[i].name);
-        if (member != NULL)
-            matched[member - plan->members] = &reports[i];
+        const struct release_machine *machine = release_plan_find(plan, reports[i].name);
+        if (machine != NULL)
+            matched[machine - plan->machines] = &reports[i];
     }
     return matched;
 }
@@ -151,16 +151,16 @@ const struct release_report **release_rules_match(const struct release_plan *pla
 static void add(struct release_tally *tally, enum release_standing standing,
                 const struct release_report *report)
 {
-    bool has_failed = standing == RELEASE_MACHINE_FAILED || standing == RELEASE_MACHINE_LEFT_OUT;
+    bool has_failed = standing == RELEASE_STANDING_FAILED || standing == RELEASE_STANDING_LEFT_OUT;
     if (has_failed && tally->failed++ == 0)
         tally->first_failed = report;
-    tally->total += standing <= RELEASE_MACHINE_FAILED;
-    tally->passed += standing == RELEASE_MACHINE_READY || standing == RELEASE_MACHINE_PASSED;
-    tally->checking += standing == RELEASE_MACHINE_CHECKING;
-    tally->waiting += standing == RELEASE_MACHINE_WAITING;
-    tally->unaffected += standing == RELEASE_MACHINE_UNAFFECTED;
-    tally->dropped += standing == RELEASE_MACHINE_DROPPED;
-    tally->left += standing == RELEASE_MACHINE_LEFT;
+    tally->total += standing <= RELEASE_STANDING_FAILED;
+    tally->passed += standing == RELEASE_STANDING_READY || standing == RELEASE_STANDING_PASSED;
+    tally->checking += standing == RELEASE_STANDING_CHECKING;
+    tally->waiting += standing == RELEASE_STANDING_WAITING;
+    tally->unaffected += standing == RELEASE_STANDING_UNAFFECTED;
+    tally->dropped += standing == RELEASE_STANDING_DROPPED;
+    tally->left += standing == RELEASE_STANDING_LEFT;
     tally->silent = tally->total - tally->passed - tally->failed;
 }
 
@@ -168,15 +168,15 @@ struct release_tally release_rules_tally(const struct release_plan *plan,
                                          const struct release_report *reports, size_t count)
 {
     struct release_tally tally = {0};
-    if (plan->state == RELEASE_CALLING || plan->stage == 0) {
+    if (plan->state == RELEASE_STATE_CALLING || plan->stage == 0) {
         for (size_t i = 0; i < count; i++)
             if (release_rules_is_called(plan, reports[i].name))
                 add(&tally, standing_at_call(plan, &reports[i]), &reports[i]);
         return tally;
     }
     const struct release_report **matched = release_rules_match(plan, reports, count);
-    for (size_t i = 0; i < plan->member_count; i++)
-        add(&tally, release_rules_standing_of(plan, &plan->members[i], matched[i]), matched[i]);
+    for (size_t i = 0; i < plan->machine_count; i++)
+        add(&tally, release_rules_standing_of(plan, &plan->machines[i], matched[i]), matched[i]);
     bytes_free((void *)matched);
     return tally;
 }

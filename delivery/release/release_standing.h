@@ -23,19 +23,19 @@ struct release_report {
 /* What a plan and a report together say about a machine. */
 enum release_standing {
     /* During a call. */
-    RELEASE_MACHINE_READY,
-    RELEASE_MACHINE_CHECKING,
-    RELEASE_MACHINE_SILENT,
-    RELEASE_MACHINE_LEFT_OUT, /* also later, if it was not ready */
-    /* Members. */
-    RELEASE_MACHINE_TRYING, /* it has not answered this plan */
-    RELEASE_MACHINE_PASSED,
-    RELEASE_MACHINE_FAILED,
-    RELEASE_MACHINE_LEFT,
+    RELEASE_STANDING_READY,
+    RELEASE_STANDING_CHECKING,
+    RELEASE_STANDING_SILENT,
+    RELEASE_STANDING_LEFT_OUT, /* also later, if it was not ready */
+    /* Admitted machines. */
+    RELEASE_STANDING_TRYING, /* it has not answered this plan */
+    RELEASE_STANDING_PASSED,
+    RELEASE_STANDING_FAILED,
+    RELEASE_STANDING_LEFT,
     /* The other machines that were ready. */
-    RELEASE_MACHINE_WAITING,
-    RELEASE_MACHINE_UNAFFECTED,
-    RELEASE_MACHINE_DROPPED, /* it went away before it switched */
+    RELEASE_STANDING_WAITING,
+    RELEASE_STANDING_UNAFFECTED,
+    RELEASE_STANDING_DROPPED, /* it went away before it switched */
 };
 
 /* Where a machine is after an abort. */
@@ -47,7 +47,7 @@ enum release_return {
     RELEASE_RETURN_UNKNOWN,   /* it has stopped, is silent, or cannot give this answer */
 };
 
-/* The answers of the members of a running plan, or of all machines during the call. */
+/* The answers of the admitted machines of a running plan, or of all machines during the call. */
 struct release_tally {
     uint64_t total, passed, failed, silent;
     const struct release_report *first_failed;   /* or NULL */
@@ -61,9 +61,9 @@ struct release_tally release_rules_tally(const struct release_plan *plan,
 /* `report` is NULL if the consumer of the machine does not exist. */
 enum release_standing release_rules_standing(const struct release_plan *plan, const char *name,
                                              const struct release_report *report);
-/* The same without a search. `member` is NULL for a machine that the plan does not list. */
+/* The same without a search. `machine` is NULL for a machine that the plan does not list. */
 enum release_standing release_rules_standing_of(const struct release_plan *plan,
-                                                const struct release_member *member,
+                                                const struct release_machine *machine,
                                                 const struct release_report *report);
 enum release_return release_rules_return(const struct release_plan *plan, const char *name,
                                          const struct release_report *report);

@@ -2,7 +2,25 @@
 
 #include "common/text.h"
 
+#include <assert.h>
 #include <string.h>
+
+#define TO(phase) (1U << PHASE_##phase)
+
+/* A new release or a new call leads back to PHASE_IDLE, unless there is a candidate. A process that
+ * finds the trial of an earlier one begins in PHASE_TRYING. */
+static const unsigned transitions[] = {
+    [PHASE_IDLE] = TO(IDLE) | TO(HEALTHY) | TO(DONE),
+    [PHASE_HEALTHY] = TO(IDLE) | TO(READY) | TO(DONE),
+    [PHASE_READY] = TO(IDLE) | TO(RENDERED) | TO(BUILT) | TO(DONE),
+    [PHASE_RENDERED] = TO(READY) | TO(DONE),
+    [PHASE_BUILT] = TO(ANNOUNCED) | TO(CONFIRMED) | TO(DONE),
+    [PHASE_ANNOUNCED] = TO(CONFIRMED) | TO(DONE),
+    [PHASE_CONFIRMED] = TO(TRYING) | TO(DONE),
+    [PHASE_TRYING] = TO(FOLLOWED) | TO(DONE),
+    [PHASE_FOLLOWED] = TO(DONE),
+    [PHASE_DONE] = TO(IDLE),
+};
 
 /* ---- questions ------------------------------------------------------------------------------- */
 
@@ -35,7 +53,7 @@ static bool has_base(const struct trial_rules *rules, const struct trial_facts *
 
 static bool has_candidate(const struct trial_rules *rules)
 {
-    return rules->phase >= TRIAL_RENDERED && rules->phase <= TRIAL_FOLLOWED;
+    return rules->phase >= PHASE_RENDERED && rules->phase <= PHASE_FOLLOWED;
 }
 
 /* A watch may skip the promotion if the next release follows immediately. The base of that release
@@ -47,7 +65,8 @@ static bool is_overtaken(const struct trial_rules *rules)
            !are_equal(plan->fingerprint, rules->joined.fingerprint);
 }
 
-/* Any report would replace the evidence of whether an earlier process has switched. */
+/* After a restart, read our stored report before sending one. It tells the publisher whether this
+ * machine had switched, and a new report would overwrite it. */
 static bool must_recall(const struct trial_rules *rules)
 {
     return !rules->has_recalled && rules->plan.asks && is_open(&rules->plan);
@@ -70,40 +89,46 @@ static uint64_t health_due_ms(const struct trial_rules *rules)
 
 /* ---- transitions ----------------------------------------------------------------------------- */
 
+static void enter(struct trial_rules *rules, enum trial_phase phase)
+{
+    assert((transitions[rules->phase] & (1U << phase)) != 0);
+    rules->phase = phase;
+}
+
 static void join_new_release(struct trial_rules *rules)
 {
     if (has_candidate(rules) || !is_open(&rules->plan) || is_joined(rules, &rules->plan))
         return;
     rules->joined = rules->plan;
     rules->part = (struct trial_part){.is_asked = rules->plan.asks};
-    rules->phase = TRIAL_IDLE;
-    rules->failure = TRIAL_SILENT;
+    enter(rules, PHASE_IDLE);
+    rules->failure = FAILURE_NONE;
     rules->retry_ms = 0;
 }
 
 /* Hours may lie between two calls, so a machine that still waits answers as after a restart. */
 static void forget_call(struct trial_rules *rules)
 {
-    if (rules->phase > TRIAL_READY && rules->failure != TRIAL_NOT_READY)
+    if (rules->phase > PHASE_READY && rules->failure != FAILURE_NOT_READY)
         return;
     if (rules->part.was_ready)
         rules->part.inherited = RELEASE_ANSWER_UNSWITCHED;
     rules->part.was_ready = false;
-    rules->phase = TRIAL_IDLE;
-    rules->failure = TRIAL_SILENT;
+    enter(rules, PHASE_IDLE);
+    rules->failure = FAILURE_NONE;
     rules->retry_ms = 0;
 }
 
 /* The first reason stays. */
-static void fail(struct trial_rules *rules, enum trial_answer reason)
+static void fail(struct trial_rules *rules, enum trial_failure reason)
 {
-    if (rules->failure == TRIAL_SILENT)
+    if (rules->failure == FAILURE_NONE)
         rules->failure = reason;
 }
 
 static void leave_release(struct trial_rules *rules)
 {
-    rules->phase = TRIAL_DONE;
+    enter(rules, PHASE_DONE);
     join_new_release(rules);
 }
 
@@ -113,22 +138,22 @@ static enum trial_step step_at(struct trial_rules *rules, const struct trial_fac
     if (facts->now_ms >= due_ms)
         return step;
     rules->due_ms = min_u64(rules->due_ms, due_ms);
-    return TRIAL_WAIT;
+    return STEP_WAIT;
 }
 
 /* ---- the next step --------------------------------------------------------------------------- */
 
 static enum trial_step next_at_call(struct trial_rules *rules, const struct trial_facts *facts)
 {
-    rules->part.is_obstructed = rules->plan.asks && facts->obstacle != NULL;
+    rules->part.has_update_error = rules->plan.asks && facts->update_error != NULL;
     if (rules->plan.state != TRIAL_PLAN_CALLING || !has_base(rules, facts) || !facts->is_live)
-        return TRIAL_WAIT;
-    if (rules->plan.includes_unhealthy && rules->phase == TRIAL_IDLE) {
-        rules->phase = TRIAL_HEALTHY;
-        rules->failure = TRIAL_SILENT;
+        return STEP_WAIT;
+    if (rules->plan.includes_unhealthy && rules->phase == PHASE_IDLE) {
+        enter(rules, PHASE_HEALTHY);
+        rules->failure = FAILURE_NONE;
     }
     return step_at(rules, facts, rules->retry_ms,
-                   rules->phase == TRIAL_IDLE ? TRIAL_HEALTH : TRIAL_CONFIRM);
+                   rules->phase == PHASE_IDLE ? STEP_RUN_HEALTH : STEP_CONFIRM);
 }
 
 static bool is_excused(const struct trial_rules *rules)
@@ -138,46 +163,46 @@ static bool is_excused(const struct trial_rules *rules)
 
 static enum trial_step next_when_ready(struct trial_rules *rules, const struct trial_facts *facts)
 {
-    bool must_try = rules->plan.is_member && !is_excused(rules);
+    bool must_try = rules->plan.is_admitted && !is_excused(rules);
     bool must_render = rules->plan.is_surveyed && rules->part.effect == 0;
     if (rules->plan.state != TRIAL_PLAN_RUNNING || !(must_try || must_render))
-        return TRIAL_WAIT;
+        return STEP_WAIT;
     if (!has_base(rules, facts)) {
-        fail(rules, TRIAL_PREFIX_CHANGED);
+        fail(rules, FAILURE_PREFIX_CHANGED);
         leave_release(rules);
-        return TRIAL_WAIT;
+        return STEP_WAIT;
     }
-    return facts->is_live ? step_at(rules, facts, facts->rest_end_ms, TRIAL_BUILD) : TRIAL_WAIT;
+    return facts->is_live ? step_at(rules, facts, facts->rest_end_ms, STEP_BUILD) : STEP_WAIT;
 }
 
 static enum trial_step next_when_built(struct trial_rules *rules, const struct trial_facts *facts)
 {
     if (facts->is_stopping)
-        fail(rules, TRIAL_STOPPED);
+        fail(rules, FAILURE_STOPPED);
     if (!is_joined_and_open(rules, &rules->plan))
-        fail(rules, TRIAL_RELEASE_ENDED);
+        fail(rules, FAILURE_RELEASE_ENDED);
     if (!has_base(rules, facts))
-        fail(rules, TRIAL_PREFIX_CHANGED);
-    if (rules->failure != TRIAL_SILENT || rules->phase == TRIAL_RENDERED)
-        return TRIAL_DISCARD;
-    if (rules->phase == TRIAL_BUILT && rules->part.is_asked)
-        return TRIAL_ANNOUNCE;
-    return rules->phase != TRIAL_CONFIRMED ? TRIAL_CONFIRM : TRIAL_SWITCH;
+        fail(rules, FAILURE_PREFIX_CHANGED);
+    if (rules->failure != FAILURE_NONE || rules->phase == PHASE_RENDERED)
+        return STEP_DISCARD;
+    if (rules->phase == PHASE_BUILT && rules->part.is_asked)
+        return STEP_ANNOUNCE;
+    return rules->phase != PHASE_CONFIRMED ? STEP_CONFIRM : STEP_SWITCH;
 }
 
 /* The change may be what stops the machine, so the publisher limits how many may leave. */
 static void note_stop(struct trial_rules *rules, const struct trial_facts *facts)
 {
-    if (rules->failure == TRIAL_SILENT)
+    if (rules->failure == FAILURE_NONE)
         rules->part.has_left = facts->signs_off;
-    fail(rules, TRIAL_STOPPED);
+    fail(rules, FAILURE_STOPPED);
 }
 
 /* A machine that merely removed its name could not be told from one that has switched and died. */
 static void stop_outside_trial(struct trial_rules *rules)
 {
-    if (rules->plan.asks && is_open(&rules->plan) && rules->phase <= TRIAL_READY) {
-        fail(rules, TRIAL_STOPPED);
+    if (rules->plan.asks && is_open(&rules->plan) && rules->phase <= PHASE_READY) {
+        fail(rules, FAILURE_STOPPED);
         leave_release(rules);
     }
 }
@@ -188,7 +213,7 @@ static void note_return(struct trial_rules *rules, const struct trial_facts *fac
         rules->part.has_switched || (rules->part.inherited & RELEASE_ANSWER_SWITCHING) != 0;
     if (!has_switched || facts->is_stopping)
         return;
-    if (facts->obstacle != NULL || (!facts->is_reverting && facts->ailment != NULL))
+    if (facts->update_error != NULL || (!facts->is_reverting && facts->health_error != NULL))
         rules->part.back = RELEASE_ANSWER_BACK | RELEASE_ANSWER_UNHEALTHY;
     else
         rules->part.back = facts->is_reverting ? 0 : RELEASE_ANSWER_BACK;
@@ -199,36 +224,36 @@ static enum trial_step next_in_trial(struct trial_rules *rules, const struct tri
 {
     bool is_restored = facts->history != rules->joined.history;
     if (rules->promoted_id != 0)
-        return step_at(rules, facts, rules->retry_ms, TRIAL_KEEP);
+        return step_at(rules, facts, rules->retry_ms, STEP_KEEP);
     if (!is_restored && !has_base(rules, facts) && !rules->has_followed && !facts->is_stopping)
-        return TRIAL_FOLLOW;
+        return STEP_FOLLOW;
     if (facts->is_stopping)
         note_stop(rules, facts);
     if (is_restored || (!is_joined_and_open(rules, &rules->plan) && !is_overtaken(rules)))
-        fail(rules, TRIAL_RELEASE_ENDED);
+        fail(rules, FAILURE_RELEASE_ENDED);
     if (facts->now_ms >= rules->contact_ms + TRIAL_SILENCE_MS)
-        fail(rules, TRIAL_CUT_OFF);
-    if (rules->failure != TRIAL_SILENT)
-        return step_at(rules, facts, rules->retry_ms, TRIAL_REVERT);
+        fail(rules, FAILURE_CUT_OFF);
+    if (rules->failure != FAILURE_NONE)
+        return step_at(rules, facts, rules->retry_ms, STEP_REVERT);
     if (rules->must_connect)
-        return TRIAL_CONNECT;
+        return STEP_CONNECT;
     rules->due_ms = rules->contact_ms + TRIAL_SILENCE_MS;
-    return step_at(rules, facts, health_due_ms(rules), TRIAL_HEALTH);
+    return step_at(rules, facts, health_due_ms(rules), STEP_RUN_HEALTH);
 }
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
 static void finish_health(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
-    if (rules->phase == TRIAL_IDLE) {
-        rules->phase = outcome->is_ok ? TRIAL_HEALTHY : TRIAL_IDLE;
-        rules->failure = outcome->is_ok ? TRIAL_SILENT : TRIAL_STEP_FAILED;
+    if (rules->phase == PHASE_IDLE) {
+        enter(rules, outcome->is_ok ? PHASE_HEALTHY : PHASE_IDLE);
+        rules->failure = outcome->is_ok ? FAILURE_NONE : FAILURE_OF_STEP;
         rules->retry_ms = outcome->is_ok ? 0 : outcome->end_ms + rules->interval_ms;
         return;
     }
     rules->health_ms = outcome->end_ms;
     if (!outcome->is_ok) {
-        fail(rules, TRIAL_STEP_FAILED);
+        fail(rules, FAILURE_OF_STEP);
     } else if (outcome->begin_ms >= bake_end_ms(rules) && !rules->has_passed) {
         rules->is_baked = true;
         rules->must_connect = rules->plan.needs_connection;
@@ -241,7 +266,7 @@ static void finish_connect(struct trial_rules *rules, const struct trial_outcome
     rules->must_connect = false;
     rules->has_passed = outcome->is_ok && rules->is_baked;
     if (!outcome->is_ok)
-        fail(rules, TRIAL_STEP_FAILED);
+        fail(rules, FAILURE_OF_STEP);
 }
 
 static void finish_recall(struct trial_rules *rules, const struct trial_outcome *outcome)
@@ -262,15 +287,15 @@ static void finish_locate(struct trial_rules *rules, const struct trial_outcome 
 
 static void finish_announce(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
-    rules->phase = TRIAL_ANNOUNCED;
+    enter(rules, PHASE_ANNOUNCED);
     if (!outcome->is_ok)
-        fail(rules, TRIAL_CUT_OFF);
+        fail(rules, FAILURE_CUT_OFF);
 }
 
 static void finish_discard(struct trial_rules *rules)
 {
-    if (rules->failure == TRIAL_SILENT)
-        rules->phase = TRIAL_READY;
+    if (rules->failure == FAILURE_NONE)
+        enter(rules, PHASE_READY);
     else
         leave_release(rules);
 }
@@ -283,24 +308,24 @@ static void finish_first_confirm(struct trial_rules *rules, const struct trial_o
         rules->retry_ms = outcome->end_ms + TRIAL_RETRY_MS;
     } else if (outcome->plan.state == TRIAL_PLAN_CALLING && is_joined(rules, &outcome->plan) &&
                !outcome->plan.was_admitted) {
-        rules->phase = TRIAL_READY;
+        enter(rules, PHASE_READY);
         rules->part.was_ready = true;
         rules->part.inherited = 0;
     } else {
-        fail(rules, TRIAL_NOT_READY);
+        fail(rules, FAILURE_NOT_READY);
         leave_release(rules);
     }
 }
 
 static void finish_second_confirm(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
-    rules->phase = TRIAL_CONFIRMED;
+    enter(rules, PHASE_CONFIRMED);
     if (!outcome->is_ok)
-        fail(rules, TRIAL_STEP_FAILED);
+        fail(rules, FAILURE_OF_STEP);
     else if (!is_joined_and_open(rules, &outcome->plan))
-        fail(rules, TRIAL_RELEASE_ENDED);
-    else if (!outcome->plan.is_member)
-        fail(rules, TRIAL_WITHDRAWN);
+        fail(rules, FAILURE_RELEASE_ENDED);
+    else if (!outcome->plan.is_admitted)
+        fail(rules, FAILURE_WITHDRAWN);
 }
 
 static void finish_build(struct trial_rules *rules, const struct trial_outcome *outcome)
@@ -309,29 +334,29 @@ static void finish_build(struct trial_rules *rules, const struct trial_outcome *
         rules->part.effect =
             outcome->is_unchanged ? RELEASE_ANSWER_UNAFFECTED : RELEASE_ANSWER_AFFECTED;
     else
-        fail(rules, outcome->is_interrupted ? TRIAL_STOPPED : TRIAL_STEP_FAILED);
-    rules->phase = rules->plan.is_member && !is_excused(rules) ? TRIAL_BUILT : TRIAL_RENDERED;
+        fail(rules, outcome->is_interrupted ? FAILURE_STOPPED : FAILURE_OF_STEP);
+    enter(rules, rules->plan.is_admitted && !is_excused(rules) ? PHASE_BUILT : PHASE_RENDERED);
 }
 
 /* Only a stop signal interrupts the reload, and the next step then reverts. */
 static void finish_switch(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
-    rules->phase = TRIAL_TRYING;
+    enter(rules, PHASE_TRYING);
     rules->reloaded_ms = rules->health_ms = rules->contact_ms = outcome->end_ms;
     rules->has_passed = rules->is_baked = rules->has_followed = false;
     rules->part.has_switched = true;
     rules->must_connect = rules->plan.needs_connection;
     rules->promoted_id = rules->retry_ms = 0;
     if (!outcome->is_ok && !outcome->is_interrupted)
-        fail(rules, TRIAL_STEP_FAILED);
+        fail(rules, FAILURE_OF_STEP);
 }
 
 static void finish_follow(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     rules->has_followed = true;
-    fail(rules, TRIAL_PREFIX_CHANGED);
+    fail(rules, FAILURE_PREFIX_CHANGED);
     if (outcome->is_ok)
-        rules->phase = TRIAL_FOLLOWED;
+        enter(rules, PHASE_FOLLOWED);
 }
 
 static void finish_trial(struct trial_rules *rules, const struct trial_outcome *outcome)
@@ -347,12 +372,12 @@ static void finish_trial(struct trial_rules *rules, const struct trial_outcome *
 struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_t change,
                                         const char *name, const struct release_place *place)
 {
-    static const enum trial_plan_state states[] = {[RELEASE_CALLING] = TRIAL_PLAN_CALLING,
-                                                   [RELEASE_RUNNING] = TRIAL_PLAN_RUNNING,
-                                                   [RELEASE_PROMOTED] = TRIAL_PLAN_PROMOTED,
-                                                   [RELEASE_ABORTED] = TRIAL_PLAN_ABORTED};
-    struct release_member placed;
-    const struct release_member *own =
+    static const enum trial_plan_state states[] = {[RELEASE_STATE_CALLING] = TRIAL_PLAN_CALLING,
+                                                   [RELEASE_STATE_RUNNING] = TRIAL_PLAN_RUNNING,
+                                                   [RELEASE_STATE_PROMOTED] = TRIAL_PLAN_PROMOTED,
+                                                   [RELEASE_STATE_ABORTED] = TRIAL_PLAN_ABORTED};
+    struct release_machine placed;
+    const struct release_machine *own =
         release_roster_find(plan, place, &placed) ? &placed : release_plan_find(plan, name);
     struct trial_plan summary = {
         .state = states[plan->state],
@@ -360,7 +385,7 @@ struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_
         .history = plan->history,
         .fingerprint = {plan->fingerprint.keys, plan->fingerprint.highest_id},
         .bake_ms = 1000 * min_u64(release_plan_bake_s(plan), UINT32_MAX),
-        .is_member = own != NULL && own->role == RELEASE_ROLE_ADMITTED,
+        .is_admitted = own != NULL && own->role == RELEASE_ROLE_ADMITTED,
         .asks = plan->asks,
         .needs_list = release_roster_needs_list(plan, place),
         .needs_connection = plan->is_ordered,
@@ -378,8 +403,8 @@ void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_
 {
     *rules = (struct trial_rules){.interval_ms = interval_ms, .due_ms = UINT64_MAX};
     if (has_good) {
-        rules->phase = TRIAL_TRYING;
-        rules->failure = TRIAL_STOPPED;
+        rules->phase = PHASE_TRYING;
+        rules->failure = FAILURE_STOPPED;
         rules->has_followed = true;
     }
 }
@@ -403,7 +428,7 @@ void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, u
     rules->part.is_asked |= seen.asks && is_joined(rules, &seen);
     if (!is_stale && is_joined_and_open(rules, &seen))
         rules->contact_ms = now_ms;
-    if (rules->phase == TRIAL_TRYING && seen.state == TRIAL_PLAN_PROMOTED &&
+    if (rules->phase == PHASE_TRYING && seen.state == TRIAL_PLAN_PROMOTED &&
         is_joined(rules, &seen)) {
         rules->promoted_id = seen.change;
         rules->promoted_history = history;
@@ -414,94 +439,101 @@ void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, u
 enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_facts *facts)
 {
     rules->due_ms = UINT64_MAX;
-    if (rules->phase == TRIAL_FOLLOWED)
-        return step_at(rules, facts, rules->retry_ms, TRIAL_KEEP);
-    if (rules->phase == TRIAL_TRYING)
+    if (rules->phase == PHASE_FOLLOWED)
+        return step_at(rules, facts, rules->retry_ms, STEP_KEEP);
+    if (rules->phase == PHASE_TRYING)
         return next_in_trial(rules, facts);
     if (has_candidate(rules))
         return next_when_built(rules, facts);
     if (must_recall(rules))
-        return facts->is_stopping ? TRIAL_WAIT
-                                  : step_at(rules, facts, rules->retry_ms, TRIAL_RECALL);
+        return facts->is_stopping ? STEP_WAIT : step_at(rules, facts, rules->retry_ms, STEP_RECALL);
     note_return(rules, facts);
     rules->is_stopping = facts->is_stopping;
     if (facts->is_stopping)
         stop_outside_trial(rules);
-    if (facts->is_stopping || rules->phase == TRIAL_DONE || !is_open(&rules->plan))
-        return TRIAL_WAIT;
+    if (facts->is_stopping || rules->phase == PHASE_DONE || !is_open(&rules->plan))
+        return STEP_WAIT;
     if (rules->plan.needs_list && rules->plan.state == TRIAL_PLAN_RUNNING)
-        return step_at(rules, facts, rules->retry_ms, TRIAL_LOCATE);
-    return rules->phase == TRIAL_READY ? next_when_ready(rules, facts) : next_at_call(rules, facts);
+        return step_at(rules, facts, rules->retry_ms, STEP_LOCATE);
+    return rules->phase == PHASE_READY ? next_when_ready(rules, facts) : next_at_call(rules, facts);
 }
 
 void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     switch (outcome->step) {
-    case TRIAL_WAIT:
+    case STEP_WAIT:
         break;
-    case TRIAL_HEALTH:
-    case TRIAL_CONNECT:
+    case STEP_RUN_HEALTH:
+    case STEP_CONNECT:
         if (!outcome->is_interrupted)
-            (outcome->step == TRIAL_HEALTH ? finish_health : finish_connect)(rules, outcome);
+            (outcome->step == STEP_RUN_HEALTH ? finish_health : finish_connect)(rules, outcome);
         break;
-    case TRIAL_RECALL:
+    case STEP_RECALL:
         finish_recall(rules, outcome);
         break;
-    case TRIAL_LOCATE:
+    case STEP_LOCATE:
         finish_locate(rules, outcome);
         break;
-    case TRIAL_ANNOUNCE:
+    case STEP_ANNOUNCE:
         finish_announce(rules, outcome);
         break;
-    case TRIAL_CONFIRM:
-        (rules->phase == TRIAL_HEALTHY ? finish_first_confirm : finish_second_confirm)(rules,
+    case STEP_CONFIRM:
+        (rules->phase == PHASE_HEALTHY ? finish_first_confirm : finish_second_confirm)(rules,
                                                                                        outcome);
         break;
-    case TRIAL_BUILD:
+    case STEP_BUILD:
         finish_build(rules, outcome);
         break;
-    case TRIAL_DISCARD:
+    case STEP_DISCARD:
         finish_discard(rules);
         break;
-    case TRIAL_SWITCH:
+    case STEP_SWITCH:
         finish_switch(rules, outcome);
         break;
-    case TRIAL_FOLLOW:
+    case STEP_FOLLOW:
         finish_follow(rules, outcome);
         break;
-    case TRIAL_KEEP:
-    case TRIAL_REVERT:
+    case STEP_KEEP:
+    case STEP_REVERT:
         finish_trial(rules, outcome);
         break;
     }
 }
 
-/* An ignored plan is not acknowledged, because its publisher would take that for a pass. */
 enum trial_answer trial_rules_answer(const struct trial_rules *rules)
 {
     const struct trial_plan *plan = &rules->plan;
+    if (trial_rules_failure(rules) != FAILURE_NONE)
+        return ANSWER_FAIL;
     if (!rules->has_event || must_recall(rules))
-        return TRIAL_SILENT;
+        return ANSWER_NONE;
+    bool is_done = plan->state == TRIAL_PLAN_CALLING
+                       ? rules->phase == PHASE_READY
+                       : rules->phase == PHASE_TRYING && rules->has_passed;
+    return !is_open(plan) || (is_joined(rules, plan) && is_done) ? ANSWER_ACKNOWLEDGE : ANSWER_NONE;
+}
+
+/* An ignored plan is not acknowledged, because its publisher would take that for a pass. */
+enum trial_failure trial_rules_failure(const struct trial_rules *rules)
+{
+    const struct trial_plan *plan = &rules->plan;
     if (!is_open(plan))
-        return rules->is_ignored ? TRIAL_IGNORED : TRIAL_ACKNOWLEDGE;
-    if (!is_joined(rules, plan))
-        return TRIAL_SILENT;
-    if (rules->failure != TRIAL_SILENT)
+        return rules->is_ignored ? FAILURE_PLAN_IGNORED : FAILURE_NONE;
+    if (must_recall(rules) || !is_joined(rules, plan))
+        return FAILURE_NONE;
+    if (rules->failure != FAILURE_NONE)
         return rules->failure;
-    if (plan->state == TRIAL_PLAN_CALLING && rules->part.is_obstructed)
-        return TRIAL_OBSTRUCTED;
     if (plan->state == TRIAL_PLAN_CALLING)
-        return rules->phase == TRIAL_READY ? TRIAL_ACKNOWLEDGE : TRIAL_SILENT;
-    if ((plan->is_member || plan->is_listed) && rules->phase < TRIAL_READY)
-        return TRIAL_NOT_READY;
-    return rules->phase == TRIAL_TRYING && rules->has_passed ? TRIAL_ACKNOWLEDGE : TRIAL_SILENT;
+        return rules->part.has_update_error ? FAILURE_OF_UPDATE : FAILURE_NONE;
+    return (plan->is_admitted || plan->is_listed) && rules->phase < PHASE_READY ? FAILURE_NOT_READY
+                                                                                : FAILURE_NONE;
 }
 
 /* The flags of a process that has not been ready. */
 static uint64_t flags_of_newcomer(const struct trial_rules *rules)
 {
     const struct trial_part *part = &rules->part;
-    if (rules->plan.state == TRIAL_PLAN_CALLING && trial_rules_answer(rules) == TRIAL_SILENT)
+    if (rules->plan.state == TRIAL_PLAN_CALLING && trial_rules_answer(rules) == ANSWER_NONE)
         return part->inherited | RELEASE_ANSWER_CHECKING;
     return part->inherited != 0 ? part->inherited | part->back | RELEASE_ANSWER_GONE : 0;
 }
@@ -516,16 +548,16 @@ uint64_t trial_rules_flags(const struct trial_rules *rules)
     if (part->has_switched)
         return RELEASE_ANSWER_SWITCHING | part->back | (part->has_left ? RELEASE_ANSWER_LEFT : 0) |
                (rules->is_stopping ? RELEASE_ANSWER_GONE : 0);
-    if (rules->failure == TRIAL_SILENT && rules->phase >= TRIAL_BUILT)
+    if (rules->failure == FAILURE_NONE && rules->phase >= PHASE_BUILT)
         return RELEASE_ANSWER_SWITCHING;
-    bool is_gone = rules->failure == TRIAL_STOPPED || rules->failure == TRIAL_CUT_OFF ||
-                   rules->failure == TRIAL_WITHDRAWN;
+    bool is_gone = rules->failure == FAILURE_STOPPED || rules->failure == FAILURE_CUT_OFF ||
+                   rules->failure == FAILURE_WITHDRAWN;
     return RELEASE_ANSWER_UNSWITCHED | part->effect | (is_gone ? RELEASE_ANSWER_GONE : 0);
 }
 
 bool trial_rules_interrupts(const struct trial_rules *rules, const struct trial_plan *plan)
 {
-    return rules->phase == TRIAL_TRYING &&
+    return rules->phase == PHASE_TRYING &&
            (plan->state != TRIAL_PLAN_PROMOTED || !is_joined(rules, plan)) &&
            !is_joined_and_open(rules, plan) && is_joined_and_open(rules, &rules->plan);
 }

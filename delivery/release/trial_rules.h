@@ -32,10 +32,10 @@ struct trial_plan {
     uint64_t history; /* that the plan names */
     struct trial_fingerprint fingerprint;
     uint64_t bake_ms;
-    bool is_member; /* it is admitted */
+    bool is_admitted; /* it is admitted */
     /* All of these are false in the plan of an earlier publisher. */
     bool asks;             /* for release_answer.h */
-    bool needs_connection; /* a pass needs TRIAL_CONNECT */
+    bool needs_connection; /* a pass needs STEP_CONNECT */
     bool includes_unhealthy;
     bool is_listed;    /* it was ready at a call */
     bool was_admitted; /* now or earlier */
@@ -51,69 +51,71 @@ struct trial_facts {
     bool is_live;         /* the directory was brought to that state, and reloaded */
     uint64_t rest_end_ms; /* no trial begins earlier */
     bool is_stopping, signs_off;
-    const char *obstacle; /* why an update or a reload keeps failing, or NULL */
-    bool is_reverting;    /* the reload or the health run after a revert is not over */
-    const char *ailment;  /* why the health command fails outside a trial, or NULL */
+    const char *update_error; /* why an update or a reload keeps failing, or NULL */
+    bool is_reverting;        /* the reload or the health run after a revert is not over */
+    const char *health_error; /* why the health command fails outside a trial, or NULL */
 };
 
 enum trial_step {
-    TRIAL_WAIT,     /* for an event, or until `due_ms` */
-    TRIAL_HEALTH,   /* run the health command */
-    TRIAL_CONFIRM,  /* read the plan linearizably, and the list if it needs that */
-    TRIAL_BUILD,    /* verify the body, build the copy plus the changes, and run the check */
-    TRIAL_DISCARD,  /* remove what was built */
-    TRIAL_SWITCH,   /* point `good` at the live version, switch, and reload */
-    TRIAL_FOLLOW,   /* bring the directory to the copy, comparing all files; `good` stays */
-    TRIAL_KEEP,     /* drop `good` */
-    TRIAL_REVERT,   /* rename `good` to the directory, and reload; only the rename can fail */
-    TRIAL_RECALL,   /* read the answers that an earlier process has stored */
-    TRIAL_ANNOUNCE, /* wait until the report is stored */
-    TRIAL_LOCATE,   /* read the list of this machine for the plan of the last event */
-    TRIAL_CONNECT,  /* open a new connection to the cluster, trying for TRIAL_SILENCE_MS */
+    STEP_WAIT,       /* for an event, or until `due_ms` */
+    STEP_RUN_HEALTH, /* run the health command */
+    STEP_CONFIRM,    /* read the plan linearizably, and the list if it needs that */
+    STEP_BUILD,      /* verify the body, build the copy plus the changes, and run the check */
+    STEP_DISCARD,    /* remove what was built */
+    STEP_SWITCH,     /* point `good` at the live version, switch, and reload */
+    STEP_FOLLOW,     /* bring the directory to the copy, comparing all files; `good` stays */
+    STEP_KEEP,       /* drop `good` */
+    STEP_REVERT,     /* rename `good` to the directory, and reload; only the rename can fail */
+    STEP_RECALL,     /* read the answers that an earlier process has stored */
+    STEP_ANNOUNCE,   /* wait until the report is stored */
+    STEP_LOCATE,     /* read the list of this machine for the plan of the last event */
+    STEP_CONNECT,    /* open a new connection to the cluster, trying for TRIAL_SILENCE_MS */
 };
 
 struct trial_outcome {
     enum trial_step step;
     bool is_ok;
     uint64_t begin_ms, end_ms;
-    struct trial_plan plan; /* TRIAL_CONFIRM and TRIAL_LOCATE: what was read */
+    struct trial_plan plan; /* STEP_CONFIRM and STEP_LOCATE: what was read */
     bool is_interrupted;    /* by a stop signal, or because of trial_rules_interrupts */
-    bool is_unchanged;      /* TRIAL_BUILD: the candidate equals the live version */
-    uint64_t answers;       /* TRIAL_RECALL: those about the release `joined` */
+    bool is_unchanged;      /* STEP_BUILD: the candidate equals the live version */
+    uint64_t answers;       /* STEP_RECALL: those about the release `joined` */
 };
 
-/* What is reported for the plan. All values from TRIAL_STEP_FAILED on are failures. */
-enum trial_answer {
-    TRIAL_SILENT,
-    TRIAL_ACKNOWLEDGE,
-    TRIAL_STEP_FAILED, /* the caller knows why */
-    TRIAL_IGNORED,     /* the plan has another history or format */
-    TRIAL_NOT_READY,
-    TRIAL_PREFIX_CHANGED,
-    TRIAL_CUT_OFF,
-    TRIAL_STOPPED,
-    TRIAL_RELEASE_ENDED,
-    TRIAL_OBSTRUCTED, /* see `obstacle` */
-    TRIAL_WITHDRAWN,
+/* What is reported for the plan. */
+enum trial_answer { ANSWER_NONE, ANSWER_ACKNOWLEDGE, ANSWER_FAIL };
+
+enum trial_failure {
+    FAILURE_NONE,
+    FAILURE_OF_STEP,        /* the caller knows why */
+    FAILURE_OF_UPDATE,      /* see `update_error` */
+    FAILURE_PLAN_IGNORED,   /* the plan has another history or format */
+    FAILURE_NOT_READY,      /* this process was not ready at the call */
+    FAILURE_PREFIX_CHANGED, /* the release no longer applies to the keys */
+    FAILURE_CUT_OFF,        /* from the cluster, for TRIAL_SILENCE_MS */
+    FAILURE_STOPPED,        /* by a signal or a crash */
+    FAILURE_RELEASE_ENDED,  /* without a promotion */
+    FAILURE_WITHDRAWN,      /* the plan no longer admits this machine */
 };
 
+/* The legal transitions are at the top of trial_rules.c. */
 enum trial_phase {
-    TRIAL_IDLE,
-    TRIAL_HEALTHY, /* at the call; the plan is not confirmed yet */
-    TRIAL_READY,
-    TRIAL_RENDERED, /* built only to compare */
-    TRIAL_BUILT,
-    TRIAL_ANNOUNCED,
-    TRIAL_CONFIRMED,
-    TRIAL_TRYING,
-    TRIAL_FOLLOWED, /* the directory equals the copy, and `good` still exists */
-    TRIAL_DONE,     /* with this release */
+    PHASE_IDLE,      /* no release is open, or the machine is not ready for it */
+    PHASE_HEALTHY,   /* it has passed its checks at the call; the plan is not confirmed yet */
+    PHASE_READY,     /* it waits for its stage */
+    PHASE_RENDERED,  /* it has built the candidate, only to compare it */
+    PHASE_BUILT,     /* it has built the candidate to try it */
+    PHASE_ANNOUNCED, /* the cluster knows that it is about to switch */
+    PHASE_CONFIRMED, /* it has read the plan again after that */
+    PHASE_TRYING,    /* the candidate is live, and `good` points to the previous version */
+    PHASE_FOLLOWED,  /* the directory equals the copy, and `good` still exists */
+    PHASE_DONE,      /* with this release */
 };
 
 /* What a machine knows about its part in the release `joined`. */
 struct trial_part {
     bool is_asked; /* by any of its plans */
-    bool was_ready, has_switched, has_left, is_obstructed;
+    bool was_ready, has_switched, has_left, has_update_error;
     uint64_t effect;    /* RELEASE_ANSWER_AFFECTED, RELEASE_ANSWER_UNAFFECTED or 0 */
     uint64_t back;      /* RELEASE_ANSWER_BACK and RELEASE_ANSWER_UNHEALTHY */
     uint64_t inherited; /* the answers of an earlier process */
@@ -122,19 +124,19 @@ struct trial_part {
 struct trial_rules {
     uint64_t interval_ms;
     enum trial_phase phase;
-    enum trial_answer failure; /* in the release `joined`; TRIAL_SILENT: none */
-    struct trial_plan plan;    /* of the last event; zeroed if it is ignored */
-    struct trial_plan joined;  /* the release to which `phase` refers */
+    enum trial_failure failure; /* in the release `joined` */
+    struct trial_plan plan;     /* of the last event; zeroed if it is ignored */
+    struct trial_plan joined;   /* the release to which `phase` refers */
     struct trial_part part;
     bool has_event, is_ignored;
     bool has_recalled; /* or it is too late, because a report may have replaced those answers */
     bool is_baked, must_connect, is_stopping;
     bool has_passed;     /* the bake of `plan` */
-    bool has_followed;   /* TRIAL_FOLLOW was attempted in this trial */
+    bool has_followed;   /* STEP_FOLLOW was attempted in this trial */
     uint64_t arrived_ms; /* of `plan` */
     uint64_t reloaded_ms, contact_ms, health_ms, retry_ms;
     uint64_t promoted_id, promoted_history; /* the change that promoted a tried release, or 0 */
-    uint64_t due_ms;                        /* after TRIAL_WAIT; UINT64_MAX: never */
+    uint64_t due_ms;                        /* after STEP_WAIT; UINT64_MAX: never */
 };
 
 /* `change` has written the plan, `name` is this machine, and `place` is what it has found in a
@@ -149,21 +151,24 @@ void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_
 void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, uint64_t history,
                      bool is_stale, uint64_t now_ms);
 
-/* With `is_stopping`, the process may exit after TRIAL_WAIT. */
+/* With `is_stopping`, the process may exit after STEP_WAIT. */
 enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_facts *facts);
 void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *outcome);
 
 enum trial_answer trial_rules_answer(const struct trial_rules *rules);
 
-/* Returns the flags of enum release_answer to report with it, or also with TRIAL_SILENT. They are
+/* Returns the reason for ANSWER_FAIL, and otherwise FAILURE_NONE. */
+enum trial_failure trial_rules_failure(const struct trial_rules *rules);
+
+/* Returns the flags of enum release_answer to report with it, or also with ANSWER_NONE. They are
  * about the release `joined`. */
 uint64_t trial_rules_flags(const struct trial_rules *rules);
 
-/* Returns true if a plan that arrives during TRIAL_HEALTH or TRIAL_CONNECT ends that step. */
+/* Returns true if a plan that arrives during STEP_RUN_HEALTH or STEP_CONNECT ends that step. */
 bool trial_rules_interrupts(const struct trial_rules *rules, const struct trial_plan *plan);
 
 /* Returns true if, apart from the steps above, the directory may be brought to the copy and
- * reloaded. After TRIAL_KEEP and TRIAL_REVERT, the next update must compare all files. */
+ * reloaded. After STEP_KEEP and STEP_REVERT, the next update must compare all files. */
 bool trial_rules_allows_update(const struct trial_rules *rules, const struct trial_facts *facts);
 
 #endif

@@ -128,7 +128,7 @@ static enum ca_code add_plan(struct search *search, const struct ca_row *row)
     if (!is_prefix(prefix) ||
         !release_plan_decode(&release.plan, SPAN(row->data.data, row->data.size)))
         return CA_OK;
-    if (release.plan.state == RELEASE_ABORTED && release.plan.cause != RELEASE_CAUSE_REQUEST)
+    if (release.plan.state == RELEASE_STATE_ABORTED && release.plan.cause != RELEASE_CAUSE_REQUEST)
         add_failed(search, prefix, &release.plan, row->ts);
     if (!release_plan_is_open(&release.plan, release.plan.history))
         return CA_OK;

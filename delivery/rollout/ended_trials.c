@@ -69,7 +69,7 @@ static int compare_name(const void *name, const void *row)
 }
 
 /* The lists of a large release are deleted at its end, and may be trimmed from the log. They are
- * not needed, because all its members store a flag before they switch. */
+ * not needed, because all its machines store a flag before they switch. */
 static bool may_have_switched(const struct release_plan *plan,
                               const struct ca_consumer_info *answer)
 {
@@ -106,8 +106,8 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
         return code;
     if ((info->flags & CA_REPORT_TRYING) != 0)
         info->flags |= CA_REPORT_REVERTING;
-    else if (stored->plan.state == RELEASE_ABORTED && info->acked < stored->written_ns &&
-             (stored->plan.list_count > 0 || release_plan_is_member(&stored->plan, info->name)))
+    else if (stored->plan.state == RELEASE_STATE_ABORTED && info->acked < stored->written_ns &&
+             (stored->plan.list_count > 0 || release_plan_is_admitted(&stored->plan, info->name)))
         return mark_unanswered(search, stored, info);
     return CA_OK;
 }

@@ -41,7 +41,7 @@ enum ca_code release_lists_read(struct ca *ca, const char *prefix, uint64_t chan
     if (code == CA_OK)
         release_roster_unpack(plan);
     else
-        plan->member_count = 0;
+        plan->machine_count = 0;
     return code == CA_TRUNCATED ? CA_OK : code;
 }
 

@@ -491,16 +491,16 @@ static void note_troubles(struct sync_loop *loop)
 {
     const struct task *failed = failed_task(loop);
     const struct health *health = &loop->audit.rules.health;
-    loop->facts.obstacle = failed != NULL ? failed->failure.text : NULL;
+    loop->facts.update_error = failed != NULL ? failed->failure.text : NULL;
     loop->facts.is_reverting = loop->has_reverted;
-    loop->facts.ailment = health->state >= HEALTH_FAILED ? health->reason : NULL;
+    loop->facts.health_error = health->state >= HEALTH_FAILED ? health->reason : NULL;
 }
 
 /* Returns false if no step was due. */
 static bool advance_trial(struct sync_loop *loop)
 {
     struct trial_facts *facts = &loop->facts;
-    bool has_followed = loop->trial.rules.phase == TRIAL_FOLLOWED;
+    bool has_followed = loop->trial.rules.phase == PHASE_FOLLOWED;
     facts->now_ms = clock_now_ms();
     facts->is_live = has_copy(loop) && !loop->copy.has_staged && loop->marker.since_ms == 0 &&
                      !is_pending(loop) && failed_task(loop) == NULL;
@@ -509,25 +509,25 @@ static bool advance_trial(struct sync_loop *loop)
     facts->signs_off = loop->options->watch.expire_s > 0 && stop_signal_received();
     note_troubles(loop);
     enum trial_step step = trial_advance(&loop->trial, facts);
-    if (step == TRIAL_WAIT)
+    if (step == STEP_WAIT)
         return false;
     if (loop->copy.database.has_failed)
         drop_copy(loop, ERR_IO);
     if (loop->trial.shows_health)
         audit_rules_note_trial(&loop->audit.rules, loop->trial.has_succeeded, clock_now_ms());
-    if (step == TRIAL_SWITCH || step == TRIAL_FOLLOW || step == TRIAL_REVERT)
+    if (step == STEP_SWITCH || step == STEP_FOLLOW || step == STEP_REVERT)
         credentials_read_again(loop->options->ca);
-    if (step == TRIAL_BUILD)
+    if (step == STEP_BUILD)
         report(loop);
-    if (step == TRIAL_SWITCH)
+    if (step == STEP_SWITCH)
         begin_rest(loop);
-    if (step == TRIAL_FOLLOW && loop->trial.rules.phase == TRIAL_FOLLOWED)
+    if (step == STEP_FOLLOW && loop->trial.rules.phase == PHASE_FOLLOWED)
         loop->update = (struct task){0};
-    if ((step != TRIAL_KEEP && step != TRIAL_REVERT) || loop->trial.rules.phase == TRIAL_TRYING) {
+    if ((step != STEP_KEEP && step != STEP_REVERT) || loop->trial.rules.phase == PHASE_TRYING) {
         report_flags(loop);
         return true;
     }
-    loop->has_reverted = step == TRIAL_REVERT;
+    loop->has_reverted = step == STEP_REVERT;
     reload_after_trial(loop);
     if (has_copy(loop) && loop->is_synced && !has_followed) {
         loop->copy.all_changed = true;

@@ -15,22 +15,23 @@
 enum { REOPEN_MS = 60000, ANNOUNCE_POLL_MS = 100 };
 
 static const char *const reasons[] = {
-    [TRIAL_IGNORED] = "the plan is from before a restore, or from a newer version of changeagent",
-    [TRIAL_NOT_READY] = "not ready: sync was restarted, or has missed the call",
-    [TRIAL_PREFIX_CHANGED] = "the prefix has changed",
-    [TRIAL_CUT_OFF] = "no contact with the cluster for 30 s",
-    [TRIAL_STOPPED] = "sync was stopped",
-    [TRIAL_RELEASE_ENDED] = "the release was aborted, or has expired",
-    [TRIAL_WITHDRAWN] = "another machine has taken its place",
+    [FAILURE_PLAN_IGNORED] =
+        "the plan is from before a restore, or from a newer version of changeagent",
+    [FAILURE_NOT_READY] = "not ready: sync was restarted, or has missed the call",
+    [FAILURE_PREFIX_CHANGED] = "the prefix has changed",
+    [FAILURE_CUT_OFF] = "no contact with the cluster for 30 s",
+    [FAILURE_STOPPED] = "sync was stopped",
+    [FAILURE_RELEASE_ENDED] = "the release was aborted, or has expired",
+    [FAILURE_WITHDRAWN] = "another machine has taken its place",
 };
 
 /* ---- reports --------------------------------------------------------------------------------- */
 
-static const char *reason_of(const struct trial *trial, enum trial_answer answer)
+static const char *reason_of(const struct trial *trial, enum trial_failure failure)
 {
-    if (answer == TRIAL_OBSTRUCTED)
+    if (failure == FAILURE_OF_UPDATE)
         return trial->trouble.text;
-    return answer == TRIAL_STEP_FAILED ? trial->failure.text : reasons[answer];
+    return failure == FAILURE_OF_STEP ? trial->failure.text : reasons[failure];
 }
 
 static void set_flags(const struct trial *trial, const char *release, uint64_t flags)
@@ -48,13 +49,13 @@ static void report(struct trial *trial)
 {
     enum trial_answer answer = trial_rules_answer(&trial->rules);
     uint64_t flags = trial_rules_flags(&trial->rules);
-    if (trial->watch == NULL || (answer == TRIAL_SILENT && flags == 0))
+    if (trial->watch == NULL || (answer == ANSWER_NONE && flags == 0))
         return;
     set_flags(trial, trial->rules.joined.release, flags);
-    if (answer == TRIAL_ACKNOWLEDGE)
+    if (answer == ANSWER_ACKNOWLEDGE)
         ca_watch_ack(trial->watch);
-    else if (answer != TRIAL_SILENT)
-        ca_watch_fail(trial->watch, reason_of(trial, answer));
+    else if (answer == ANSWER_FAIL)
+        ca_watch_fail(trial->watch, reason_of(trial, trial_rules_failure(&trial->rules)));
     else if (!trial->has_answered && (flags & RELEASE_ANSWER_CHECKING) != 0)
         ca_watch_fail(trial->watch, "not ready yet: sync has just started");
     trial->has_answered = true;
@@ -350,35 +351,35 @@ static enum err perform(struct trial *trial, const struct trial_facts *facts,
 {
     const struct hook_poll poll = {poll_until_abort, trial};
     switch (outcome->step) {
-    case TRIAL_HEALTH:
+    case STEP_RUN_HEALTH:
         return directory_check_health(trial->options.directory, poll, failure);
-    case TRIAL_CONNECT:
+    case STEP_CONNECT:
         return new_connection_check(&trial->options.directory->connection, poll, TRIAL_SILENCE_MS,
                                     failure);
-    case TRIAL_RECALL:
+    case STEP_RECALL:
         return recall(trial, &outcome->answers, failure);
-    case TRIAL_LOCATE:
+    case STEP_LOCATE:
         return locate(trial, &outcome->plan, failure);
-    case TRIAL_ANNOUNCE:
+    case STEP_ANNOUNCE:
         return announce(trial, failure);
-    case TRIAL_CONFIRM:
+    case STEP_CONFIRM:
         return confirm(trial, &outcome->plan, failure);
-    case TRIAL_BUILD:
+    case STEP_BUILD:
         return build(trial, failure);
-    case TRIAL_SWITCH:
+    case STEP_SWITCH:
         return switch_and_reload(trial, failure);
-    case TRIAL_FOLLOW:
+    case STEP_FOLLOW:
         return follow(trial, facts->id, failure);
-    case TRIAL_KEEP:
+    case STEP_KEEP:
         return keep(trial, failure);
-    case TRIAL_REVERT:
+    case STEP_REVERT:
         return revert(trial, failure);
-    case TRIAL_DISCARD:
+    case STEP_DISCARD:
         keepalive_set(trial->options.directory->keepalive, true);
         version_set_discard(trial->options.directory->state);
         keepalive_set(trial->options.directory->keepalive, false);
         break;
-    case TRIAL_WAIT:
+    case STEP_WAIT:
         break;
     }
     return ERR_NONE;
@@ -387,8 +388,8 @@ static enum err perform(struct trial *trial, const struct trial_facts *facts,
 /* During a trial, the first reason stays. */
 static void note_failure(struct trial *trial, enum err err, const struct failure *failure)
 {
-    const char *text = err == ERR_ABORTED ? reasons[TRIAL_STOPPED] : failure->text;
-    if (trial->rules.failure == TRIAL_SILENT || trial->rules.phase == TRIAL_IDLE)
+    const char *text = err == ERR_ABORTED ? reasons[FAILURE_STOPPED] : failure->text;
+    if (trial->rules.failure == FAILURE_NONE || trial->rules.phase == PHASE_IDLE)
         failure_set(&trial->failure, err, "%s", text);
     const char *release = trial->rules.joined.release;
     print_stderr("sync: release %s: %s", release[0] != '\0' ? release : "of an earlier run", text);
@@ -398,9 +399,9 @@ static void note_failure(struct trial *trial, enum err err, const struct failure
 static bool shows_health(const struct trial *trial, const struct trial_outcome *outcome,
                          enum err err)
 {
-    if (outcome->step == TRIAL_BUILD)
+    if (outcome->step == STEP_BUILD)
         return err == ERR_NONE && !trial->rules.plan.includes_unhealthy;
-    return outcome->step == TRIAL_HEALTH && trial->rules.phase == TRIAL_TRYING &&
+    return outcome->step == STEP_RUN_HEALTH && trial->rules.phase == PHASE_TRYING &&
            !outcome->is_interrupted;
 }
 
@@ -444,8 +445,8 @@ enum sync_release trial_release(const struct trial *trial)
 {
     const struct trial_rules *rules = &trial->rules;
     const struct trial_plan *plan = &trial->last.plan;
-    if (rules->phase != TRIAL_TRYING && rules->phase != TRIAL_FOLLOWED &&
-        trial->step != TRIAL_SWITCH)
+    if (rules->phase != PHASE_TRYING && rules->phase != PHASE_FOLLOWED &&
+        trial->step != STEP_SWITCH)
         return SYNC_RELEASE_NONE;
     bool is_joined = plan->state != TRIAL_PLAN_NONE &&
                      trial->last.history == rules->joined.history &&
@@ -461,7 +462,7 @@ enum trial_step trial_advance(struct trial *trial, const struct trial_facts *fac
         report(trial);
     enum trial_answer before = trial_rules_answer(&trial->rules);
     uint64_t flags_before = trial_rules_flags(&trial->rules);
-    const char *trouble = facts->obstacle != NULL ? facts->obstacle : facts->ailment;
+    const char *trouble = facts->update_error != NULL ? facts->update_error : facts->health_error;
     if (trouble != NULL)
         failure_set(&trial->trouble, ERR_REJECTED, "%s", trouble);
     struct trial_outcome outcome = {.step = trial_rules_next(&trial->rules, facts),
@@ -471,18 +472,17 @@ enum trial_step trial_advance(struct trial *trial, const struct trial_facts *fac
         report(trial);
     trial->step = outcome.step;
     enum err err = perform(trial, facts, &outcome, &failure);
-    trial->step = TRIAL_WAIT;
+    trial->step = STEP_WAIT;
     outcome.is_interrupted = err == ERR_ABORTED;
     outcome.is_unchanged =
-        outcome.step == TRIAL_BUILD && trial->options.directory->prepared.path[0] == '\0';
+        outcome.step == STEP_BUILD && trial->options.directory->prepared.path[0] == '\0';
     if (err != ERR_NONE && (!outcome.is_interrupted || stop_signal_received()))
         note_failure(trial, err, &failure);
     trial->shows_health = shows_health(trial, &outcome, err);
     outcome.is_ok = trial->has_succeeded = err == ERR_NONE;
     outcome.end_ms = clock_now_ms();
     trial_rules_finish(&trial->rules, &outcome);
-    if (see_last(trial) || outcome.step != TRIAL_WAIT ||
-        trial_rules_answer(&trial->rules) != before)
+    if (see_last(trial) || outcome.step != STEP_WAIT || trial_rules_answer(&trial->rules) != before)
         report(trial);
     return outcome.step;
 }
@@ -490,7 +490,7 @@ enum trial_step trial_advance(struct trial *trial, const struct trial_facts *fac
 /* A failure stays until the name expires, so that the publisher learns the reason. */
 void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms)
 {
-    bool has_failed = trial_rules_answer(&trial->rules) >= TRIAL_STEP_FAILED;
+    bool has_failed = trial_rules_answer(&trial->rules) == ANSWER_FAIL;
     if (trial->watch == NULL)
         return;
     if (signs_off && has_failed)

@@ -42,11 +42,11 @@ struct trial {
     struct trial_event last;
     bool is_last_new;       /* the rules have not seen it yet */
     bool has_new_plan;      /* nor its version of the plan */
-    enum trial_step step;   /* that is being performed, or TRIAL_WAIT */
+    enum trial_step step;   /* that is being performed, or STEP_WAIT */
     bool has_succeeded;     /* the last step */
     bool shows_health;      /* `has_succeeded` says whether the service is healthy */
     bool has_answered;      /* on this watch */
-    struct failure trouble; /* the last `obstacle` or `ailment` */
+    struct failure trouble; /* the last `update_error` or `health_error` */
     struct failure failure; /* of the step that rules.failure refers to */
 };
 
@@ -63,7 +63,7 @@ void trial_poll(struct trial *trial);
 /* Says whether a candidate is live, by the newest plan. Never returns SYNC_RELEASE_REVERTED. */
 enum sync_release trial_release(const struct trial *trial);
 
-/* Performs one step, if any is due. Returns it, or TRIAL_WAIT. After TRIAL_KEEP and TRIAL_REVERT,
+/* Performs one step, if any is due. Returns it, or STEP_WAIT. After STEP_KEEP and STEP_REVERT,
  * the caller must reload the directory if it needs that, and update it. */
 enum trial_step trial_advance(struct trial *trial, const struct trial_facts *facts);
 

@@ -168,7 +168,7 @@ static void write_failed(struct json_out *json, const struct unfinished_list *li
         const struct failed_release *release = &list->failed[i];
         json_out_begin(json, NULL, '{');
         json_out_string(json, "prefix", release->prefix);
-        json_out_string(json, "state", release_state_name(RELEASE_ABORTED));
+        json_out_string(json, "state", release_state_name(RELEASE_STATE_ABORTED));
         json_out_string(json, "id", release->id);
         json_out_string(json, "message", release->message);
         json_out_string(json, "reason", release->reason);

@@ -36,7 +36,7 @@ static void write_stages(struct json_out *json, const struct release_plan *plan)
     for (uint32_t i = 0; i < count; i++) {
         json_out_begin(json, NULL, '{');
         json_out_text(json, "rule", stages[i].text);
-        if (plan->member_count + plan->range_count > 0)
+        if (plan->machine_count + plan->range_count > 0)
             json_out_number(json, "added", release_plan_count_added(plan, i + 1));
         json_out_end(json, '}');
     }
@@ -64,8 +64,8 @@ static void write_members(struct json_out *json, const struct release *release)
     const struct release_plan *plan = &release->plan;
     struct release_tally tally = release_rules_tally(plan, release->reports, release->report_count);
     uint64_t later = 0;
-    for (size_t i = 0; i < plan->member_count; i++)
-        later += release_plan_is_due(plan, &plan->members[i]);
+    for (size_t i = 0; i < plan->machine_count; i++)
+        later += release_plan_is_due(plan, &plan->machines[i]);
     json_out_begin(json, "members", '{');
     json_out_number(json, "total", tally.total);
     json_out_number(json, "passed", tally.passed);
@@ -82,8 +82,9 @@ static const char *name_return(const struct release_plan *plan, const struct rel
                                         [RELEASE_RETURN_HEALTHY] = "back",
                                         [RELEASE_RETURN_UNHEALTHY] = "unhealthy",
                                         [RELEASE_RETURN_UNKNOWN] = "unknown"};
-    return plan->state == RELEASE_ABORTED ? names[release_rules_return(plan, report->name, report)]
-                                          : NULL;
+    return plan->state == RELEASE_STATE_ABORTED
+               ? names[release_rules_return(plan, report->name, report)]
+               : NULL;
 }
 
 static void write_return(struct json_out *json, const struct release_plan *plan,
@@ -108,11 +109,11 @@ static void write_machine(struct json_out *json, const struct release *release,
     json_out_number(json, "stage", release_plan_stage_of(plan, report->name));
     if (report->failure != NULL)
         json_out_string(json, "failure", report->failure);
-    if (plan->state == RELEASE_ABORTED)
+    if (plan->state == RELEASE_STATE_ABORTED)
         write_return(json, plan, report);
-    else if (release_is_open(release) && standing == RELEASE_MACHINE_DROPPED)
+    else if (release_is_open(release) && standing == RELEASE_STANDING_DROPPED)
         json_out_string(json, "reason", "it disappeared before it switched to the release");
-    else if (release_is_open(release) && standing == RELEASE_MACHINE_LEFT_OUT &&
+    else if (release_is_open(release) && standing == RELEASE_STANDING_LEFT_OUT &&
              report->failure == NULL)
         json_out_string(json, "reason", "it was not ready when the release started");
     json_out_end(json, '}');
@@ -161,9 +162,9 @@ static size_t list_rows(const struct release *release, struct row *rows)
     size_t count = 0;
     for (size_t i = 0; i < release->report_count; i++)
         rows[count++] = make_row(release, release->reports[i].name, &release->reports[i]);
-    for (size_t i = 0; i < plan->member_count; i++)
+    for (size_t i = 0; i < plan->machine_count; i++)
         if (reports[i] == NULL)
-            rows[count++] = make_row(release, plan->members[i].name, NULL);
+            rows[count++] = make_row(release, plan->machines[i].name, NULL);
     bytes_free(reports);
     return count;
 }
@@ -194,7 +195,7 @@ static void write_machines(struct json_out *json, const struct release *release,
                            const struct params *params)
 {
     struct row *rows =
-        bytes_zeroed(release->report_count + release->plan.member_count + 1, sizeof *rows);
+        bytes_zeroed(release->report_count + release->plan.machine_count + 1, sizeof *rows);
     size_t count = list_rows(release, rows);
     write_counts(json, rows, count);
     if (params_has(params, PARAM_LIMIT)) {
@@ -219,7 +220,7 @@ static void write_release(struct json_out *json, const struct release *release, 
     if (release_is_open(release))
         json_out_number(json, "expiresS",
                         sub_or_zero(release_plan_ttl_s(&release->plan), publish.idle_s));
-    if (release_is_open(release) && release->plan.state == RELEASE_RUNNING)
+    if (release_is_open(release) && release->plan.state == RELEASE_STATE_RUNNING)
         write_members(json, release);
 }
 
@@ -230,7 +231,7 @@ static bool read_status(struct http_request *request, struct reader *reader)
     const char *prefix = prefix_of(request);
     SCOPED(release) release = {0};
     if (ca == NULL || release_read(&release, ca, prefix) != CA_OK ||
-        release_read_members(&release, ca, prefix) != CA_OK ||
+        release_read_machines(&release, ca, prefix) != CA_OK ||
         (release.has_plan && release_read_reports(&release, ca, prefix, release.change) != CA_OK))
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');
@@ -395,13 +396,13 @@ static bool abort_release(struct http_request *request, struct reader *reader)
         http_request_fail(request, &abort.error, true);
         return true;
     }
-    if (abort.outcome == RELEASE_IS_PROMOTED)
+    if (abort.outcome == RELEASE_OUTCOME_PROMOTED)
         return conflict(request, "this release has been promoted; to undo it, roll back");
-    if (abort.outcome != RELEASE_IS_ABORTED)
+    if (abort.outcome != RELEASE_OUTCOME_ABORTED)
         return conflict(request, "this release is not open; read the release of the prefix again");
     json_out_begin(&json, NULL, '{');
     json_out_string(&json, "prefix", prefix_of(request));
-    json_out_string(&json, "state", release_state_name(RELEASE_ABORTED));
+    json_out_string(&json, "state", release_state_name(RELEASE_STATE_ABORTED));
     json_out_end_line(&json, '}');
     return true;
 }

@@ -160,7 +160,7 @@ static inline bool has_marker(const struct state *state)
 
 static inline bool has_open_plan(const struct state *state)
 {
-    return state->plan != NULL && state->plan->state <= RELEASE_RUNNING &&
+    return state->plan != NULL && state->plan->state <= RELEASE_STATE_RUNNING &&
            state->plan->history == state->history;
 }
 
@@ -345,9 +345,9 @@ static inline void put_plan(struct state *state, const struct release_plan *plan
     state->release = release_of(plan);
     state->expiry_ms = ttl_s != 0 ? world.now_ms + ttl_s * 1000 : 0;
     /* The lists of every other release remain, as after the death of its publisher. */
-    if (plan->state > RELEASE_RUNNING && state->release % 2 == 0)
+    if (plan->state > RELEASE_STATE_RUNNING && state->release % 2 == 0)
         memset((void *)state->lists, 0, sizeof state->lists);
-    if (plan->state != RELEASE_PROMOTED)
+    if (plan->state != RELEASE_STATE_PROMOTED)
         return;
     state->promoted |= UINT64_C(1) << state->release;
     world.releases[state->release].promoted_state = world.state_count - 1;

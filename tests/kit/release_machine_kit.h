@@ -78,11 +78,11 @@ static inline struct trial_plan plan_for(const struct machine *machine, const st
         return (struct trial_plan){0};
     struct trial_plan result = trial_rules_summarize(
         plan, state->plan_change, machine_names[machine->number], &machine->process.place);
-    require(!result.is_member || !has_open_plan(state) ||
-                release_plan_is_member(state->plan, machine_names[machine->number]),
+    require(!result.is_admitted || !has_open_plan(state) ||
+                release_plan_is_admitted(state->plan, machine_names[machine->number]),
             "3: a machine takes itself for a member");
-    require(state != head() || !has_open_plan(state) || result.needs_list || result.is_member ||
-                !release_plan_is_member(state->plan, machine_names[machine->number]),
+    require(state != head() || !has_open_plan(state) || result.needs_list || result.is_admitted ||
+                !release_plan_is_admitted(state->plan, machine_names[machine->number]),
             "3: a member does not know that it is one");
     result.was_admitted &= !is_earlier(machine);
     return result;
@@ -103,7 +103,7 @@ static inline struct trial_facts facts_of(const struct machine *machine)
 
 static inline bool is_listed(const struct release_plan *plan, unsigned machine)
 {
-    return release_plan_is_member(plan, machine_names[machine]);
+    return release_plan_is_admitted(plan, machine_names[machine]);
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */
@@ -115,12 +115,13 @@ static inline void check_acknowledgement(const struct machine *machine)
     const struct trial_record *trial = &process->trial;
     if (!has_open_plan(event))
         return;
-    if (event->plan->state == RELEASE_CALLING) {
+    if (event->plan->state == RELEASE_STATE_CALLING) {
         require(process->healthy_release == event->release || event->plan->include_unhealthy,
                 "2: ready without a health command");
         require(process->called_release == event->release, "3: ready without a confirmed call");
     } else if (is_listed(event->plan, machine->number)) {
-        bool is_brief = event->plan->is_hurried || release_plan_has_next_round(event->plan) ||
+        bool is_brief = event->plan->skips_to_promotion ||
+                        release_plan_has_next_round(event->plan) ||
                         release_plan_current_stage(event->plan).kind == RELEASE_STAGE_APPROVE;
         uint64_t bake_ms = is_brief ? 0 : event->plan->bake_s * 1000;
         require(is_earlier(machine) || !event->plan->is_ordered ||
@@ -153,18 +154,17 @@ static inline void answer(struct machine *machine)
     struct process *process = &machine->process;
     enum trial_answer answer = trial_rules_answer(&process->rules);
     uint64_t flags = trial_rules_flags(&process->rules);
-    if (answer == TRIAL_SILENT && flags == 0)
+    if (answer == ANSWER_NONE && flags == 0)
         return;
     process->report.flags = flags;
     process->report.release = (unsigned)strtoul(process->rules.joined.release, NULL, 16);
     check_flags(machine);
-    if (answer == TRIAL_SILENT &&
-        (process->report.exists || (flags & RELEASE_ANSWER_CHECKING) == 0))
+    if (answer == ANSWER_NONE && (process->report.exists || (flags & RELEASE_ANSWER_CHECKING) == 0))
         return;
     require(process->event != NULL, "2: a report before the first event");
     process->report.exists = true;
-    process->report.has_failure = answer != TRIAL_ACKNOWLEDGE;
-    if (answer == TRIAL_ACKNOWLEDGE) {
+    process->report.has_failure = answer != ANSWER_ACKNOWLEDGE;
+    if (answer == ANSWER_ACKNOWLEDGE) {
         check_acknowledgement(machine);
         process->report.history = process->event->history;
         process->report.position = process->event->id;
@@ -214,7 +214,7 @@ static inline void watch_plan(struct machine *machine)
         state->history == process->trial.history) {
         if (!is_stale && has_open_plan(state))
             process->trial.open_ms = world.now_ms;
-        if (state->plan->state == RELEASE_PROMOTED) {
+        if (state->plan->state == RELEASE_STATE_PROMOTED) {
             process->trial.has_seen_promotion = true;
             process->promotion = state;
         }
@@ -287,7 +287,7 @@ static inline bool locate(struct machine *machine)
         return false;
     machine->process.step.plan = plan_for(machine, event);
     require(event->plan_change != head()->plan_change || event->history != head()->history ||
-                machine->process.step.plan.is_member == is_listed(event->plan, machine->number),
+                machine->process.step.plan.is_admitted == is_listed(event->plan, machine->number),
             "3: a member does not find itself in its list");
     sights.locate++;
     return true;
@@ -299,9 +299,9 @@ static inline bool confirm(struct machine *machine)
     if (!is_connected(machine) || !read_list(machine, head()))
         return false;
     process->step.plan = plan_for(machine, head());
-    if (head()->plan != NULL && head()->plan->state == RELEASE_CALLING)
+    if (head()->plan != NULL && head()->plan->state == RELEASE_STATE_CALLING)
         process->called_release = head()->release;
-    if (head()->plan != NULL && head()->plan->state <= RELEASE_RUNNING &&
+    if (head()->plan != NULL && head()->plan->state <= RELEASE_STATE_RUNNING &&
         is_listed(head()->plan, machine->number))
         process->confirmed_release = head()->release;
     return true;
@@ -421,35 +421,35 @@ static inline void revert(struct machine *machine)
 static inline bool perform(struct machine *machine, enum trial_step step)
 {
     switch (step) {
-    case TRIAL_HEALTH:
+    case STEP_RUN_HEALTH:
         return run_health(machine);
-    case TRIAL_CONFIRM:
+    case STEP_CONFIRM:
         return confirm(machine);
-    case TRIAL_LOCATE:
+    case STEP_LOCATE:
         return locate(machine);
-    case TRIAL_RECALL:
+    case STEP_RECALL:
         return recall(machine);
-    case TRIAL_ANNOUNCE:
+    case STEP_ANNOUNCE:
         return send_report(machine);
-    case TRIAL_CONNECT:
+    case STEP_CONNECT:
         return connect_again(machine);
-    case TRIAL_BUILD:
+    case STEP_BUILD:
         return build(machine);
-    case TRIAL_SWITCH:
+    case STEP_SWITCH:
         return switch_to_candidate(machine);
-    case TRIAL_FOLLOW:
+    case STEP_FOLLOW:
         return follow(machine);
-    case TRIAL_KEEP:
+    case STEP_KEEP:
         keep(machine);
         break;
-    case TRIAL_REVERT:
+    case STEP_REVERT:
         revert(machine);
         break;
-    case TRIAL_DISCARD:
+    case STEP_DISCARD:
         machine->process.built_release = 0;
         sights.discard++;
         break;
-    case TRIAL_WAIT:
+    case STEP_WAIT:
         break;
     }
     return true;
@@ -496,7 +496,7 @@ static inline void exit_process(struct machine *machine)
     process->is_running = false;
     if (!process->signs_off)
         return;
-    if (send_report(machine) && trial_rules_answer(&process->rules) < TRIAL_STEP_FAILED)
+    if (send_report(machine) && trial_rules_answer(&process->rules) != ANSWER_FAIL)
         world.reports[machine->number] = process->report = (struct report){0};
     machine->paused_ms = world.now_ms + (world.fault_rate > 0 ? below(20000) : 1000000);
 }
@@ -508,9 +508,9 @@ static inline bool begin_step(struct machine *machine)
     struct process *process = &machine->process;
     struct trial_facts facts = facts_of(machine);
     enum trial_step step = trial_rules_next(&process->rules, &facts);
-    if (machine->has_good && (step == TRIAL_WAIT || step == TRIAL_HEALTH))
+    if (machine->has_good && (step == STEP_WAIT || step == STEP_RUN_HEALTH))
         check_trial_continues(machine);
-    if (step == TRIAL_WAIT) {
+    if (step == STEP_WAIT) {
         require(!machine->has_good ||
                     process->rules.due_ms <= process->trial.synced_ms + SILENCE_MS,
                 "4: a trial sleeps without a deadline");
@@ -561,7 +561,7 @@ static inline void poll_command(struct machine *machine)
 {
     struct process *process = &machine->process;
     if (world.now_ms >= process->step.end_ms || is_earlier(machine) || !is_connected(machine) ||
-        (process->step.step != TRIAL_HEALTH && process->step.step != TRIAL_CONNECT) ||
+        (process->step.step != STEP_RUN_HEALTH && process->step.step != STEP_CONNECT) ||
         world.now_ms < max_u64(machine->late_ms[WATCH_PLAN], machine->stale_ms))
         return;
     struct trial_plan plan = plan_for(machine, head());
@@ -571,7 +571,7 @@ static inline void poll_command(struct machine *machine)
     process->step.is_interrupted = true;
     process->trial.is_unhealthy = false;
     trial_rules_finish(&process->rules, &process->step);
-    process->step.step = TRIAL_WAIT;
+    process->step.step = STEP_WAIT;
     unsigned fault_rate = world.fault_rate;
     world.fault_rate = 0; /* it has received the newest event */
     watch_plan(machine);
@@ -591,15 +591,15 @@ static inline void machine_turn(struct machine *machine)
         machine_start(machine);
     poll_command(machine);
     for (unsigned i = 0; i < 8 && world.now_ms >= process->step.end_ms; i++) {
-        if (process->step.step != TRIAL_WAIT) {
-            if (process->step.step == TRIAL_HEALTH && process->trial.release != 0)
+        if (process->step.step != STEP_WAIT) {
+            if (process->step.step == STEP_RUN_HEALTH && process->trial.release != 0)
                 process->trial.was_healthy = process->step.is_ok;
-            if (process->step.step == TRIAL_SWITCH && process->step.is_ok && process->is_stopping) {
+            if (process->step.step == STEP_SWITCH && process->step.is_ok && process->is_stopping) {
                 process->step.is_ok = false;
                 process->step.is_interrupted = true;
             }
             trial_rules_finish(&process->rules, &process->step);
-            process->step.step = TRIAL_WAIT;
+            process->step.step = STEP_WAIT;
             answer(machine);
         }
         bool receives = is_connected(machine) && (i == 0 || chance(50));

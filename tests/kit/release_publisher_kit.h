@@ -116,11 +116,11 @@ static inline const struct release_plan *read_plan(struct publisher *publisher)
         if (state->lists[i] != NULL)
             release_roster_add_list(plan, bytes_span(state->lists[i]));
     require(release_roster_unpack(plan), "2: the lists do not fit an open plan");
-    for (size_t i = 0; i < plan->member_count; i++) {
-        const struct release_member *written =
-            release_plan_find(state->plan, plan->members[i].name);
-        require(written != NULL && written->role == plan->members[i].role &&
-                    written->stage == plan->members[i].stage,
+    for (size_t i = 0; i < plan->machine_count; i++) {
+        const struct release_machine *written =
+            release_plan_find(state->plan, plan->machines[i].name);
+        require(written != NULL && written->role == plan->machines[i].role &&
+                    written->stage == plan->machines[i].stage,
                 "2: the lists give a machine another role");
     }
     return plan;
@@ -160,7 +160,7 @@ static inline bool is_late(const struct publisher *publisher)
 
 static inline bool has_said(const struct publisher *publisher, unsigned machine, uint64_t answer)
 {
-    const struct release_member *member =
+    const struct release_machine *member =
         release_plan_find(&publisher->run.plan, machine_names[machine]);
     if (member != NULL && member->role == (answer == RELEASE_ANSWER_LEFT ? RELEASE_ROLE_LEFT
                                                                          : RELEASE_ROLE_UNAFFECTED))
@@ -185,13 +185,13 @@ static inline struct evidence weigh(const struct publisher *publisher)
         bool has_left = has_bit(release->left, i) && has_said(publisher, i, RELEASE_ANSWER_LEFT);
         bool is_unaffected =
             has_bit(release->unaffected, i) && has_said(publisher, i, RELEASE_ANSWER_UNAFFECTED);
-        bool is_member =
-            (release_plan_is_member(plan, machine_names[i]) || has_bit(release->tried, i)) &&
+        bool is_admitted =
+            (release_plan_is_admitted(plan, machine_names[i]) || has_bit(release->tried, i)) &&
             !has_left && !is_unaffected;
-        bool has_passed = is_member && publisher->acknowledged[i] == head()->plan_change;
+        bool has_passed = is_admitted && publisher->acknowledged[i] == head()->plan_change;
         require(!has_passed || !has_bit(release->unaffected, i) || has_bit(world.earlier, i),
                 "6: a machine passes a change that does not affect it");
-        evidence.members += is_member;
+        evidence.members += is_admitted;
         evidence.passed += has_passed;
         evidence.left += has_left;
     }
@@ -207,9 +207,9 @@ static inline uint64_t tolerance(const struct publisher *publisher, uint64_t mem
 {
     const struct release_plan *plan = &publisher->run.plan;
     uint64_t size = members;
-    for (size_t i = 0; i < publisher->facts.report_count && !plan->is_hurried; i++) {
+    for (size_t i = 0; i < publisher->facts.report_count && !plan->skips_to_promotion; i++) {
         const struct release_report *report = &publisher->reports[i];
-        size += release_rules_standing(plan, report->name, report) == RELEASE_MACHINE_WAITING &&
+        size += release_rules_standing(plan, report->name, report) == RELEASE_STANDING_WAITING &&
                 release_plan_is_due(plan, release_plan_find(plan, report->name));
     }
     return min_u64(size * plan->tolerate_percent / 100, sub_or_zero(members, 1));
@@ -234,8 +234,9 @@ static inline void check_stage_has_passed(const struct publisher *publisher)
     bool is_approval = release_plan_current_stage(plan).kind == RELEASE_STAGE_APPROVE;
     require(evidence.passed > 0 || evidence.unknown == 0 || is_approval,
             "6: a stage passes without a trial");
-    require(plan->is_hurried || !release_plan_has_next_round(plan), "8: a round is skipped");
-    require(plan->is_hurried || !is_approval || publisher->action.plan.has_passed ||
+    require(plan->skips_to_promotion || !release_plan_has_next_round(plan),
+            "8: a round is skipped");
+    require(plan->skips_to_promotion || !is_approval || publisher->action.plan.has_passed ||
                 world.releases[head()->release].approved_stage >= plan->stage,
             "8: an approval is skipped");
 }
@@ -245,8 +246,8 @@ static inline uint64_t count_admissions(const struct publisher *publisher)
 {
     uint64_t count = 0;
     for (unsigned i = 0; i < MACHINES; i++) {
-        const struct release_member *old = release_plan_find(head()->plan, machine_names[i]);
-        count += release_plan_is_member(&publisher->action.plan, machine_names[i]) &&
+        const struct release_machine *old = release_plan_find(head()->plan, machine_names[i]);
+        count += release_plan_is_admitted(&publisher->action.plan, machine_names[i]) &&
                  (old == NULL || old->role == RELEASE_ROLE_WAITING);
     }
     return count;
@@ -265,7 +266,7 @@ static inline void check_same_stage(const struct publisher *publisher)
         require(strcmp(new->stages, publisher->stages) == 0, "8: the given stages are ignored");
     if (is_first_write && publisher->run.intent == RELEASE_INTENT_APPROVE &&
         release_plan_current_stage(old).kind == RELEASE_STAGE_APPROVE) {
-        require(new->state == RELEASE_CALLING || !release_plan_awaits_approval(old),
+        require(new->state == RELEASE_STATE_CALLING || !release_plan_awaits_approval(old),
                 "8: an approval without a call");
         world.releases[head()->release].approved_stage = old->stage;
         sights.approval++;
@@ -324,26 +325,26 @@ static inline void check_plan(const struct publisher *publisher)
     const struct release_plan *old = head()->plan, *new = &publisher->action.plan;
     if (head()->release != release_of(new)) {
         require(!has_open_plan(head()), "1: a release replaces an open one");
-        require(new->state == RELEASE_CALLING && publisher->written_change == 0,
+        require(new->state == RELEASE_STATE_CALLING && publisher->written_change == 0,
                 "1: a release that has ended is written again");
         return;
     }
-    require(old->state <= RELEASE_RUNNING, "1: a release that has ended is written again");
+    require(old->state <= RELEASE_STATE_RUNNING, "1: a release that has ended is written again");
     require(new->at_once == 0 || count_admissions(publisher) <= new->at_once,
             "8: a round is too large");
-    sights.supersession += publisher->action.step == RELEASE_SUPERSEDE;
+    sights.supersession += publisher->action.step == RELEASE_STEP_SUPERSEDE;
     sights.departure += release_plan_count(new, RELEASE_ROLE_LEFT) > 0;
-    if (new->state == RELEASE_ABORTED) {
+    if (new->state == RELEASE_STATE_ABORTED) {
         count_abort(new);
-    } else if (old->state == RELEASE_CALLING && new->state == RELEASE_RUNNING) {
+    } else if (old->state == RELEASE_STATE_CALLING && new->state == RELEASE_STATE_RUNNING) {
         require(new->stage == max_u64(old->stage, 1), "2: a stage is skipped");
         check_call_has_ended(publisher);
     } else if (new->stage > old->stage) {
         require(new->stage == old->stage + 1, "2: a stage is skipped");
         check_stage_has_passed(publisher);
         sights.later_stage++;
-    } else if (new->state == RELEASE_PROMOTED || (new->has_passed && !old->has_passed)) {
-        require(old->is_hurried || old->stage == count_stages(old) ||
+    } else if (new->state == RELEASE_STATE_PROMOTED || (new->has_passed && !old->has_passed)) {
+        require(old->skips_to_promotion || old->stage == count_stages(old) ||
                     (new->has_passed &&release_plan_awaits_approval(new)),
                 "2: a stage is skipped");
         check_stage_has_passed(publisher);
@@ -358,7 +359,7 @@ static inline bool has_too_many_failures(const struct publisher *publisher)
     const struct release_plan *plan = &publisher->run.plan;
     struct release_tally tally = release_rules_tally(plan, facts->reports, facts->report_count);
     uint64_t limit = plan->survey == RELEASE_SURVEY_OPEN ? 0 : tolerance(publisher, tally.total);
-    return plan->state == RELEASE_RUNNING && tally.failed > limit;
+    return plan->state == RELEASE_STATE_RUNNING && tally.failed > limit;
 }
 
 static inline void check_wait(const struct publisher *publisher)
@@ -378,26 +379,27 @@ static inline void check_wait(const struct publisher *publisher)
 static inline void check_decision(const struct publisher *publisher)
 {
     const struct release_action *action = &publisher->action;
-    if (action->step == RELEASE_WAIT) {
+    if (action->step == RELEASE_STEP_WAIT) {
         check_wait(publisher);
-    } else if (action->step == RELEASE_STOP) {
+    } else if (action->step == RELEASE_STEP_STOP) {
         unsigned release = release_of(&publisher->run.plan);
         bool is_promoted = (head()->promoted >> release & 1) != 0;
-        require(action->outcome != RELEASE_IS_PROMOTED ||
+        require(action->outcome != RELEASE_OUTCOME_PROMOTED ||
                     world.releases[release].promoted_state != 0,
                 "1: a false success");
-        require(action->outcome != RELEASE_IS_ABORTED || !is_promoted, "1: a false abort");
-        require(action->outcome != RELEASE_IS_NEEDLESS || !has_open_plan(head()),
+        require(action->outcome != RELEASE_OUTCOME_ABORTED || !is_promoted, "1: a false abort");
+        require(action->outcome != RELEASE_OUTCOME_NEEDLESS || !has_open_plan(head()),
                 "8: a release outlives a later intent");
-    } else if (action->step != RELEASE_WRITE_BODY) {
-        require(action->plan.history == head()->history || action->plan.state == RELEASE_ABORTED,
+    } else if (action->step != RELEASE_STEP_WRITE_BODY) {
+        require(action->plan.history == head()->history ||
+                    action->plan.state == RELEASE_STATE_ABORTED,
                 "1: a plan survives a restore");
         require(action->plan.cause != RELEASE_CAUSE_FAILED || !publisher->facts.has_prefix_changed,
                 "4: machines are blamed for a write of the prefix");
         require(action->plan.cause != RELEASE_CAUSE_FAILED || has_too_many_failures(publisher) ||
-                    head()->plan->state == RELEASE_CALLING,
+                    head()->plan->state == RELEASE_STATE_CALLING,
                 "2: a stage fails although its members have not");
-        require(action->step != RELEASE_PROMOTE || !head()->plan->no_promote,
+        require(action->step != RELEASE_STEP_PROMOTE || !head()->plan->no_promote,
                 "2: a promotion in spite of --no-promote");
     }
 }
@@ -407,7 +409,7 @@ static inline void check_decision(const struct publisher *publisher)
 static inline void finish_action(struct publisher *publisher)
 {
     release_rules_done(&publisher->run, &publisher->action, head()->plan_change, world.now_ms);
-    if (publisher->action.step == RELEASE_SUPERSEDE)
+    if (publisher->action.step == RELEASE_STEP_SUPERSEDE)
         return;
     publisher->written_change = head()->plan_change;
     publisher->written_ms = world.now_ms;
@@ -433,7 +435,7 @@ static inline void write_plan(const struct publisher *publisher)
         check_plan(publisher);
     struct state *state = put_begin();
     put_plan(state, plan);
-    if (publisher->action.step == RELEASE_PROMOTE) {
+    if (publisher->action.step == RELEASE_STEP_PROMOTE) {
         require(files_equal(&state->files, &release->base), "1: a promotion on another base");
         for (unsigned key = 0; key < KEYS; key++)
             if (release->result.values[key] != release->base.values[key])
@@ -475,7 +477,7 @@ static inline void act(struct publisher *publisher)
 {
     const struct release_action *action = &publisher->action;
     publisher->phase = READS_REPORTS;
-    if (action->step == RELEASE_PROMOTE && action->plan.is_large) {
+    if (action->step == RELEASE_STEP_PROMOTE && action->plan.is_large) {
         begin_large_promotion(publisher);
     } else if (head()->plan_change != action->plan_change ||
                (action->checks_prefix && head()->last_changes[0] > action->plan.base)) {
@@ -484,7 +486,7 @@ static inline void act(struct publisher *publisher)
     } else if (action->writes_lists && publisher->lists < LISTS) {
         put_list(&action->plan, publisher->lists++);
         publisher->phase = ACTS;
-    } else if (action->step != RELEASE_WRITE_BODY) {
+    } else if (action->step != RELEASE_STEP_WRITE_BODY) {
         sights.lists += action->writes_lists;
         sights.new_lists += action->writes_lists && head()->plan->last_place > 0;
         publisher->lists = 0;
@@ -514,8 +516,8 @@ static inline bool publisher_step(struct publisher *publisher)
         read_facts(publisher);
         release_rules_next(&publisher->run, &publisher->facts, &publisher->action);
         check_decision(publisher);
-        publisher->phase = publisher->action.step == RELEASE_WAIT ? READS_REPORTS : ACTS;
-        if (publisher->action.step == RELEASE_STOP)
+        publisher->phase = publisher->action.step == RELEASE_STEP_WAIT ? READS_REPORTS : ACTS;
+        if (publisher->action.step == RELEASE_STEP_STOP)
             publisher_close(publisher);
         return publisher->is_running && publisher->phase == ACTS;
     }

@@ -19,10 +19,10 @@ static void print_json_result(const struct publication *target, const struct rel
     json_out_begin(&json, NULL, '{');
     json_out_string(&json, "release", plan->id);
     json_out_string(&json, "state", release_state_name(plan->state));
-    if (plan->state == RELEASE_ABORTED) {
+    if (plan->state == RELEASE_STATE_ABORTED) {
         json_out_string(&json, "reason", plan->reason);
         release_notes_write(&findings->reverts, "reverts", &json);
-    } else if (plan->state == RELEASE_PROMOTED) {
+    } else if (plan->state == RELEASE_STATE_PROMOTED) {
         json_out_number(&json, "last_id", target->id);
         json_out_number(&json, "puts", target->put_count);
         json_out_string(&json, "cursor", target->cursor);
@@ -85,9 +85,9 @@ static int print_end(const struct prefix_command *command, const struct release_
     char reason[RELEASE_REASON_SIZE];
     memcpy(reason, plan->reason, sizeof reason);
     print_text_clean(reason);
-    if (plan->state == RELEASE_ABORTED)
+    if (plan->state == RELEASE_STATE_ABORTED)
         print_stderr("release: %s was aborted: %s", plan->id, reason);
-    else if (plan->state == RELEASE_PROMOTED)
+    else if (plan->state == RELEASE_STATE_PROMOTED)
         print_promotion(plan, findings);
     else
         print_pause(command, plan);
@@ -106,11 +106,11 @@ static int print_end(const struct prefix_command *command, const struct release_
                      "signed off");
     if (command->args->output != OUTPUT_TABLE)
         print_json_result(target, plan, findings);
-    else if (plan->state == RELEASE_PROMOTED)
+    else if (plan->state == RELEASE_STATE_PROMOTED)
         printf("%" PRIu64 "\n", target->id);
-    else if (plan->state != RELEASE_ABORTED)
+    else if (plan->state != RELEASE_STATE_ABORTED)
         printf("%s\n", plan->id);
-    return plan->state == RELEASE_ABORTED ? cause_exit_codes[plan->cause] : EXIT_OK;
+    return plan->state == RELEASE_STATE_ABORTED ? cause_exit_codes[plan->cause] : EXIT_OK;
 }
 
 int print_release_result(const struct prefix_command *command, enum release_outcome outcome,
@@ -119,45 +119,45 @@ int print_release_result(const struct prefix_command *command, enum release_outc
     static const struct release_findings nothing;
     const char *prefix = command->target->prefix;
     switch (outcome) {
-    case RELEASE_IS_PROMOTED:
-    case RELEASE_HAS_PASSED:
-    case RELEASE_AWAITS_APPROVAL:
-    case RELEASE_IS_ABORTED:
+    case RELEASE_OUTCOME_PROMOTED:
+    case RELEASE_OUTCOME_PASSED:
+    case RELEASE_OUTCOME_AWAITS_APPROVAL:
+    case RELEASE_OUTCOME_ABORTED:
         return print_end(command, plan, findings != NULL ? findings : &nothing);
-    case RELEASE_IS_NEEDLESS:
+    case RELEASE_OUTCOME_NEEDLESS:
         return EXIT_OK;
-    case RELEASE_HAS_EXPIRED:
+    case RELEASE_OUTCOME_EXPIRED:
         print_stderr("release: %s has expired, and its machines revert; publish it again, with a "
                      "longer --expire",
                      plan->id);
         return EXIT_TIMEOUT;
-    case RELEASE_IS_MISSING:
+    case RELEASE_OUTCOME_MISSING:
         print_stderr("release: %s has no release; if there was an open one, it has expired",
                      prefix);
         return EXIT_NOT_FOUND;
-    case RELEASE_IS_VOID:
+    case RELEASE_OUTCOME_VOID:
         print_stderr(
             "release: %s is no longer valid, because the cluster was restored; publish it again",
             plan->id);
         break;
-    case RELEASE_IS_OTHER:
+    case RELEASE_OUTCOME_OTHER:
         print_stderr("release: %s has another release, %s; see: changeagent release status %s%s",
                      prefix, plan->id, prefix,
                      strcmp(command->args->verb->name, "publish") == 0 ? "; --supersede replaces it"
                                                                        : "");
         break;
-    case RELEASE_NEEDS_NO_APPROVAL:
+    case RELEASE_OUTCOME_NEEDS_NO_APPROVAL:
         print_stderr(
             "release: %s does not wait for an approval; see: changeagent release status %s",
             plan->id, prefix);
         break;
-    case RELEASE_HAS_OTHER_STAGES:
+    case RELEASE_OUTCOME_OTHER_STAGES:
         print_stderr("release: %s is open with the stages '%s'; the new stages must begin with the "
                      "stages that have passed, and must keep every approve stage. To start again, "
                      "run release abort first",
                      plan->id, plan->stages);
         break;
-    case RELEASE_IS_OUTDATED:
+    case RELEASE_OUTCOME_OUTDATED:
         print_stderr("release: nothing was written, because a key under %s changed after the diff "
                      "was read; run the command again",
                      prefix);

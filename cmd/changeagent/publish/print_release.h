@@ -18,8 +18,8 @@ struct release_findings {
 };
 
 /* Prints how the release of `plan` has ended, and returns the exit code. After a promotion, the
- * target is at its last change. With RELEASE_IS_OTHER, `plan` is the other release. `findings` may
- * be NULL. */
+ * target is at its last change. With RELEASE_OUTCOME_OTHER, `plan` is the other release. `findings`
+ * may be NULL. */
 int print_release_result(const struct prefix_command *command, enum release_outcome outcome,
                          const struct release_plan *plan, const struct release_findings *findings);
 

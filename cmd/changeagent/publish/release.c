@@ -17,12 +17,12 @@ static int abort_release(const struct prefix_command *command, const char *id)
     if (release_abort(target->ca, target->prefix, &request) != CA_OK)
         return args_fail(&request.error);
     memcpy(found.id, request.found_id, sizeof found.id);
-    if (request.outcome == RELEASE_IS_PROMOTED) {
+    if (request.outcome == RELEASE_OUTCOME_PROMOTED) {
         print_stderr("release: %s is already promoted; to undo it, use changeagent rollback",
                      found.id);
         return EXIT_CONFLICT;
     }
-    if (request.outcome != RELEASE_IS_ABORTED)
+    if (request.outcome != RELEASE_OUTCOME_ABORTED)
         return print_release_result(command, request.outcome, &found, NULL);
     print_stderr("release: %s is aborted", found.id);
     return EXIT_OK;

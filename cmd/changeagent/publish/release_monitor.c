@@ -33,7 +33,7 @@ static void monitor_close(struct monitor *monitor)
 
 /* The reports are not in the order of these names, because their consumers have a suffix. */
 struct roster {
-    struct string_table names; /* of the reports, and then of the members that have none */
+    struct string_table names; /* of the reports, and then of the machines that have none */
     const struct release *answers;
 };
 
@@ -44,8 +44,8 @@ static void roster_open(struct roster *roster, const struct release_plan *plan,
     random_fill(roster->names.key, sizeof roster->names.key);
     for (size_t i = 0; i < answers->report_count; i++)
         string_table_add(&roster->names, SPAN_TEXT(answers->reports[i].name));
-    for (size_t i = 0; i < plan->member_count; i++)
-        string_table_add(&roster->names, SPAN_TEXT(plan->members[i].name));
+    for (size_t i = 0; i < plan->machine_count; i++)
+        string_table_add(&roster->names, SPAN_TEXT(plan->machines[i].name));
 }
 
 static const struct release_report *roster_at(const struct roster *roster, uint32_t number,
@@ -65,33 +65,34 @@ static enum release_standing standing_of(const struct release_plan *previous,
                                          const struct release_plan *next, const char *name,
                                          const struct release_report *report)
 {
-    const struct release_member *member = release_plan_find(next, name);
-    bool is_settled = member != NULL && member->role != RELEASE_ROLE_WAITING &&
-                      member->role != RELEASE_ROLE_ADMITTED;
-    return release_rules_standing(is_settled && next->state != RELEASE_CALLING ? next : previous,
-                                  name, report);
+    const struct release_machine *machine = release_plan_find(next, name);
+    bool is_settled = machine != NULL && machine->role != RELEASE_ROLE_WAITING &&
+                      machine->role != RELEASE_ROLE_ADMITTED;
+    return release_rules_standing(
+        is_settled && next->state != RELEASE_STATE_CALLING ? next : previous, name, report);
 }
 
 /* Members that are still baking when a release is cut short are not at fault. */
 static bool gives_up_on_silent(const struct release_plan *previous, const struct release_plan *next)
 {
-    if (next->state == RELEASE_ABORTED)
+    if (next->state == RELEASE_STATE_ABORTED)
         return next->cause == RELEASE_CAUSE_SILENT;
-    return next->state == RELEASE_PROMOTED || next->stage > previous->stage || next->has_passed;
+    return next->state == RELEASE_STATE_PROMOTED || next->stage > previous->stage ||
+           next->has_passed;
 }
 
 static void note_machines(struct release_findings *findings, const struct release_plan *previous,
                           const struct release_plan *next, const struct release *answers)
 {
-    static const enum release_note kinds[] = {[RELEASE_MACHINE_CHECKING] = RELEASE_NOTE_LEFT_OUT,
-                                              [RELEASE_MACHINE_SILENT] = RELEASE_NOTE_LEFT_OUT,
-                                              [RELEASE_MACHINE_LEFT_OUT] = RELEASE_NOTE_LEFT_OUT,
-                                              [RELEASE_MACHINE_TRYING] = RELEASE_NOTE_SILENT,
-                                              [RELEASE_MACHINE_FAILED] = RELEASE_NOTE_FAILED,
-                                              [RELEASE_MACHINE_LEFT] = RELEASE_NOTE_LEFT,
-                                              [RELEASE_MACHINE_UNAFFECTED] =
+    static const enum release_note kinds[] = {[RELEASE_STANDING_CHECKING] = RELEASE_NOTE_LEFT_OUT,
+                                              [RELEASE_STANDING_SILENT] = RELEASE_NOTE_LEFT_OUT,
+                                              [RELEASE_STANDING_LEFT_OUT] = RELEASE_NOTE_LEFT_OUT,
+                                              [RELEASE_STANDING_TRYING] = RELEASE_NOTE_SILENT,
+                                              [RELEASE_STANDING_FAILED] = RELEASE_NOTE_FAILED,
+                                              [RELEASE_STANDING_LEFT] = RELEASE_NOTE_LEFT,
+                                              [RELEASE_STANDING_UNAFFECTED] =
                                                   RELEASE_NOTE_UNAFFECTED,
-                                              [RELEASE_MACHINE_DROPPED] = RELEASE_NOTE_DROPPED};
+                                              [RELEASE_STANDING_DROPPED] = RELEASE_NOTE_DROPPED};
     SCOPED(roster) roster = {0};
     roster_open(&roster, previous, answers);
     for (uint32_t i = 0; i < roster.names.count; i++) {
@@ -99,17 +100,17 @@ static void note_machines(struct release_findings *findings, const struct releas
         const struct release_report *report = roster_at(&roster, i, name);
         enum release_standing standing = standing_of(previous, next, name, report);
         enum release_note kind = kinds[standing];
-        if (next->state == RELEASE_PROMOTED) {
-            bool is_untried = standing == RELEASE_MACHINE_WAITING ||
+        if (next->state == RELEASE_STATE_PROMOTED) {
+            bool is_untried = standing == RELEASE_STANDING_WAITING ||
                               kind == RELEASE_NOTE_LEFT_OUT || kind == RELEASE_NOTE_DROPPED;
-            findings->tried += release_plan_is_member(previous, name);
+            findings->tried += release_plan_is_admitted(previous, name);
             findings->untried += is_untried && report != NULL && !report->is_silent;
         }
         findings->has_refusal |= report != NULL && report->state == ROLLOUT_FAILED;
         findings->has_unhealthy |= kind == RELEASE_NOTE_LEFT_OUT &&
                                    string_starts_with(release_rules_reason(report), "health:");
         /* Only the call knows why a machine is left out. */
-        if ((kind == RELEASE_NOTE_LEFT_OUT && previous->state != RELEASE_CALLING) ||
+        if ((kind == RELEASE_NOTE_LEFT_OUT && previous->state != RELEASE_STATE_CALLING) ||
             (kind == RELEASE_NOTE_SILENT && !gives_up_on_silent(previous, next)))
             continue;
         bool has_reason = kind != RELEASE_NOTE_NONE && kind != RELEASE_NOTE_LEFT &&
@@ -172,10 +173,10 @@ static void show_reverts(struct monitor *monitor)
 static uint64_t count_members(const struct release_plan *plan, uint32_t first_stage)
 {
     uint64_t count = 0;
-    for (const struct release_member *member = plan->members;
-         member < plan->members + plan->member_count; member++)
-        count += member->stage >= first_stage && member->stage <= plan->stage &&
-                 (member->role == RELEASE_ROLE_ADMITTED || member->role == RELEASE_ROLE_WAITING);
+    for (const struct release_machine *machine = plan->machines;
+         machine < plan->machines + plan->machine_count; machine++)
+        count += machine->stage >= first_stage && machine->stage <= plan->stage &&
+                 (machine->role == RELEASE_ROLE_ADMITTED || machine->role == RELEASE_ROLE_WAITING);
     return count;
 }
 
@@ -196,7 +197,7 @@ static void print_stage(const struct release_plan *plan)
                  plan->stage, count, (int)stage.text.size, (const char *)stage.text.data, members,
                  members == 1 ? "machine" : "machines",
                  release_plan_has_next_round(plan) ? " in rounds" : "",
-                 print_release_duration(plan->is_hurried ? 0 : plan->bake_s, bake),
+                 print_release_duration(plan->skips_to_promotion ? 0 : plan->bake_s, bake),
                  count_members(plan, plan->stage) == 0 ? "; this stage adds no machine" : "");
 }
 
@@ -225,9 +226,9 @@ static void print_step(struct monitor *monitor, const struct release_plan *previ
     release_notes_print(&monitor->findings.machines, is_new_stage);
     if (is_new_stage)
         monitor->tenths_shown = 0;
-    if (next->state == RELEASE_CALLING)
+    if (next->state == RELEASE_STATE_CALLING)
         print_stderr("release: %s is asking which machines are ready", next->id);
-    if (next->state != RELEASE_RUNNING || next->stage == 0 || next->has_passed)
+    if (next->state != RELEASE_STATE_RUNNING || next->stage == 0 || next->has_passed)
         return;
     if (!is_new_stage)
         print_round(monitor, next);
@@ -248,7 +249,7 @@ static void show_wait(struct monitor *monitor)
     struct release_tally tally = release_rules_tally(plan, answers->reports, answers->report_count);
     struct release_stage stages[RELEASE_STAGES_MAX];
     char what[64] = "machines are ready";
-    if (plan->state == RELEASE_CALLING && !monitor->has_explained_call &&
+    if (plan->state == RELEASE_STATE_CALLING && !monitor->has_explained_call &&
         clock_now_ms() >= run->since_ms + EXPLAIN_AFTER_MS) {
         progress_wipe(&monitor->step);
         print_stderr(
@@ -258,7 +259,7 @@ static void show_wait(struct monitor *monitor)
             plan->wait_s, tally.passed, tally.checking, max_u64(plan->expect, 1));
         monitor->has_explained_call = true;
     }
-    if (plan->state == RELEASE_RUNNING)
+    if (plan->state == RELEASE_STATE_RUNNING)
         snprintf(what, sizeof what, "machines have passed stage %u of %u", plan->stage,
                  release_plan_parse_stages(plan->stages, stages));
     progress_show(&monitor->step, tally.passed, tally.total, what);
@@ -276,7 +277,7 @@ static void show_new_plan(struct monitor *monitor)
              "changeagent release resume %s or changeagent release abort %s\n",
              plan->id, prefix, prefix);
     stop_signal_set_message(release_plan_is_open(plan, plan->history) ? text : "");
-    if (driver->action.step == RELEASE_SUPERSEDE)
+    if (driver->action.step == RELEASE_STEP_SUPERSEDE)
         print_stderr("publish: the open release %s is aborted", plan->id);
     else
         print_step(monitor, driver->run->change != 0 ? &driver->run->plan : NULL, plan);
@@ -291,7 +292,7 @@ static void show_event(void *owner, const struct release_event *event)
         break;
     case RELEASE_EVENT_STEP:
         progress_wipe(&monitor->step);
-        if (monitor->driver.action.step != RELEASE_WRITE_BODY)
+        if (monitor->driver.action.step != RELEASE_STEP_WRITE_BODY)
             show_new_plan(monitor);
         break;
     case RELEASE_EVENT_STOP:
@@ -373,10 +374,10 @@ int release_monitor_run(struct prefix_command *command, struct release_run *run,
     int exit = end == RELEASE_DRIVE_CONCLUDED ? EXIT_OK : report_failure(&monitor.driver, end);
     if (exit != EXIT_OK)
         return exit;
-    bool is_stored = outcome == RELEASE_IS_OTHER || outcome == RELEASE_HAS_OTHER_STAGES ||
-                     outcome == RELEASE_NEEDS_NO_APPROVAL;
-    *is_needless = outcome == RELEASE_IS_NEEDLESS;
+    bool is_stored = outcome == RELEASE_OUTCOME_OTHER || outcome == RELEASE_OUTCOME_OTHER_STAGES ||
+                     outcome == RELEASE_OUTCOME_NEEDS_NO_APPROVAL;
+    *is_needless = outcome == RELEASE_OUTCOME_NEEDLESS;
     exit = print_release_result(
         command, outcome, is_stored ? &monitor.driver.seen.plan : &run->plan, &monitor.findings);
-    return outcome == RELEASE_IS_PROMOTED ? prefix_command_wait(command) : exit;
+    return outcome == RELEASE_OUTCOME_PROMOTED ? prefix_command_wait(command) : exit;
 }

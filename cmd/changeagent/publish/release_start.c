@@ -109,7 +109,7 @@ static int choose_intent(const struct publication *target, const struct release 
 {
     if (target->markers.found_count == 0 || release_is_open(stored))
         return EXIT_OK;
-    if (stored->has_plan && stored->plan.state == RELEASE_PROMOTED &&
+    if (stored->has_plan && stored->plan.state == RELEASE_STATE_PROMOTED &&
         memcmp(stored->plan.tree, run->plan.tree, HASH_SIZE) == 0) {
         run->intent = RELEASE_INTENT_RESUME;
         memcpy(run->plan.id, stored->plan.id, sizeof run->plan.id);
@@ -189,7 +189,7 @@ int release_start_supersede(const struct publication *target, const char *comman
                                                                      : args_fail(&request.error);
     if (request.aborted_id[0] != '\0')
         print_stderr("%s: the open release %s is aborted", command, request.aborted_id);
-    if (request.outcome != RELEASE_IS_PROMOTED || request.found_change <= target->id)
+    if (request.outcome != RELEASE_OUTCOME_PROMOTED || request.found_change <= target->id)
         return EXIT_OK;
     print_stderr("%s: nothing was written, because release %s was promoted after the diff was "
                  "read; run the command again",

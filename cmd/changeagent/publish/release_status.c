@@ -37,8 +37,8 @@ static void status_close(struct status *status)
 static uint64_t bake_left_s(const struct status *status)
 {
     const struct release_plan *plan = &status->record.plan;
-    bool is_baking =
-        plan->state == RELEASE_RUNNING && !plan->has_passed && plan->survey != RELEASE_SURVEY_OPEN;
+    bool is_baking = plan->state == RELEASE_STATE_RUNNING && !plan->has_passed &&
+                     plan->survey != RELEASE_SURVEY_OPEN;
     return is_baking ? sub_or_zero(release_plan_bake_s(plan), status->age_s) : 0;
 }
 
@@ -62,13 +62,13 @@ static struct losses count_losses(const struct status *status)
         return losses;
     const struct release_report **reports =
         release_rules_match(plan, release->reports, release->report_count);
-    for (size_t i = 0; i < plan->member_count; i++) {
+    for (size_t i = 0; i < plan->machine_count; i++) {
         enum release_standing standing =
-            release_rules_standing_of(plan, &plan->members[i], reports[i]);
-        bool is_trying = standing == RELEASE_MACHINE_TRYING || standing == RELEASE_MACHINE_PASSED;
+            release_rules_standing_of(plan, &plan->machines[i], reports[i]);
+        bool is_trying = standing == RELEASE_STANDING_TRYING || standing == RELEASE_STANDING_PASSED;
         bool is_gone = reports[i] == NULL || reports[i]->is_silent;
         losses.remaining += is_trying && !is_gone;
-        losses.lost += standing == RELEASE_MACHINE_LEFT || standing == RELEASE_MACHINE_FAILED ||
+        losses.lost += standing == RELEASE_STANDING_LEFT || standing == RELEASE_STANDING_FAILED ||
                        (is_trying && is_gone);
     }
     bytes_free((void *)reports);
@@ -90,7 +90,7 @@ static void print_summary(const struct release_record *record, struct losses los
         printf("; it waits for release approve (%s)", plan->stages);
     else if (record->is_open && plan->has_passed)
         fputs("; all stages have passed, and it waits for release promote", stdout);
-    else if (plan->stage > 0 && plan->state != RELEASE_PROMOTED)
+    else if (plan->stage > 0 && plan->state != RELEASE_STATE_PROMOTED)
         printf(", in stage %u of %u (%s)", plan->stage,
                release_plan_parse_stages(plan->stages, stages), plan->stages);
     if (plan->reason[0] != '\0') {
@@ -223,11 +223,11 @@ static int read_status(struct status *status)
                             ? release_log_find(target->ca, target->prefix, id, &status->record)
                             : CA_NOT_FOUND;
     if (code == CA_NOT_FOUND)
-        return print_release_result(status->command,
-                                    release->has_plan ? RELEASE_IS_OTHER : RELEASE_IS_MISSING,
-                                    &release->plan, NULL);
+        return print_release_result(
+            status->command, release->has_plan ? RELEASE_OUTCOME_OTHER : RELEASE_OUTCOME_MISSING,
+            &release->plan, NULL);
     if (code == CA_OK && status->is_current)
-        code = release_read_members(release, target->ca, target->prefix);
+        code = release_read_machines(release, target->ca, target->prefix);
     if (code == CA_OK && status->is_current)
         code = release_read_reports(release, target->ca, target->prefix, release->change);
     status->age_s = sub_or_zero(ca_log_time(target->ca), status->record.written_ns) / 1000000000;

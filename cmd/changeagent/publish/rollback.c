@@ -44,7 +44,7 @@ static int check_release(struct rollback *rollback, const struct put_summary *la
         return strcmp(ca_last_error(target->ca)->name, err_name(ERR_DENIED)) == 0
                    ? EXIT_OK
                    : args_fail(ca_last_error(target->ca));
-    if (!release.has_plan || release.plan.state == RELEASE_PROMOTED ||
+    if (!release.has_plan || release.plan.state == RELEASE_STATE_PROMOTED ||
         release.plan.base < last->last_id)
         return EXIT_OK;
     print_stderr(

@@ -6,7 +6,7 @@ static void encode_sample(struct bytes *text)
 {
     SCOPED(release_plan)
     plan = {.id = "0123456789abcdef",
-            .state = RELEASE_RUNNING,
+            .state = RELEASE_STATE_RUNNING,
             .stage = 1,
             .reason = "a \"quote\"",
             .stages = "c*,100%",
@@ -15,8 +15,8 @@ static void encode_sample(struct bytes *text)
             .history = UINT64_MAX - 1,
             .fingerprint = {3, 17},
             .sha256 = {9}};
-    release_plan_add_member(&plan, SPAN_TEXT("b"), 2);
-    release_plan_add_member(&plan, SPAN_TEXT("canary"), 1);
+    release_plan_add_machine(&plan, SPAN_TEXT("b"), 2);
+    release_plan_add_machine(&plan, SPAN_TEXT("canary"), 1);
     release_plan_encode(&plan, text);
 }
 
@@ -52,7 +52,7 @@ TEST(a_plan_survives_json)
     release_plan_encode(&plan, &again);
     CHECK(span_equal(bytes_span(&text), bytes_span(&again)));
     CHECK(release_plan_is_open(&plan, UINT64_MAX - 1) && !release_plan_is_open(&plan, 1));
-    CHECK(release_plan_is_member(&plan, "canary") && !release_plan_is_member(&plan, "b"));
+    CHECK(release_plan_is_admitted(&plan, "canary") && !release_plan_is_admitted(&plan, "b"));
     CHECK(release_plan_ttl_s(&plan) == 3900);
 }
 
@@ -69,13 +69,14 @@ TEST(rounds_and_roles_survive_json)
     plan.tolerate_percent = 10;
     plan.survey = RELEASE_SURVEY_DONE;
     for (enum release_role role = 0; role <= RELEASE_ROLE_LEFT; role++)
-        release_plan_add_member(&plan, SPAN(&"mnopqr"[role], 1), 1)->role = role;
+        release_plan_add_machine(&plan, SPAN(&"mnopqr"[role], 1), 1)->role = role;
     bytes_clear(&text);
     release_plan_encode(&plan, &text);
-    CHECK(release_plan_decode(&read, bytes_span(&text)) && read.member_count == plan.member_count);
-    for (size_t i = 0; i < plan.member_count; i++)
-        CHECK(read.members[i].role == plan.members[i].role &&
-              read.members[i].stage == plan.members[i].stage);
+    CHECK(release_plan_decode(&read, bytes_span(&text)) &&
+          read.machine_count == plan.machine_count);
+    for (size_t i = 0; i < plan.machine_count; i++)
+        CHECK(read.machines[i].role == plan.machines[i].role &&
+              read.machines[i].stage == plan.machines[i].stage);
     CHECK(read.at_once == 5 && read.is_at_once_percent && read.asks && read.include_unhealthy);
     CHECK(read.bake_s == 300 && read.tolerate_percent == 10 && !read.no_promote &&
           read.tree[0] == 0);

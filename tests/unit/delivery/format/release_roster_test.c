@@ -11,7 +11,7 @@ enum { MACHINES = 100000 };
 static void fill(struct release_plan *plan, uint32_t count, uint32_t mixed)
 {
     *plan = (struct release_plan){.id = "0123456789abcdef",
-                                  .state = RELEASE_RUNNING,
+                                  .state = RELEASE_STATE_RUNNING,
                                   .stage = 1,
                                   .stages = "10%,100%",
                                   .is_ordered = true,
@@ -20,8 +20,8 @@ static void fill(struct release_plan *plan, uint32_t count, uint32_t mixed)
     for (uint32_t i = 0; i < count; i++) {
         char name[16];
         snprintf(name, sizeof name, "m%06u", i);
-        struct release_member *member =
-            release_plan_add_member(plan, SPAN_TEXT(name), i < count / 10 ? 1 : 2);
+        struct release_machine *member =
+            release_plan_add_machine(plan, SPAN_TEXT(name), i < count / 10 ? 1 : 2);
         member->place = i + 1;
         member->role = i < mixed ? (enum release_role)(i % (RELEASE_ROLE_LEFT + 1)) : member->role;
     }
@@ -40,10 +40,10 @@ TEST(a_plan_takes_at_most_two_bytes_for_each_machine_that_differs_from_its_neigh
         CHECK(text.size < 1200 + 2 * mixed && release_plan_decode(&read, bytes_span(&text)));
         CHECK(release_plan_count_added(&read, 2) == release_plan_count_added(&plan, 2));
         CHECK(release_roster_add_list(&read, bytes_span(&list)) && release_roster_unpack(&read));
-        CHECK(read.member_count == MACHINES);
+        CHECK(read.machine_count == MACHINES);
         for (size_t i = 0; i < MACHINES; i++)
-            CHECK(read.members[i].role == plan.members[i].role &&
-                  read.members[i].stage == plan.members[i].stage);
+            CHECK(read.machines[i].role == plan.machines[i].role &&
+                  read.machines[i].stage == plan.machines[i].stage);
     }
 }
 
@@ -74,9 +74,9 @@ TEST(a_list_of_another_release_or_without_a_member_is_not_accepted)
                                           "{\"id\":\"0\",\"places\":[1]}"};
     const struct span partial =
         SPAN_TEXT("{\"id\":\"0\",\"places\":{\"a\":1,\"b\":2,\"c\":\"4\",\"d\":5}}");
-    SCOPED(release_plan) plan = {.id = "0", .state = RELEASE_RUNNING, .last_place = 4};
+    SCOPED(release_plan) plan = {.id = "0", .state = RELEASE_STATE_RUNNING, .last_place = 4};
     struct release_place place = {0};
-    struct release_member member;
+    struct release_machine member;
     CHECK(release_plan_decode_ranges(&plan, SPAN_TEXT("Aa@-2Bw")));
     for (size_t i = 0; i < COUNT_OF(invalid); i++)
         CHECK(!release_roster_add_list(&plan, SPAN_TEXT(invalid[i])) &&
@@ -87,7 +87,7 @@ TEST(a_list_of_another_release_or_without_a_member_is_not_accepted)
     CHECK(release_roster_locate(&plan, partial, "b", &place) &&
           !release_roster_find(&plan, &place, &member));
     CHECK(release_roster_add_list(&plan, partial) && !release_roster_unpack(&plan));
-    CHECK(plan.member_count == 0 && plan.range_count == 2);
+    CHECK(plan.machine_count == 0 && plan.range_count == 2);
 }
 
 TEST_MAIN()

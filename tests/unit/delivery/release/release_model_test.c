@@ -242,7 +242,7 @@ static struct release_plan *begin(uint64_t seed, const char *stages, enum harm h
 
 static void run_until_running(void)
 {
-    while (head()->plan == NULL || head()->plan->state == RELEASE_CALLING)
+    while (head()->plan == NULL || head()->plan->state == RELEASE_STATE_CALLING)
         run_round(100);
 }
 
@@ -264,7 +264,7 @@ TEST(a_change_that_does_not_affect_the_canary_is_tried_on_one_machine_that_it_af
     for (uint64_t seed = 1; seed <= CALM_SEEDS; seed++) {
         begin(seed, "edge.canary*,100%", HARM_HEALTH);
         world.releases[1].unaffected = 1 << CANARY | 1;
-        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED && count_tried() == 1);
+        CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_ABORTED && count_tried() == 1);
     }
 }
 
@@ -273,7 +273,8 @@ TEST(the_next_stage_provides_the_substitute_for_an_unaffected_canary)
     for (uint64_t seed = 1; seed <= CALM_SEEDS; seed++) {
         begin(seed, "edge.canary*,edge.a,100%", HARM_HEALTH);
         world.releases[1].unaffected = 1 << CANARY;
-        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED && world.releases[1].tried == 1);
+        CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_ABORTED &&
+              world.releases[1].tried == 1);
     }
 }
 
@@ -283,7 +284,8 @@ TEST(a_change_is_promoted_without_a_trial_only_if_it_affects_no_known_machine)
         begin(1, "edge.canary*,100%", HARM_NONE);
         world.earlier = earlier;
         world.releases[1].unaffected = EVERYONE;
-        CHECK(run_to_end(&publishers[0]) == (earlier ? RELEASE_IS_ABORTED : RELEASE_IS_PROMOTED));
+        CHECK(run_to_end(&publishers[0]) ==
+              (earlier ? RELEASE_OUTCOME_ABORTED : RELEASE_OUTCOME_PROMOTED));
         CHECK(count_tried() == 0 && (!earlier || head()->plan->cause == RELEASE_CAUSE_UNTESTED));
     }
 }
@@ -292,7 +294,7 @@ TEST(the_call_waits_for_a_slow_health_command)
 {
     begin(1, "100%", HARM_NONE)->wait_s = 30;
     machines[0].health_ms = machines[1].health_ms = 7000;
-    CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED && count_tried() == MACHINES);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_PROMOTED && count_tried() == MACHINES);
 }
 
 TEST(a_machine_that_goes_away_before_it_switches_is_replaced)
@@ -307,7 +309,7 @@ TEST(a_machine_that_goes_away_before_it_switches_is_replaced)
         else
             machine->process.is_running = false;
         machine->paused_ms = seed % 3 == 1 ? UINT64_MAX : 0;
-        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED && count_tried() == 3);
+        CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_PROMOTED && count_tried() == 3);
     }
 }
 
@@ -316,7 +318,7 @@ TEST(a_member_that_switches_while_it_is_withdrawn_still_counts)
 {
     struct publisher *publisher = &publishers[0];
     begin(1, "1", HARM_HEALTH);
-    while (head()->plan == NULL || head()->plan->state == RELEASE_CALLING) {
+    while (head()->plan == NULL || head()->plan->state == RELEASE_STATE_CALLING) {
         for (unsigned i = 0; i < MACHINES; i++)
             machine_turn(&machines[i]);
         publisher_turn(publisher);
@@ -327,7 +329,7 @@ TEST(a_member_that_switches_while_it_is_withdrawn_still_counts)
     for (unsigned i = 0; i < MACHINES; i++)
         machine_turn(&machines[i]);
     CHECK(count_tried() == 1);
-    CHECK(run_to_end(publisher) == RELEASE_IS_ABORTED && count_tried() == 1);
+    CHECK(run_to_end(publisher) == RELEASE_OUTCOME_ABORTED && count_tried() == 1);
 }
 
 TEST(a_stage_does_not_shrink_to_nothing)
@@ -338,7 +340,7 @@ TEST(a_stage_does_not_shrink_to_nothing)
         run_until_running();
         for (unsigned machine = 0; machine < (i == 0 ? CANARY : 1); machine++)
             sign_off(&machines[machine]);
-        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED);
+        CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_ABORTED);
         CHECK(head()->plan->cause == RELEASE_CAUSE_SHRUNK);
     }
 }
@@ -348,7 +350,7 @@ TEST(a_change_that_takes_its_machines_away_does_not_walk_through_the_fleet)
     for (uint64_t seed = 1; seed <= CALM_SEEDS; seed++)
         for (enum harm harm = HARM_HEALTH; harm <= HARM_FIREWALL; harm++) {
             begin(seed, "100%", harm)->at_once = 1;
-            CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED);
+            CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_ABORTED);
             /* The second machine may pass its round just before it signs off. */
             CHECK(count_tried() <= (harm == HARM_SHUTDOWN ? 3 : 1));
         }
@@ -362,7 +364,8 @@ TEST(a_member_may_sign_off_but_not_crash)
         run_rounds(10, 300);
         machines[0].process.is_stopping = true;
         machines[0].process.signs_off = signs_off;
-        CHECK(run_to_end(&publishers[0]) == (signs_off ? RELEASE_IS_PROMOTED : RELEASE_IS_ABORTED));
+        CHECK(run_to_end(&publishers[0]) ==
+              (signs_off ? RELEASE_OUTCOME_PROMOTED : RELEASE_OUTCOME_ABORTED));
     }
 }
 
@@ -373,7 +376,8 @@ TEST(a_member_may_sign_off_before_its_first_health_run_unless_it_is_the_only_one
         while (!machines[CANARY].has_good)
             run_round(100);
         sign_off(&machines[CANARY]);
-        CHECK(run_to_end(&publishers[0]) == (is_alone ? RELEASE_IS_ABORTED : RELEASE_IS_PROMOTED));
+        CHECK(run_to_end(&publishers[0]) ==
+              (is_alone ? RELEASE_OUTCOME_ABORTED : RELEASE_OUTCOME_PROMOTED));
         CHECK(!is_alone || (head()->plan->cause == RELEASE_CAUSE_SHRUNK && count_tried() == 1));
     }
 }
@@ -385,7 +389,7 @@ TEST(signing_off_does_not_hide_a_failed_health_run)
     while (!machines[CANARY].process.trial.is_unhealthy)
         run_round(100);
     sign_off(&machines[CANARY]);
-    CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_ABORTED);
     CHECK(head()->plan->cause == RELEASE_CAUSE_FAILED);
 }
 
@@ -395,14 +399,15 @@ TEST(unhealthy_machines_take_part_only_on_request)
         begin(1, "1,100%", HARM_NONE)->include_unhealthy = includes;
         for (unsigned i = 0; i < MACHINES; i++)
             machines[i].is_sick = true;
-        CHECK(run_to_end(&publishers[0]) == (includes ? RELEASE_IS_PROMOTED : RELEASE_IS_ABORTED));
+        CHECK(run_to_end(&publishers[0]) ==
+              (includes ? RELEASE_OUTCOME_PROMOTED : RELEASE_OUTCOME_ABORTED));
     }
 }
 
 TEST(an_abort_ends_a_health_command_that_hangs)
 {
     begin(1, "edge.canary*,100%", HARM_HANG);
-    CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_ABORTED);
     run_rounds(3, 1000);
     CHECK(!machines[CANARY].has_good && (world.reports[CANARY].flags & RELEASE_ANSWER_BACK) != 0);
 }
@@ -410,13 +415,13 @@ TEST(an_abort_ends_a_health_command_that_hangs)
 TEST(an_approval_includes_machines_that_were_restarted_while_it_was_awaited)
 {
     begin(1, "edge.canary*,approve,100%", HARM_NONE);
-    CHECK(run_to_end(&publishers[0]) == RELEASE_AWAITS_APPROVAL);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_AWAITS_APPROVAL);
     publisher_open(&publishers[0], RELEASE_INTENT_RESUME);
     for (unsigned i = 0; i < CANARY; i++)
         machines[i].process.is_running = false;
-    CHECK(run_to_end(&publishers[0]) == RELEASE_AWAITS_APPROVAL && count_tried() == 1);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_AWAITS_APPROVAL && count_tried() == 1);
     publisher_open(&publishers[0], RELEASE_INTENT_APPROVE);
-    CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED && count_tried() == MACHINES);
+    CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_PROMOTED && count_tried() == MACHINES);
 }
 
 TEST(an_approval_judges_the_waiting_machines_by_their_present_health)
@@ -425,11 +430,11 @@ TEST(an_approval_judges_the_waiting_machines_by_their_present_health)
         begin(1, "edge.canary*,approve,100%", HARM_NONE);
         machines[0].is_sick = was_sick;
         machines[0].health_ms = 2000;
-        CHECK(run_to_end(&publishers[0]) == RELEASE_AWAITS_APPROVAL);
+        CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_AWAITS_APPROVAL);
         run_rounds(4, 1000);
         machines[0].is_sick = !was_sick;
         publisher_open(&publishers[0], RELEASE_INTENT_APPROVE);
-        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_PROMOTED);
+        CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_PROMOTED);
         CHECK(has_bit(world.releases[1].tried, 0) == was_sick);
     }
 }
@@ -445,7 +450,7 @@ TEST(an_earlier_publisher_gets_around_neither_an_approval_nor_rounds)
         publisher_open(&publishers[0],
                        seed % 4 < 2 ? RELEASE_INTENT_RESUME : RELEASE_INTENT_PROMOTE);
         publishers[0].is_earlier = true;
-        CHECK(run_to_end(&publishers[0]) == RELEASE_IS_ABORTED &&
+        CHECK(run_to_end(&publishers[0]) == RELEASE_OUTCOME_ABORTED &&
               (size_t)count_tried() <= admitted);
     }
 }
@@ -459,8 +464,9 @@ TEST(a_publish_with_nothing_to_write_or_with_supersede_ends_an_open_release)
         publisher_start(&publishers[1], &tree, HARM_NONE);
         publishers[1].run.is_empty = is_empty;
         publishers[1].run.supersedes = !is_empty;
-        CHECK(run_to_end(&publishers[1]) == (is_empty ? RELEASE_IS_NEEDLESS : RELEASE_IS_PROMOTED));
-        CHECK(run_to_end(&publishers[0]) != RELEASE_IS_PROMOTED);
+        CHECK(run_to_end(&publishers[1]) ==
+              (is_empty ? RELEASE_OUTCOME_NEEDLESS : RELEASE_OUTCOME_PROMOTED));
+        CHECK(run_to_end(&publishers[0]) != RELEASE_OUTCOME_PROMOTED);
     }
 }
 

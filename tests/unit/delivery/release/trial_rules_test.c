@@ -38,6 +38,11 @@ static bool answers(const struct machine *machine, enum trial_answer answer)
     return trial_rules_answer(&machine->rules) == answer;
 }
 
+static bool fails(const struct machine *machine, enum trial_failure failure)
+{
+    return answers(machine, ANSWER_FAIL) && trial_rules_failure(&machine->rules) == failure;
+}
+
 static void call(struct machine *machine)
 {
     *machine = (struct machine){
@@ -47,7 +52,7 @@ static void call(struct machine *machine)
                  .history = HISTORY,
                  .fingerprint = {2, 9},
                  .bake_ms = BAKE_MS,
-                 .is_member = true}};
+                 .is_admitted = true}};
     trial_rules_open(&machine->rules, INTERVAL_MS, false);
     see(machine, TRIAL_PLAN_CALLING);
 }
@@ -55,11 +60,11 @@ static void call(struct machine *machine)
 static bool begin_trial(struct machine *machine)
 {
     call(machine);
-    if (!take(machine, TRIAL_HEALTH, true) || !take(machine, TRIAL_CONFIRM, true))
+    if (!take(machine, STEP_RUN_HEALTH, true) || !take(machine, STEP_CONFIRM, true))
         return false;
     see(machine, TRIAL_PLAN_RUNNING);
-    return take(machine, TRIAL_BUILD, true) && take(machine, TRIAL_CONFIRM, true) &&
-           take(machine, TRIAL_SWITCH, true);
+    return take(machine, STEP_BUILD, true) && take(machine, STEP_CONFIRM, true) &&
+           take(machine, STEP_SWITCH, true);
 }
 
 TEST(health_runs_after_each_interval_and_at_the_end_of_the_bake)
@@ -68,25 +73,25 @@ TEST(health_runs_after_each_interval_and_at_the_end_of_the_bake)
     struct machine machine;
     CHECK(begin_trial(&machine));
     for (size_t i = 0; i < COUNT_OF(times_ms); i++) {
-        CHECK(answers(&machine, TRIAL_SILENT));
-        CHECK(take(&machine, TRIAL_WAIT, true) && machine.rules.due_ms == times_ms[i]);
+        CHECK(answers(&machine, ANSWER_NONE));
+        CHECK(take(&machine, STEP_WAIT, true) && machine.rules.due_ms == times_ms[i]);
         machine.facts.now_ms = times_ms[i];
-        CHECK(take(&machine, TRIAL_HEALTH, true));
+        CHECK(take(&machine, STEP_RUN_HEALTH, true));
     }
-    CHECK(answers(&machine, TRIAL_ACKNOWLEDGE));
+    CHECK(answers(&machine, ANSWER_ACKNOWLEDGE));
     see(&machine, TRIAL_PLAN_RUNNING);
-    CHECK(answers(&machine, TRIAL_SILENT));
+    CHECK(answers(&machine, ANSWER_NONE));
 }
 
 TEST(a_machine_that_is_unhealthy_at_the_call_can_still_become_ready)
 {
     struct machine machine;
     call(&machine);
-    CHECK(take(&machine, TRIAL_HEALTH, false) && answers(&machine, TRIAL_STEP_FAILED));
-    CHECK(take(&machine, TRIAL_WAIT, true));
+    CHECK(take(&machine, STEP_RUN_HEALTH, false) && fails(&machine, FAILURE_OF_STEP));
+    CHECK(take(&machine, STEP_WAIT, true));
     machine.facts.now_ms = INTERVAL_MS;
-    CHECK(take(&machine, TRIAL_HEALTH, true) && take(&machine, TRIAL_CONFIRM, true));
-    CHECK(answers(&machine, TRIAL_ACKNOWLEDGE));
+    CHECK(take(&machine, STEP_RUN_HEALTH, true) && take(&machine, STEP_CONFIRM, true));
+    CHECK(answers(&machine, ANSWER_ACKNOWLEDGE));
 }
 
 TEST(stale_events_are_no_contact_with_the_cluster)
@@ -95,7 +100,7 @@ TEST(stale_events_are_no_contact_with_the_cluster)
     CHECK(begin_trial(&machine));
     machine.facts.now_ms = TRIAL_SILENCE_MS;
     trial_rules_see(&machine.rules, &machine.plan, HISTORY, true, TRIAL_SILENCE_MS);
-    CHECK(take(&machine, TRIAL_REVERT, true) && answers(&machine, TRIAL_CUT_OFF));
+    CHECK(take(&machine, STEP_REVERT, true) && fails(&machine, FAILURE_CUT_OFF));
 }
 
 TEST(a_promotion_outranks_a_failure_and_holds_back_older_states)
@@ -103,9 +108,9 @@ TEST(a_promotion_outranks_a_failure_and_holds_back_older_states)
     struct machine machine;
     CHECK(begin_trial(&machine));
     machine.facts.now_ms = INTERVAL_MS;
-    CHECK(take(&machine, TRIAL_HEALTH, false));
+    CHECK(take(&machine, STEP_RUN_HEALTH, false));
     see(&machine, TRIAL_PLAN_PROMOTED);
-    CHECK(take(&machine, TRIAL_KEEP, true));
+    CHECK(take(&machine, STEP_KEEP, true));
     CHECK(!trial_rules_allows_update(&machine.rules, &machine.facts));
     machine.facts.id = machine.plan.change;
     CHECK(trial_rules_allows_update(&machine.rules, &machine.facts));
@@ -118,10 +123,10 @@ TEST(a_promotion_that_the_watch_has_skipped_causes_no_revert)
     machine.plan = (struct trial_plan){
         .release = "two", .change = 20, .history = HISTORY, .fingerprint = {2, 15}};
     see(&machine, TRIAL_PLAN_CALLING);
-    CHECK(take(&machine, TRIAL_WAIT, true) && answers(&machine, TRIAL_SILENT));
+    CHECK(take(&machine, STEP_WAIT, true) && answers(&machine, ANSWER_NONE));
     machine.facts.fingerprint = machine.plan.fingerprint;
-    CHECK(take(&machine, TRIAL_FOLLOW, true) && take(&machine, TRIAL_KEEP, true));
-    CHECK(take(&machine, TRIAL_HEALTH, true));
+    CHECK(take(&machine, STEP_FOLLOW, true) && take(&machine, STEP_KEEP, true));
+    CHECK(take(&machine, STEP_RUN_HEALTH, true));
 }
 
 TEST(a_plan_of_another_format_is_not_acknowledged)
@@ -129,7 +134,7 @@ TEST(a_plan_of_another_format_is_not_acknowledged)
     struct machine machine;
     call(&machine);
     see(&machine, TRIAL_PLAN_UNREADABLE);
-    CHECK(take(&machine, TRIAL_WAIT, true) && answers(&machine, TRIAL_IGNORED));
+    CHECK(take(&machine, STEP_WAIT, true) && fails(&machine, FAILURE_PLAN_IGNORED));
 }
 
 TEST_MAIN()
