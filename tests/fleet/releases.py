@@ -1,0 +1,137 @@
+"""The steps of a staged release, and its rules. Other steps may come between `release` and `finish`."""
+import json
+import subprocess
+import time
+from typing import NamedTuple
+
+from fleet import Fleet
+from machine import Machine
+from programs import PREFIX, note, require, run, start
+from service import Load, contents
+from writes import publish_command, write_source
+
+TIMES = ("--bake", "10s", "--expire", "120s")
+OPTIONS = {"at-once": ["--at-once", "1"], "tolerate": ["--tolerate", "34%"], "no-promote": ["--no-promote"],
+           "include-unhealthy": ["--include-unhealthy"]}
+
+
+class Before(NamedTuple):
+    files: dict[str, str]
+    loaded: Load
+    load_count: int
+    is_current: bool
+
+
+def is_good(content: str) -> bool:
+    return content.startswith("v")
+
+
+class Releases:
+    def __init__(self, fleet: Fleet) -> None:
+        self.fleet = fleet
+        self.job: subprocess.Popen[bytes] | None = None
+        self.command: list[str] = []
+        self.content, self.words = "", tuple[str, ...]()
+        self.prefix_files: dict[str, str] = {}
+        self.before: dict[Machine, Before] = {}
+        self.is_disturbed = self.must_succeed = False
+
+    def takes_part(self, machine: Machine) -> bool:
+        return machine.has("health") and not machine.has("astray")
+
+    def release(self, content: str, stages: str, *words: str) -> None:
+        fleet = self.fleet
+        fleet.settle(45)
+        self.content, self.words, self.prefix_files = content, words, fleet.cluster.files()
+        self.before = {machine: Before(machine.files(), machine.loaded(), len(machine.service.loads()),
+                                       machine.is_current(self.prefix_files)) for machine in fleet.all()}
+        members = list(filter(self.takes_part, fleet.all()))
+        self.must_succeed = is_good(content) and all(machine.is_fine(self.prefix_files) for machine in members) and any(
+            machine.name == "edge.m0" and not machine.has("render-constant") for machine in members)
+        self.is_disturbed, fleet.is_releasing = False, True
+        write_source(content, "large" in words)
+        staging = ["--stages", stages, *TIMES]
+        if "policy" in words:
+            run("release", "policy", PREFIX, *staging)
+        self.command = publish_command(*([] if "policy" in words else staging), "--wait", "40s", *fleet.write_flags,
+                                       *(flag for word in words for flag in OPTIONS.get(word, ())))
+        self.job = start(*self.command)
+
+    def state(self) -> str:
+        status = run("release", "status", PREFIX, "-o", "json", check=False)
+        return str(json.loads(status.stdout)["state"]) if status.stdout else "none"
+
+    def is_open(self) -> bool:
+        return self.state() in ("calling", "running")
+
+    def take_over(self, how: str) -> None:
+        """Ends the job as CI would, and continues with another."""
+        if self.job is not None and how != "wait":
+            self.job.kill()
+        if self.job is not None:
+            note("  exit code %d" % self.job.wait())
+        if how == "supersede":
+            self.content = "v2" if self.content == "v1" else "v1"
+            self.is_disturbed = True
+            write_source(self.content, False)
+        if how in ("retry", "supersede"):
+            note("  exit code %d" % run(*self.command, *(["--supersede"] * (how == "supersede")),
+                                        check=False).returncode)
+        elif how in ("resume", "promote", "abort"):
+            note("  exit code %d" % run("release", how, PREFIX, check=False).returncode)
+        elif how == "expire":
+            time.sleep(180)
+            require(not self.is_open(), "release-does-not-expire")
+
+    def finish(self, how: str) -> None:
+        if self.job is None:
+            return
+        self.take_over(how)
+        for action in ("approve", "promote"):
+            if self.is_open():
+                note("  %s: exit code %d" % (action, run("release", action, PREFIX, check=False).returncode))
+        run("release", "abort", PREFIX, check=False)
+        run("release", "resume", PREFIX, check=False)  # finishes a large promotion
+        if "policy" in self.words:
+            run("release", "policy", PREFIX, "--none", check=False)
+        time.sleep(40)
+        self.job, self.fleet.is_releasing = None, False
+        files = self.fleet.cluster.files()
+        if files != self.prefix_files or self.is_disturbed:
+            self.fleet.kept_edits.clear()
+        if not is_good(self.content) and contents(self.prefix_files)[0] != self.content:
+            self.check_bad(files)
+        if self.must_succeed and not self.is_disturbed and how in ("wait", "retry"):
+            require(contents(files)[0] == self.content, "good-release-fails", *self.before)
+        if not self.is_disturbed:
+            (self.check_abort if files == self.prefix_files else self.check_promotion)()
+
+    def new_loads(self, machine: Machine) -> list[str]:
+        return [load.app for load in machine.service.loads()[self.before[machine].load_count:]]
+
+    def check_bad(self, files: dict[str, str]) -> None:
+        members = [machine for machine in self.before if self.takes_part(machine)]
+        if not all(machine.has("render-constant") or not machine.is_ordinary() for machine in members):
+            require(contents(files)[0] != self.content or self.was_written(), "bad-release-promoted", *members)
+        hit = [machine for machine, before in self.before.items()
+               if self.content in self.new_loads(machine) and contents(before.files)[0] != self.content]
+        if not self.is_disturbed and "tolerate" not in self.words and contents(files)[0] != self.content:
+            require(len(hit) <= 1, "bad-release-passes-the-canary", *hit)
+
+    def was_written(self) -> bool:
+        """Another step has given the prefix the content of the release."""
+        return self.is_disturbed and self.state() != "promoted"
+
+    def check_abort(self) -> None:
+        for machine, before in self.before.items():
+            if before.is_current:
+                require(machine.files() == before.files, "abort-changes-files", machine, before)
+                may_load_draft = machine.has("check") and contents(before.files)[0] != "typo"
+                require(machine.loaded()[:2] == before.loaded[:2]
+                        or machine.loaded()[:2] == contents(before.files) and (
+                            may_load_draft or not machine.is_edited()), "revert-loads-a-draft", machine, before)
+
+    def check_promotion(self) -> None:
+        for machine, before in self.before.items():
+            if before.is_current and machine.is_well() and "tolerate" not in self.words:
+                require(len(self.new_loads(machine)) <= 1, "promotion-reloads-again", machine, self.new_loads(machine))

@@ -1,0 +1,105 @@
+"""Simulates fleets of the real programs under a clock that jumps. README.md describes the steps and the rules."""
+import argparse
+import collections
+import contextlib
+import multiprocessing
+import os
+import pathlib
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+
+from plan import Planner
+from programs import EARLIER_PROGRAMS, PROGRAMS, ROOT
+from seeds import Result, Suite
+
+HERE = pathlib.Path(__file__).parent
+CLOCK = ROOT / "build/plain/tests/fleet"
+NAMESPACES = ["unshare", "--pid", "--net", "--mount-proc", "--fork", "--kill-child"]
+REAL_SECONDS_MAX = 1800
+
+
+def read_stories() -> dict[str, list[str]]:
+    stories = {}
+    for paragraph in (HERE / "stories.txt").read_text().split("\n\n"):
+        lines = [line for line in paragraph.splitlines() if not line.startswith("#")]
+        if lines:
+            stories[lines[0].rstrip(":")] = split_steps(";".join(lines[1:]))
+    return stories
+
+
+def split_steps(text: str) -> list[str]:
+    return [step.strip() for step in text.split(";") if step.strip()]
+
+
+def simulate(steps: list[str]) -> tuple[list[str], str | None]:
+    """Returns the transcript, and after a failure the directory with the logs."""
+    home = tempfile.mkdtemp(prefix="fleet.", dir=os.environ["TEST_TMP"])
+    environment = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
+    environment |= {"FLEET_CLOCK": home + "/clock", "PATH": os.environ["PATH"] + ":/usr/sbin:/sbin"}
+    with open(home + "/log", "w") as log:
+        done = subprocess.run([*NAMESPACES, str(CLOCK / "scheduler"), str(CLOCK / "preload.so"), sys.executable, "-BS",
+                               str(HERE / "world.py"), *steps], cwd=home, env=environment, stdin=subprocess.DEVNULL,
+                              stdout=subprocess.PIPE, stderr=log, text=True, timeout=REAL_SECONDS_MAX)
+    if done.returncode == 0 or "TEST_DROP" in os.environ:
+        shutil.rmtree(home)
+    return done.stdout.splitlines(), home if done.returncode != 0 else None
+
+
+class Fleet(Suite):
+    seeds_per_worker = None
+
+    @staticmethod
+    def add_options(parser: argparse.ArgumentParser) -> None:
+        parser.add_argument("--stories", nargs="*", metavar="NAME", help="instead of seeds, play all or some stories")
+        parser.add_argument("--steps", help="instead of seeds, play these steps, which are separated by semicolons")
+
+    @contextlib.contextmanager
+    def prepare(self, seeds: list[int]) -> Iterator[list[int]]:
+        self.scripts = {"steps": split_steps(self.options.steps)} if self.options.steps else {}
+        if self.options.stories is not None:
+            stories = read_stories()
+            self.scripts = {name: stories[name] for name in self.options.stories or stories}
+        if self.scripts:
+            seeds[:] = range(len(self.scripts))
+        help_text = subprocess.run([PROGRAMS / "changeagent", "help", "sync"], capture_output=True, text=True).stdout
+        self.has_new_flags = "--no-hard-links" in help_text
+        if subprocess.run([*NAMESPACES, "true"], capture_output=True).returncode != 0:
+            print("skipped: the simulated fleet: it needs root, to create namespaces")
+            yield []
+        elif not EARLIER_PROGRAMS.exists():
+            print("skipped: the seeds with an earlier release: tests/cluster/build-older has not built it")
+            yield [seed for seed in seeds if not any("earlier" in step for step in self.steps_of(seed))]
+        else:
+            yield seeds
+
+    def steps_of(self, seed: int) -> list[str]:
+        if self.scripts:
+            return list(self.scripts.values())[seed]
+        return Planner(seed, seed % 4 == 0, self.has_new_flags).steps()
+
+    def play(self, seed: int) -> Result:
+        processors = sorted(os.sched_getaffinity(os.getppid()))
+        worker = int(multiprocessing.current_process().name.rpartition("-")[2])
+        os.sched_setaffinity(0, [processors[worker % len(processors)]])
+        steps = self.steps_of(seed)
+        transcript, home = simulate(steps)
+        title = list(self.scripts)[seed] if self.scripts else "seed %d" % seed
+        if home is None:
+            return Result(seed, True, [title, *transcript])
+        failure = next((line for line in transcript if line.startswith("FAILED: ")), "FAILED: error: no transcript")
+        programs = "CHANGEAGENT_BIN=%s " % PROGRAMS if "CHANGEAGENT_BIN" in os.environ else ""
+        repeat = "to repeat it: %stests/seeds/run fleet --steps %s" % (programs, shlex.quote("; ".join(steps)))
+        return Result(seed, False, [title, *transcript, "the logs are in " + home, repeat], failure.split(":")[1])
+
+    def summarize(self, results: list[Result]) -> bool:
+        broken = collections.defaultdict(list)
+        for result in results:
+            if not result.has_passed:
+                broken[result.details.strip()].append(str(result.seed))
+        for rule, seeds in sorted(broken.items()):
+            print("%s: %s" % (rule, " ".join(seeds)))
+        return True

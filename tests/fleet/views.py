@@ -1,0 +1,102 @@
+"""The step `quiet`: leaves the fleet alone, and then compares the views of its machines with the machines."""
+import collections
+import json
+import socket
+import stat
+import subprocess
+import time
+
+from fleet import Fleet
+from machine import Machine
+from programs import PREFIX, PROGRAMS, Violation, note, require, run
+
+QUIET_S = 100
+
+
+def read_gateway() -> dict[str, str]:
+    gateway = subprocess.Popen([PROGRAMS / "changeagent-gateway", "--credentials", "ca/operator.cred",
+                                "--read-threads", "1"])
+    time.sleep(2)
+    with socket.create_connection(("127.0.0.1", 7680)) as connection:
+        connection.sendall(b"GET /machines HTTP/1.0\r\nHost: localhost\r\n\r\n")
+        body = connection.makefile().read().partition("\n\n")[2]
+    gateway.kill()
+    gateway.wait()
+    return {row["name"]: row["state"] for row in json.loads(body)["machines"]}
+
+
+def read_views() -> dict[str, str]:
+    """Returns the state of each machine, if all views agree."""
+    done = run("machines", "-o", "json", check=False)
+    rows = json.loads(done.stdout)["machines"]
+    states = {row["name"]: row["state"] for row in rows}
+    faults = collections.Counter(row["state"] for row in rows if row["prefix"] == PREFIX
+                                 and row["state"] in ("silent", "failed", "unhealthy", "edited"))
+    require(done.returncode == 1 if faults else done.returncode == 0 or set(states.values()) != {"ok"},
+            "views-disagree", states, "exit code %d" % done.returncode)
+    findings = map(json.loads, run("doctor", "-o", "ndjson", check=False).stdout.splitlines())
+    found = {finding["kind"].removeprefix("machines_"): int(finding["text"].split()[0]) for finding in findings
+             if finding["kind"].startswith("machines_") and finding["subject"] == PREFIX}
+    require({state: found.get(state, 0) for state in ("silent", "failed", "unhealthy", "edited")}
+            == {state: faults[state] for state in ("silent", "failed", "unhealthy", "edited")},
+            "views-disagree", states, "doctor: %s" % found)
+    console = read_gateway()
+    require(console == states, "views-disagree", states, "gateway: %s" % console)
+    return states
+
+
+def read_settled_views(files: dict[str, str]) -> dict[str, str]:
+    """A machine is behind for a moment whenever a lock is renewed."""
+    for _ in range(2 * ("job" in files)):
+        try:
+            if "behind" not in (states := read_views()).values():
+                return states
+        except Violation:
+            pass
+        time.sleep(0.7)
+    return read_views()
+
+
+def check_state(machine: Machine, state: str, files: dict[str, str]) -> None:
+    is_audited = not machine.has("no-audit", "cron")
+    if state == "ok":
+        require(machine.is_connected() or machine.has("cron"), "ok-but-gone", machine)
+        require(machine.has_delivered(files), "ok-but-not-loaded", machine)
+        require(machine.is_well() or not (is_audited and machine.has("health")), "ok-but-sick", machine)
+        require(not (is_audited and machine.is_edited()), "ok-but-edited", machine)
+    require(state == "ok" or not machine.is_fine(files), "fine-but-not-ok", machine, state)
+    if not machine.has("cron"):
+        require((state in ("silent", "missing")) != machine.is_connected(), "wrong-state", machine, state)
+    require(state != "unhealthy" or not machine.is_well(), "wrong-state", machine, state)
+    require(state != "edited" or machine.is_edited(), "wrong-state", machine, state)
+    if machine.is_current(files):
+        require(state in ("ok", "unhealthy", "edited"), "wrong-state", machine, state)
+
+
+def check_files(machine: Machine, files: dict[str, str]) -> None:
+    if machine.is_connected() and machine.can_apply(files):
+        require(machine.has_delivered(files), "not-delivered", machine, files)
+    if machine.has("sqlite", "render-constant") or not machine.is_current(files):
+        return
+    for name in machine.original().keys() & machine.files().keys():
+        info = (machine.live / name).stat()
+        mode = 0o600 if name == "key.pem" else 0o640 if machine.has("mode") else 0o644
+        require(stat.S_IMODE(info.st_mode) == mode, "wrong-mode", machine, name, oct(info.st_mode))
+        require(info.st_nlink == 1 or not machine.has("no-hard-links"), "hard-link", machine, name)
+    versions = {path.name.partition(".")[0] for path in (machine.home / ".live.sync/versions").iterdir()}
+    require(versions == {machine.version()}, "old-version-stays", machine, versions)
+
+
+def quiet(fleet: Fleet) -> None:
+    time.sleep(QUIET_S)
+    for machine in fleet.all():
+        if machine.has("cron"):
+            machine.start()
+            fleet.kept_edits.pop(machine, None)
+    files = fleet.cluster.files()
+    states = read_settled_views(files)
+    note("  " + ", ".join("%s is %s" % pair for pair in sorted(states.items())))
+    for machine in filter(Machine.is_ordinary, fleet.all()):
+        check_files(machine, files)
+        if not (machine.has("cron") and machine.is_cut):
+            check_state(machine, states.get(machine.name, "missing"), files)

@@ -1,0 +1,58 @@
+"""world.py STEP…: plays these steps in the working directory. It runs under the clock, which suite.py starts."""
+import sys
+import time
+import traceback
+
+from events import FleetEvents, MachineEvents
+from fleet import Fleet
+from programs import Violation, note, run
+from releases import Releases
+from views import quiet
+from writes import Writes
+
+HARMLESS = ("wait", "rewrite", "stray", "backup", "finish", "release")  # they give a release no reason to fail
+
+
+class World:
+    def __init__(self, traits: list[str]) -> None:
+        self.fleet = Fleet(set(traits))
+        self.releases, self.machine_events = Releases(self.fleet), MachineEvents(self.fleet)
+        self.others = (self.releases, Writes(self.fleet), FleetEvents(self.fleet))
+        time.sleep(3)
+        if "large" in traits:
+            run("cluster", "config", "set", "limits.changes=8")
+
+    def play(self, name: str, *words: str) -> None:
+        self.releases.is_disturbed |= name not in HARMLESS
+        method = "load_file" if name == "import" else name
+        if name == "wait":
+            time.sleep(float(words[0]))
+        elif name == "quiet":
+            quiet(self.fleet)
+        elif not hasattr(self.machine_events, name):
+            getattr(next(owner for owner in self.others if hasattr(owner, method)), method)(*words)
+        elif words[0] in self.fleet.machines:
+            getattr(self.machine_events, name)(self.fleet.machines[words[0]], *words[1:])
+        if name not in (*HARMLESS, "quiet", "edit"):
+            self.fleet.changed = time.monotonic()
+        self.fleet.check_edits()
+
+
+def main() -> int:
+    try:
+        note(sys.argv[1])
+        world = World(sys.argv[1].split()[1:])
+        for step in sys.argv[2:]:
+            note(step)
+            world.play(*step.split())
+    except Violation as violation:
+        print("FAILED: %s" % violation)
+        return 1
+    except Exception:
+        print("FAILED: error: " + traceback.format_exc())
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
