@@ -100,7 +100,7 @@ enum release_standing release_rules_standing_of(const struct release_plan *plan,
     case RELEASE_ROLE_LEFT:
         return RELEASE_STANDING_LEFT;
     case RELEASE_ROLE_WITHDRAWN: /* it may have switched just before that plan was written */
-        if (says(report, RELEASE_ANSWER_SWITCHING))
+        if (report != NULL && !says(report, RELEASE_ANSWER_UNSWITCHED))
             return standing_of_admitted(plan, report);
         break;
     case RELEASE_ROLE_DROPPED:
