@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { SECOND_NS = 1000000000, FILE_PATH_MAX = 2 * PATH_MAX };
+enum { SECOND_NS = 1000000000, FILE_PATH_MAX = 2 * PATH_MAX, LEAD_MAX_S = 86400 };
 
 struct pass {
     const char *next, *live;
@@ -32,7 +32,8 @@ static time_t read_last(const struct state_dir *state)
 {
     char path[PATH_MAX];
     struct stat info;
-    return lstat(last_path(state, path), &info) == 0 ? info.st_mtime : 0;
+    time_t latest = (time_t)(clock_wall_ns(NULL) / SECOND_NS) + LEAD_MAX_S;
+    return lstat(last_path(state, path), &info) == 0 && info.st_mtime <= latest ? info.st_mtime : 0;
 }
 
 static struct timespec later_than(struct timespec time, time_t second)

@@ -3,7 +3,8 @@
  * BIND loads a zone only if its file is newer than the last one, and the ETag of nginx and the
  * Last-Modified of every web server count whole seconds. So a file that differs from the live one
  * gets a later second than any that this directory has shown, even if that is in the future. The
- * last such time is the modification time of the empty file STATE/times. */
+ * last such time is the modification time of the empty file STATE/times. If it is more than a
+ * day ahead, a wrong clock has set it, and only the time of the replaced file counts. */
 #ifndef DELIVERY_SYNC_FILE_TIMES_H
 #define DELIVERY_SYNC_FILE_TIMES_H
 

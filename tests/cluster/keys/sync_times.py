@@ -5,7 +5,7 @@ import pathlib
 import signal
 import time
 
-from kit.clocks import HOUR, SHIM
+from kit.clocks import DAY, HOUR, SHIM
 from kit.commands import execute
 from kit.files import text_of, write_file
 from kit.harness import check, wait_for
@@ -70,6 +70,18 @@ def test_each_switch_gives_changed_files_a_later_second(sandbox):
 
 def test_rendered_files_get_the_same_times(sandbox):
     check_switches(sandbox, "--render", "cp -r $CHANGEAGENT_SOURCE/. $CHANGEAGENT_DIR")
+
+
+def test_new_files_get_the_true_time_after_a_clock_was_a_year_ahead(sandbox):
+    _, node, model = node_and_model(sandbox)
+    target = Target(sandbox, node, "live")
+    write_file(clock := os.path.join(sandbox.dir, "clock"), str(365 * DAY))
+    put_files(model, node, {"old": b"0"})
+    target.once(env=dict(os.environ, LD_PRELOAD=SHIM, CLOCK_FILE=clock))
+    observer = Observer(target.path).look()
+    put_files(model, node, {"old": b"1", "new": b"1"})
+    target.once()
+    check(observer.look("old").seen["new"] / SECOND < time.time() + HOUR, "the new file is dated next year")
 
 
 def test_a_rendered_link_to_another_file_shows_a_later_second(sandbox):
