@@ -166,6 +166,9 @@ bool watch_place_get(const struct ca_watch *watch, struct watch_place *place);
 /* Makes a watch that was just opened continue at a place of the same prefix. */
 void watch_place_set(struct ca_watch *watch, const struct watch_place *place);
 
+/* Like ca_watch_ack, for the synced event `id` since the last reset, if that is news. */
+void watch_ack_earlier(struct ca_watch *watch, uint64_t id);
+
 /* The state of a watch between two steps. It belongs to no handle. To begin, zero it, set `prefix`,
  * and copy the cursor into it if there is one. */
 struct watch_step {

@@ -39,7 +39,7 @@ static void reserve_standard_streams(void)
 
 int main(int argc, char **argv)
 {
-    struct args args = {0};
+    struct args args = {.argv = argv};
     int code = EXIT_USAGE;
     reserve_standard_streams();
     first_process_catch_signals();

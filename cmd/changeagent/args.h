@@ -66,6 +66,7 @@ struct args {
     struct rollout_args rollout;
     struct sync_args sync;
     enum output output;
+    char **argv; /* of the process */
     struct args_given given;
     const char
         *words[ARGS_WORDS_MAX + 1];   /* arguments after the verb that are not flags, and NULL */

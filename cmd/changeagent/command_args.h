@@ -82,7 +82,7 @@ struct sync_args {
     const char *health, *health_interval, *audit_interval;
     struct args_list audit_ignore;
     const char *consumer, *for_time, *expire;
-    bool check_at_dir, allow_empty, once;
+    bool check_at_dir, allow_empty, no_hard_links, once;
 };
 
 #endif

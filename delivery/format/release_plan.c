@@ -145,15 +145,19 @@ uint32_t release_plan_last_approval(const struct release_plan *plan)
     return stage;
 }
 
-void release_fingerprint_add(struct release_fingerprint *fingerprint, uint64_t id)
+void release_fingerprint_add(struct release_fingerprint *fingerprint, struct state_row row)
 {
-    fingerprint->keys++;
-    fingerprint->highest_id = max_u64(fingerprint->highest_id, id);
+    struct state_digests digests = {.shared = fingerprint->digest};
+    state_digests_add(&digests, &row, 1);
+    *fingerprint = (struct release_fingerprint){
+        fingerprint->keys + 1, max_u64(fingerprint->highest_id, row.id), true, digests.shared};
 }
 
 bool release_fingerprint_equal(struct release_fingerprint one, struct release_fingerprint other)
 {
-    return one.keys == other.keys && one.highest_id == other.highest_id;
+    return one.keys == other.keys &&
+           (one.highest_id == other.highest_id ||
+            (one.has_digest && other.has_digest && state_digest_equal(&one.digest, &other.digest)));
 }
 
 /* ---- ranges ---------------------------------------------------------------------------------- */
@@ -399,6 +403,8 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out)
     json_out_number(&json, "base", plan->base);
     json_out_number(&json, "keys", plan->fingerprint.keys);
     json_out_number(&json, "highest_id", plan->fingerprint.highest_id);
+    if (plan->fingerprint.has_digest)
+        json_out_hex(&json, "digest", SPAN(plan->fingerprint.digest.sum, HASH_SIZE));
     json_out_number(&json, "slices", plan->slices);
     json_out_hex(&json, "sha256", SPAN(plan->sha256, HASH_SIZE));
     encode_members(&shown, is_guarded, &json);
@@ -565,6 +571,8 @@ static bool decode_identity(struct release_plan *plan, struct span object)
 {
     char history[17];
     uint8_t id[RELEASE_ID_SIZE / 2];
+    plan->fingerprint.has_digest =
+        decode_hash(find(object, "digest"), plan->fingerprint.digest.sum);
     return decode_string(find(object, "id"), plan->id, sizeof plan->id) &&
            hex_decode(SPAN_TEXT(plan->id), id, sizeof id) &&
            decode_string(find(object, "history"), history, sizeof history) &&

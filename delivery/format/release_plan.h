@@ -19,6 +19,7 @@
 #include "common/err.h"
 #include "common/hash.h"
 #include "delivery/format/release_answer.h"
+#include "delivery/format/state_digest.h"
 #include "protocol/log/change.h"
 
 #define RELEASE_ROOT            ".release/"
@@ -63,9 +64,12 @@ enum release_cause {
 /* If no admitted machine is affected by the change, the others render it without switching. */
 enum release_survey { RELEASE_SURVEY_NONE, RELEASE_SURVEY_OPEN, RELEASE_SURVEY_DONE };
 
-/* Identifies a state of a prefix. Every key counts, also one with a TTL. */
+/* Identifies a state of a prefix. Every key counts, also one with a TTL. Any write changes one of
+ * the two numbers, which is all that an earlier release compares. */
 struct release_fingerprint {
     uint64_t keys, highest_id;
+    bool has_digest;
+    struct state_digest digest; /* the shared one */
 };
 
 /* What has become of a machine that was ready at the call. */
@@ -172,8 +176,10 @@ bool release_plan_awaits_approval(const struct release_plan *plan);
 /* Returns the number of the last stage `approve`, or 0. */
 uint32_t release_plan_last_approval(const struct release_plan *plan);
 
-/* Counts a key whose newest change is `id`. */
-void release_fingerprint_add(struct release_fingerprint *fingerprint, uint64_t id);
+/* Adds a key with its newest change. */
+void release_fingerprint_add(struct release_fingerprint *fingerprint, struct state_row row);
+
+/* Returns true if no key was written in between, or if the digests show that none has changed. */
 bool release_fingerprint_equal(struct release_fingerprint one, struct release_fingerprint other);
 
 void release_plan_encode(const struct release_plan *plan, struct bytes *out);

@@ -45,3 +45,13 @@ bool row_is_secret(const struct ca_row *row)
 {
     return row != NULL && (row_is_private(row) || has_private_key(SPAN_OF(row->data)));
 }
+
+struct state_row row_for_digest(const struct ca_row *row)
+{
+    return (struct state_row){.key = SPAN_OF(row->key),
+                              .data = SPAN_OF(row->data),
+                              .id = row->id,
+                              .is_executable =
+                                  span_is(row_header(row, MODE_HEADER), MODE_EXECUTABLE),
+                              .is_private = row_is_private(row)};
+}

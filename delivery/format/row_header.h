@@ -4,6 +4,7 @@
 
 #include "client/changeagent.h"
 #include "common/bytes.h"
+#include "delivery/format/state_digest.h"
 #include "protocol/log/private_mark.h"
 
 #define MESSAGE_HEADER  "changeagent-message"
@@ -24,5 +25,8 @@ bool row_is_private(const struct ca_row *row);
 /* Returns true if the data must not be printed unless the user asks for it: the row is marked as
  * private, or its data contains a PEM private key. Returns false for NULL. */
 bool row_is_secret(const struct ca_row *row);
+
+/* Returns the parts of a row that a digest covers. They are borrowed from it. */
+struct state_row row_for_digest(const struct ca_row *row);
 
 #endif

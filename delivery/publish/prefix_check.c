@@ -2,9 +2,13 @@
 
 #include "client/private.h"
 #include "common/text.h"
+#include "delivery/diff/differences.h"
+#include "delivery/format/row_header.h"
 #include "delivery/format/row_lock.h"
 
 enum { LAG_WAIT_MS = 100, LAG_TRIES_MAX = 100 };
+
+const struct prefix_needs prefix_needs_same_values = {0};
 
 /* Returns false if the key was an ordinary key at `id`, or if that is not known. */
 static bool was_absent_or_lock(struct ca *ca, struct span key, uint64_t id)
@@ -28,33 +32,56 @@ static bool is_locking(struct ca *ca, const struct ca_row *row, uint64_t base)
            was_absent_or_lock(ca, SPAN_OF(row->key), base);
 }
 
-/* Returns the first change of the page that counts, or NULL. */
-static const struct ca_row *find_change(struct ca *ca, const struct ca_page *page, uint64_t base,
-                                        const struct prefix_needs *needs, struct span ignored)
+static enum prefix_verdict compare_with_base(struct ca *ca, const struct ca_row *row, uint64_t base)
+{
+    char name[CHANGE_KEY_MAX + 1];
+    struct ca_page *page = NULL;
+    if (row->removes || row_is_private(row) ||
+        !span_to_string(name, sizeof name, SPAN_OF(row->key)))
+        return PREFIX_CHANGED;
+    enum ca_code code = ca_get_key_at(ca, name, &(struct ca_point){.id = base}, &page);
+    bool is_same = code == CA_OK && differences_compare(ca_page_row(page, 0), row) == 0;
+    ca_page_close(page);
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return PREFIX_FORGOTTEN;
+    return is_same ? PREFIX_UNCHANGED : PREFIX_CHANGED;
+}
+
+static enum prefix_verdict judge_change(struct ca *ca, const struct ca_row *row, uint64_t base,
+                                        const struct prefix_needs *needs)
+{
+    if (needs == &prefix_needs_same_values)
+        return compare_with_base(ca, row, base);
+    bool counts = needs == NULL || needs->needs(needs->owner, SPAN_OF(row->key)) ||
+                  !is_locking(ca, row, base);
+    return counts ? PREFIX_CHANGED : PREFIX_UNCHANGED;
+}
+
+/* Gives the check the verdict of the first change of the page that counts, if there is one. */
+static void find_change(struct ca *ca, const struct ca_page *page, uint64_t base,
+                        const struct prefix_needs *needs, struct span ignored,
+                        struct prefix_check *check)
 {
     for (uint32_t i = 0; i < ca_page_count(page); i++) {
         const struct ca_row *row = ca_page_row(page, i);
-        struct span key = SPAN_OF(row->key);
-        if (span_equal(key, ignored))
+        enum prefix_verdict verdict = span_equal(SPAN_OF(row->key), ignored)
+                                          ? PREFIX_UNCHANGED
+                                          : judge_change(ca, row, base, needs);
+        if (verdict == PREFIX_UNCHANGED)
             continue;
-        if (needs == NULL || needs->needs(needs->owner, key) || !is_locking(ca, row, base))
-            return row;
+        *check = (struct prefix_check){.verdict = verdict, .id = row->id, .removes = row->removes};
+        span_to_string(check->key, sizeof check->key, SPAN_OF(row->key));
+        return;
     }
-    return NULL;
 }
 
 /* Leaves the verdict unknown if another step is needed. */
-static void examine(const struct watch_step *step, const struct ca_row *row,
-                    const struct cursor *base, const struct cursor *head,
-                    struct prefix_check *check)
+static void examine(const struct watch_step *step, const struct cursor *base,
+                    const struct cursor *head, struct prefix_check *check)
 {
     struct cursor reached;
     if (step->reset) {
         check->verdict = base->history == head->history ? PREFIX_FORGOTTEN : PREFIX_RESTORED;
-    } else if (row != NULL) {
-        *check = (struct prefix_check){
-            .verdict = PREFIX_CHANGED, .id = row->id, .removes = row->removes};
-        span_to_string(check->key, sizeof check->key, SPAN_OF(row->key));
     } else if (step->synced && cursor_parse(SPAN_TEXT(step->cursor), &reached) == ERR_NONE) {
         if (reached.history != head->history)
             check->verdict = PREFIX_RESTORED;
@@ -83,8 +110,10 @@ enum ca_code prefix_check_run_except(struct ca *ca, const char *prefix, const st
         enum ca_code code = watch_step(ca, &step, &page);
         if (code != CA_OK)
             return code;
-        examine(&step, step.reset ? NULL : find_change(ca, page, base->id, needs, ignored), base,
-                head, check);
+        if (!step.reset)
+            find_change(ca, page, base->id, needs, ignored, check);
+        if (check->verdict == PREFIX_UNKNOWN)
+            examine(&step, base, head, check);
         ca_page_close(page);
         step.block_ms = LAG_WAIT_MS;
     }

@@ -13,7 +13,7 @@ enum prefix_verdict {
     PREFIX_UNKNOWN, /* the nodes that replied lag behind, or the check has failed */
     PREFIX_UNCHANGED,
     PREFIX_CHANGED,
-    PREFIX_FORGOTTEN, /* later deletions are forgotten; the keys that exist were not examined */
+    PREFIX_FORGOTTEN, /* later deletions, or earlier values, are forgotten */
     PREFIX_RESTORED,  /* the present history cannot be shown to contain the position */
 };
 
@@ -33,6 +33,10 @@ struct prefix_needs {
     bool (*needs)(const void *owner, struct span key);
     const void *owner;
 };
+
+/* With this one, a check ignores only that a key was written again as it was, as when a lock is
+ * renewed. A private value always counts, as it does in the shared digest of state_digest.h. */
+extern const struct prefix_needs prefix_needs_same_values;
 
 /* Examines the changes after `base`, at least up to `head`. A hash of zeros is not compared.
  * `needs` may be NULL. Returns the errors of a watch. */

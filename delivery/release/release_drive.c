@@ -128,7 +128,8 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
                                     .reports_change = run->change,
                                     .history = seen->history,
                                     .plan = seen->has_plan ? &seen->plan : NULL,
-                                    .plan_change = seen->change};
+                                    .plan_change = seen->change,
+                                    .changed_key = driver->promotion.changed_key};
     const struct release_plan *subject = release_rules_subject(run, facts->plan, facts->history);
     if (subject == NULL || !release_plan_is_open(subject, facts->history))
         return CA_OK;

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "delivery/format/row_header.h"
 
 enum { MARKER_PAUSE_MS = 200 };
 
@@ -32,8 +33,7 @@ static enum ca_code read_marker(const struct publication *target, uint64_t *id,
     return code == CA_NOT_FOUND ? CA_OK : code;
 }
 
-/* This decides when the cluster has forgotten deletions: each write raises the highest id, and
- * deletions alone lower the number of keys. */
+/* This decides when the cluster has forgotten deletions or earlier values. */
 static enum ca_code compare_fingerprint(const struct publication *target,
                                         const struct release_plan *plan, struct span ignored,
                                         struct prefix_check *check)
@@ -50,7 +50,7 @@ static enum ca_code compare_fingerprint(const struct publication *target,
             return code;
         }
         if (!span_equal(SPAN_OF(row->key), ignored))
-            release_fingerprint_add(&found, row->id);
+            release_fingerprint_add(&found, row_for_digest(row));
     }
 }
 
@@ -70,11 +70,12 @@ static enum ca_code examine_log(const struct release_promotion *promotion,
     base.id = promotion->unchanged_to;
     struct cursor until = base;
     until.id = head;
-    enum ca_code code = prefix_check_run_except(target->ca, target->prefix, &base, &until, NULL,
-                                                bytes_span(&ignored), check);
+    enum ca_code code =
+        prefix_check_run_except(target->ca, target->prefix, &base, &until,
+                                &prefix_needs_same_values, bytes_span(&ignored), check);
     if (code != CA_OK || check->verdict != PREFIX_FORGOTTEN)
         return code;
-    check->id = head;
+    *check = (struct prefix_check){.id = head};
     return compare_fingerprint(target, plan, bytes_span(&ignored), check);
 }
 
@@ -96,6 +97,8 @@ enum ca_code release_promotion_check(struct release_promotion *promotion,
         code = read_marker(promotion->target, &marker_id, &marker);
     if (code == CA_OK && check.verdict == PREFIX_UNCHANGED)
         promotion->unchanged_to = check.id;
+    if (check.verdict == PREFIX_CHANGED)
+        memcpy(promotion->changed_key, check.key, sizeof promotion->changed_key);
     *has_changed = check.verdict == PREFIX_CHANGED || marker.has_base;
     return code;
 }
@@ -226,6 +229,7 @@ void release_promotion_write(struct release_promotion *promotion,
     const struct condition on_plan = {.name = extra.key, .id = action->plan_change};
     const struct prefix_write terms = {.base = promotion->unchanged_to,
                                        .history = action->plan.history,
+                                       .needs = &prefix_needs_same_values,
                                        .extra = &extra,
                                        .extra_condition = &on_plan};
     write_body(promotion, &action->plan, &terms, outcome);

@@ -35,7 +35,8 @@ struct release_promotion {
     void *owner;
     char id[RELEASE_ID_SIZE]; /* of the release that was checked last */
     uint64_t unchanged_to;    /* the prefix is as at its base, at least up to this change */
-    bool is_body_lost;        /* set if a write has found the body incomplete */
+    char changed_key[CHANGE_KEY_MAX + 1]; /* that a check has found; may be empty */
+    bool is_body_lost;                    /* set if a write has found the body incomplete */
 };
 
 void release_promotion_notify(const struct release_promotion *promotion,

@@ -11,10 +11,13 @@ static void stop(struct release_action *action, enum release_outcome outcome)
     action->outcome = outcome;
 }
 
-static void abort_for_change(struct release_action *action, const struct release_plan *plan)
+static void abort_for_change(struct release_action *action, const struct release_plan *plan,
+                             const char *key)
 {
+    bool has_key = key != NULL && key[0] != '\0';
     release_action_abort(action, plan, RELEASE_CAUSE_CHANGED,
-                         "the prefix was changed after change %" PRIu64, plan->base);
+                         "the prefix was changed after change %" PRIu64 "%s%s", plan->base,
+                         has_key ? ", at the key " : "", has_key ? key : "");
 }
 
 /* The stored plan is this publisher's last write. A change of the prefix also makes machines fail,
@@ -23,7 +26,7 @@ static void drive(struct release_run *run, const struct release_facts *facts,
                   struct release_action *action)
 {
     if (facts->has_prefix_changed)
-        abort_for_change(action, &run->plan);
+        abort_for_change(action, &run->plan, facts->changed_key);
     else if (run->plan.range_count > 0)
         release_action_abort(action, &run->plan, RELEASE_CAUSE_INCOMPLETE,
                              "the lists of its machines are incomplete");
@@ -129,7 +132,7 @@ static void take_over(struct release_run *run, const struct release_facts *facts
     if (run->plan.history != facts->history)
         stop(action, RELEASE_OUTCOME_VOID);
     else if (facts->has_prefix_changed)
-        abort_for_change(action, &run->plan);
+        abort_for_change(action, &run->plan, facts->changed_key);
     else if (!facts->is_body_complete)
         release_action_abort(action, &run->plan, RELEASE_CAUSE_INCOMPLETE,
                              "the publisher had not stored all changes");

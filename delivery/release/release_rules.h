@@ -36,6 +36,7 @@ struct release_facts {
      * until the run has written the plan. */
     bool has_prefix_changed; /* after `base` */
     bool is_body_complete;
+    const char *changed_key; /* with `has_prefix_changed`; may be NULL or empty */
 };
 
 /* What a repeated `publish` changes in the release that it resumes. */

@@ -40,15 +40,10 @@ static bool is_joined_and_open(const struct trial_rules *rules, const struct tri
     return is_open(plan) && is_joined(rules, plan);
 }
 
-static bool are_equal(struct trial_fingerprint one, struct trial_fingerprint other)
-{
-    return one.keys == other.keys && one.highest_id == other.highest_id;
-}
-
 static bool has_base(const struct trial_rules *rules, const struct trial_facts *facts)
 {
     return facts->history == rules->joined.history &&
-           are_equal(facts->fingerprint, rules->joined.fingerprint);
+           release_fingerprint_equal(facts->fingerprint, rules->joined.fingerprint);
 }
 
 static bool has_candidate(const struct trial_rules *rules)
@@ -62,7 +57,7 @@ static bool is_overtaken(const struct trial_rules *rules)
 {
     const struct trial_plan *plan = &rules->plan;
     return plan->history == rules->joined.history && !is_joined(rules, plan) &&
-           !are_equal(plan->fingerprint, rules->joined.fingerprint);
+           !release_fingerprint_equal(plan->fingerprint, rules->joined.fingerprint);
 }
 
 /* After a restart, read our stored report before sending one. It tells the publisher whether this
@@ -104,6 +99,7 @@ static void join_new_release(struct trial_rules *rules)
     enter(rules, PHASE_IDLE);
     rules->failure = FAILURE_NONE;
     rules->retry_ms = 0;
+    rules->has_checked_edits = false;
 }
 
 /* Hours may lie between two calls, so a machine that still waits answers as after a restart. */
@@ -117,6 +113,7 @@ static void forget_call(struct trial_rules *rules)
     enter(rules, PHASE_IDLE);
     rules->failure = FAILURE_NONE;
     rules->retry_ms = 0;
+    rules->has_checked_edits = false;
 }
 
 /* The first reason stays. */
@@ -148,6 +145,8 @@ static enum trial_step next_at_call(struct trial_rules *rules, const struct tria
     rules->part.has_update_error = rules->plan.asks && facts->update_error != NULL;
     if (rules->plan.state != TRIAL_PLAN_CALLING || !has_base(rules, facts) || !facts->is_live)
         return STEP_WAIT;
+    if (!rules->has_checked_edits)
+        return step_at(rules, facts, rules->retry_ms, STEP_CHECK_EDITS);
     if (rules->plan.includes_unhealthy && rules->phase == PHASE_IDLE) {
         enter(rules, PHASE_HEALTHY);
         rules->failure = FAILURE_NONE;
@@ -185,6 +184,8 @@ static enum trial_step next_when_built(struct trial_rules *rules, const struct t
         fail(rules, FAILURE_PREFIX_CHANGED);
     if (rules->failure != FAILURE_NONE || rules->phase == PHASE_RENDERED)
         return STEP_DISCARD;
+    if (!rules->has_checked_edits)
+        return STEP_CHECK_EDITS;
     if (rules->phase == PHASE_BUILT && rules->part.is_asked)
         return STEP_ANNOUNCE;
     return rules->phase != PHASE_CONFIRMED ? STEP_CONFIRM : STEP_SWITCH;
@@ -261,6 +262,17 @@ static void finish_health(struct trial_rules *rules, const struct trial_outcome 
     }
 }
 
+/* At the call, the edit may still be undone in time. Later, another machine takes over. */
+static void finish_check_edits(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->has_checked_edits = outcome->is_ok;
+    if (outcome->is_ok || outcome->is_interrupted)
+        return;
+    fail(rules, rules->phase == PHASE_IDLE ? FAILURE_OF_STEP : FAILURE_EDITED);
+    if (rules->phase == PHASE_IDLE)
+        rules->retry_ms = outcome->end_ms + rules->interval_ms;
+}
+
 static void finish_connect(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     rules->must_connect = false;
@@ -330,6 +342,7 @@ static void finish_second_confirm(struct trial_rules *rules, const struct trial_
 
 static void finish_build(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
+    rules->has_checked_edits = outcome->is_unchanged;
     if (outcome->is_ok)
         rules->part.effect =
             outcome->is_unchanged ? RELEASE_ANSWER_UNAFFECTED : RELEASE_ANSWER_AFFECTED;
@@ -379,22 +392,21 @@ struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_
     struct release_machine placed;
     const struct release_machine *own =
         release_roster_find(plan, place, &placed) ? &placed : release_plan_find(plan, name);
-    struct trial_plan summary = {
-        .state = states[plan->state],
-        .change = change,
-        .history = plan->history,
-        .fingerprint = {plan->fingerprint.keys, plan->fingerprint.highest_id},
-        .bake_ms = 1000 * min_u64(release_plan_bake_s(plan), UINT32_MAX),
-        .is_admitted = own != NULL && own->role == RELEASE_ROLE_ADMITTED,
-        .asks = plan->asks,
-        .needs_list = release_roster_needs_list(plan, place),
-        .needs_connection = plan->is_ordered,
-        .includes_unhealthy = plan->include_unhealthy,
-        .is_listed = own != NULL && plan->is_ordered,
-        .was_admitted =
-            own != NULL && own->role != RELEASE_ROLE_WAITING && own->role != RELEASE_ROLE_DROPPED,
-        .is_surveyed = own != NULL && own->role == RELEASE_ROLE_WAITING &&
-                       plan->survey == RELEASE_SURVEY_OPEN};
+    struct trial_plan summary = {.state = states[plan->state],
+                                 .change = change,
+                                 .history = plan->history,
+                                 .fingerprint = plan->fingerprint,
+                                 .bake_ms = 1000 * min_u64(release_plan_bake_s(plan), UINT32_MAX),
+                                 .is_admitted = own != NULL && own->role == RELEASE_ROLE_ADMITTED,
+                                 .asks = plan->asks,
+                                 .needs_list = release_roster_needs_list(plan, place),
+                                 .needs_connection = plan->is_ordered,
+                                 .includes_unhealthy = plan->include_unhealthy,
+                                 .is_listed = own != NULL && plan->is_ordered,
+                                 .was_admitted = own != NULL && own->role != RELEASE_ROLE_WAITING &&
+                                                 own->role != RELEASE_ROLE_DROPPED,
+                                 .is_surveyed = own != NULL && own->role == RELEASE_ROLE_WAITING &&
+                                                plan->survey == RELEASE_SURVEY_OPEN};
     span_to_string(summary.release, sizeof summary.release, SPAN_TEXT(plan->id));
     return summary;
 }
@@ -439,6 +451,9 @@ void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, u
 enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_facts *facts)
 {
     rules->due_ms = UINT64_MAX;
+    /* The plan of an earlier publisher has no digest. */
+    if (!rules->joined.fingerprint.has_digest && has_base(rules, facts))
+        rules->joined.fingerprint = facts->fingerprint;
     if (rules->phase == PHASE_FOLLOWED)
         return step_at(rules, facts, rules->retry_ms, STEP_KEEP);
     if (rules->phase == PHASE_TRYING)
@@ -467,6 +482,9 @@ void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *o
     case STEP_CONNECT:
         if (!outcome->is_interrupted)
             (outcome->step == STEP_RUN_HEALTH ? finish_health : finish_connect)(rules, outcome);
+        break;
+    case STEP_CHECK_EDITS:
+        finish_check_edits(rules, outcome);
         break;
     case STEP_RECALL:
         finish_recall(rules, outcome);
@@ -548,10 +566,10 @@ uint64_t trial_rules_flags(const struct trial_rules *rules)
     if (part->has_switched)
         return RELEASE_ANSWER_SWITCHING | part->back | (part->has_left ? RELEASE_ANSWER_LEFT : 0) |
                (rules->is_stopping ? RELEASE_ANSWER_GONE : 0);
-    if (rules->failure == FAILURE_NONE && rules->phase >= PHASE_BUILT)
+    if (rules->failure == FAILURE_NONE && rules->phase >= PHASE_BUILT && rules->has_checked_edits)
         return RELEASE_ANSWER_SWITCHING;
     bool is_gone = rules->failure == FAILURE_STOPPED || rules->failure == FAILURE_CUT_OFF ||
-                   rules->failure == FAILURE_WITHDRAWN;
+                   rules->failure == FAILURE_WITHDRAWN || rules->failure == FAILURE_EDITED;
     return RELEASE_ANSWER_UNSWITCHED | part->effect | (is_gone ? RELEASE_ANSWER_GONE : 0);
 }
 

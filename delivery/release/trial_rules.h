@@ -11,10 +11,6 @@
 
 enum { TRIAL_SILENCE_MS = 30000, TRIAL_RETRY_MS = 1000, TRIAL_RELEASE_MAX = 64 };
 
-struct trial_fingerprint {
-    uint64_t keys, highest_id;
-};
-
 enum trial_plan_state {
     TRIAL_PLAN_NONE,
     TRIAL_PLAN_UNREADABLE, /* of another format */
@@ -30,7 +26,7 @@ struct trial_plan {
     char release[TRIAL_RELEASE_MAX + 1];
     uint64_t change;  /* that wrote this version of the plan */
     uint64_t history; /* that the plan names */
-    struct trial_fingerprint fingerprint;
+    struct release_fingerprint fingerprint;
     uint64_t bake_ms;
     bool is_admitted; /* it is admitted */
     /* All of these are false in the plan of an earlier publisher. */
@@ -47,7 +43,7 @@ struct trial_facts {
     uint64_t now_ms;
     /* The last complete state of the prefix that the copy has stored. */
     uint64_t history, id;
-    struct trial_fingerprint fingerprint;
+    struct release_fingerprint fingerprint;
     bool is_live;         /* the directory was brought to that state, and reloaded */
     uint64_t rest_end_ms; /* no trial begins earlier */
     bool is_stopping, signs_off;
@@ -57,19 +53,20 @@ struct trial_facts {
 };
 
 enum trial_step {
-    STEP_WAIT,       /* for an event, or until `due_ms` */
-    STEP_RUN_HEALTH, /* run the health command */
-    STEP_CONFIRM,    /* read the plan linearizably, and the list if it needs that */
-    STEP_BUILD,      /* verify the body, build the copy plus the changes, and run the check */
-    STEP_DISCARD,    /* remove what was built */
-    STEP_SWITCH,     /* point `good` at the live version, switch, and reload */
-    STEP_FOLLOW,     /* bring the directory to the copy, comparing all files; `good` stays */
-    STEP_KEEP,       /* drop `good` */
-    STEP_REVERT,     /* rename `good` to the directory, and reload; only the rename can fail */
-    STEP_RECALL,     /* read the answers that an earlier process has stored */
-    STEP_ANNOUNCE,   /* wait until the report is stored */
-    STEP_LOCATE,     /* read the list of this machine for the plan of the last event */
-    STEP_CONNECT,    /* open a new connection to the cluster, trying for TRIAL_SILENCE_MS */
+    STEP_WAIT,        /* for an event, or until `due_ms` */
+    STEP_RUN_HEALTH,  /* run the health command */
+    STEP_CHECK_EDITS, /* if the live files are edited, run the check on them */
+    STEP_CONFIRM,     /* read the plan linearizably, and the list if it needs that */
+    STEP_BUILD,       /* verify the body, build the copy plus the changes, and run the check */
+    STEP_DISCARD,     /* remove what was built */
+    STEP_SWITCH,      /* point `good` at the live version, switch, and reload */
+    STEP_FOLLOW,      /* bring the directory to the copy, comparing all files; `good` stays */
+    STEP_KEEP,        /* drop `good` */
+    STEP_REVERT,      /* rename `good` to the directory, and reload; only the rename can fail */
+    STEP_RECALL,      /* read the answers that an earlier process has stored */
+    STEP_ANNOUNCE,    /* wait until the report is stored */
+    STEP_LOCATE,      /* read the list of this machine for the plan of the last event */
+    STEP_CONNECT,     /* make sure that the candidate is unedited, and open a new connection */
 };
 
 struct trial_outcome {
@@ -95,6 +92,7 @@ enum trial_failure {
     FAILURE_CUT_OFF,        /* from the cluster, for TRIAL_SILENCE_MS */
     FAILURE_STOPPED,        /* by a signal or a crash */
     FAILURE_RELEASE_ENDED,  /* without a promotion */
+    FAILURE_EDITED,         /* after the call, in a way that a revert must not load */
     FAILURE_WITHDRAWN,      /* the plan no longer admits this machine */
 };
 
@@ -131,9 +129,10 @@ struct trial_rules {
     bool has_event, is_ignored;
     bool has_recalled; /* or it is too late, because a report may have replaced those answers */
     bool is_baked, must_connect, is_stopping;
-    bool has_passed;     /* the bake of `plan` */
-    bool has_followed;   /* STEP_FOLLOW was attempted in this trial */
-    uint64_t arrived_ms; /* of `plan` */
+    bool has_checked_edits; /* at this call, or since the build */
+    bool has_passed;        /* the bake of `plan` */
+    bool has_followed;      /* STEP_FOLLOW was attempted in this trial */
+    uint64_t arrived_ms;    /* of `plan` */
     uint64_t reloaded_ms, contact_ms, health_ms, retry_ms;
     uint64_t promoted_id, promoted_history; /* the change that promoted a tried release, or 0 */
     uint64_t due_ms;                        /* after STEP_WAIT; UINT64_MAX: never */
@@ -168,7 +167,7 @@ uint64_t trial_rules_flags(const struct trial_rules *rules);
 bool trial_rules_interrupts(const struct trial_rules *rules, const struct trial_plan *plan);
 
 /* Returns true if, apart from the steps above, the directory may be brought to the copy and
- * reloaded. After STEP_KEEP and STEP_REVERT, the next update must compare all files. */
+ * reloaded. */
 bool trial_rules_allows_update(const struct trial_rules *rules, const struct trial_facts *facts);
 
 #endif

@@ -16,16 +16,29 @@ static int open_health(const struct audit *audit, int flags)
     return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
+static void name_live_version(const struct audit *audit, char name[AUDIT_VERSION_SIZE])
+{
+    const char *slash = strrchr(audit->directory->live.path, '/');
+    memset(name, 0, AUDIT_VERSION_SIZE);
+    span_to_string(name, AUDIT_VERSION_SIZE, SPAN_TEXT(slash != NULL ? slash + 1 : ""));
+}
+
+/* Another process may have switched without running the command. */
 static void load_health(struct audit *audit)
 {
-    struct health *stored = &audit->stored;
+    struct stored_health *stored = &audit->stored;
+    char live[AUDIT_VERSION_SIZE];
     int fd = open_health(audit, O_RDONLY);
     if (fd < 0)
         return;
-    if (read(fd, stored, sizeof *stored) != sizeof *stored || stored->state > HEALTH_REGRESSED)
-        *stored = (struct health){0};
-    stored->reason[sizeof stored->reason - 1] = '\0';
+    ssize_t size = read(fd, stored, sizeof *stored);
     close(fd);
+    if (size < (ssize_t)sizeof stored->health || stored->health.state > HEALTH_REGRESSED)
+        *stored = (struct stored_health){0};
+    stored->health.reason[sizeof stored->health.reason - 1] = '\0';
+    name_live_version(audit, live);
+    if (stored->health.state == HEALTH_PASSED && memcmp(stored->version, live, sizeof live) != 0)
+        stored->health.state = HEALTH_CHANGED;
 }
 
 /* The file is overwritten in place, which also works on a full disk. Only a failure is worth the
@@ -33,12 +46,14 @@ static void load_health(struct audit *audit)
 static void store_health(struct audit *audit)
 {
     const struct health *health = &audit->rules.health;
-    if (health->state == audit->stored.state && strcmp(health->reason, audit->stored.reason) == 0)
+    struct stored_health *stored = &audit->stored;
+    if (health->state == stored->health.state && strcmp(health->reason, stored->health.reason) == 0)
         return;
-    audit->stored = *health;
+    stored->health = *health;
+    name_live_version(audit, stored->version);
     bool was_active = keepalive_set(audit->directory->keepalive, true);
     int fd = open_health(audit, O_WRONLY | O_CREAT);
-    if (fd < 0 || write(fd, health, sizeof *health) != sizeof *health ||
+    if (fd < 0 || write(fd, stored, sizeof *stored) != sizeof *stored ||
         (health->state >= HEALTH_FAILED && fdatasync(fd) != 0))
         print_stderr("sync: warning: cannot store the result of the health command in %s",
                      audit->directory->state->path);
@@ -53,8 +68,7 @@ static struct audit_facts facts_of(const struct audit *audit, bool is_loaded, bo
 {
     const struct directory *directory = audit->directory;
     return (struct audit_facts){.now_ms = clock_now_ms(),
-                                .version =
-                                    directory->live.path[0] != '\0' ? directory->switches + 1 : 0,
+                                .version = directory_version(directory),
                                 .is_loaded = is_loaded,
                                 .is_in_trial = is_in_trial,
                                 .edits = directory->edits};
@@ -103,7 +117,7 @@ void audit_open(struct audit *audit, struct directory *directory, uint64_t healt
     if (options.has_health)
         load_health(audit);
     const struct audit_facts facts = facts_of(audit, !directory_needs_reload(directory), false);
-    audit_rules_open(&audit->rules, &options, &audit->stored, &facts);
+    audit_rules_open(&audit->rules, &options, &audit->stored.health, &facts);
 }
 
 void audit_see(struct audit *audit, bool is_loaded, bool is_in_trial)
@@ -120,12 +134,11 @@ uint64_t audit_due_ms(const struct audit *audit)
     return audit->directory != NULL ? audit_rules_due_ms(&audit->rules) : UINT64_MAX;
 }
 
-bool audit_advance(struct audit *audit, struct hook_poll poll)
+void audit_advance(struct audit *audit, struct hook_poll poll)
 {
-    enum audit_step step = audit->directory != NULL ? audit_rules_next(&audit->rules) : AUDIT_WAIT;
+    enum audit_step step = audit_rules_next(&audit->rules);
     if (step == AUDIT_HEALTH)
         run_health(audit, poll);
     if (step == AUDIT_FILES)
         compare_files(audit);
-    return step != AUDIT_WAIT;
 }

@@ -6,11 +6,19 @@
 #include "delivery/sync/audit_rules.h"
 #include "delivery/sync/directory.h"
 
+enum { AUDIT_VERSION_SIZE = 64 };
+
+/* The content of that file. An earlier release reads and writes only `health`. */
+struct stored_health {
+    struct health health;
+    char version[AUDIT_VERSION_SIZE]; /* the name of the version that was live */
+};
+
 /* Zeroed has nothing to do, as with --sqlite. */
 struct audit {
     struct directory *directory; /* borrowed */
     struct audit_rules rules;
-    struct health stored;
+    struct stored_health stored;
 };
 
 void audit_open(struct audit *audit, struct directory *directory, uint64_t health_interval_ms,
@@ -22,8 +30,7 @@ void audit_see(struct audit *audit, bool is_loaded, bool is_in_trial);
 /* Returns when audit_advance has work, or UINT64_MAX. */
 uint64_t audit_due_ms(const struct audit *audit);
 
-/* Performs one step, if any is due. `poll` may end a health run, which is then repeated later.
- * Returns false if no step was due. */
-bool audit_advance(struct audit *audit, struct hook_poll poll);
+/* Performs one step, if any is due. `poll` may end a health run, which is then repeated later. */
+void audit_advance(struct audit *audit, struct hook_poll poll);
 
 #endif

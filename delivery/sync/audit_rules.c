@@ -33,9 +33,12 @@ static void note_change(struct audit_rules *rules, uint64_t now_ms)
 static void postpone(struct audit_rules *rules, uint64_t now_ms)
 {
     if (++rules->postponed <= AUDIT_STARVED_COUNT ||
-        now_ms < max_u64(rules->waiting_since_ms, rules->hold_end_ms) + AUDIT_STARVED_MS)
+        sub_or_zero(now_ms, max_u64(rules->waiting_since_ms, rules->hold_end_ms)) <
+            AUDIT_STARVED_MS)
         return;
-    rules->hold_end_ms = now_ms + AUDIT_HOLD_MS;
+    /* A machine that is shown as ok must not stay so, however long its service hangs. */
+    bool is_shown_ok = !rules->is_verifying && !is_failing(&rules->health);
+    rules->hold_end_ms = is_shown_ok ? UINT64_MAX : now_ms + AUDIT_HOLD_MS;
     rules->postponed = 0;
 }
 
@@ -64,6 +67,11 @@ static void schedule_health(struct audit_rules *rules, uint64_t now_ms)
     if (interval_ms == 0 && is_failing(&rules->health))
         interval_ms = AUDIT_RECOVERY_MS;
     rules->health_ms = after(now_ms, interval_ms);
+    rules->hold_end_ms = 0;
+    if (!rules->is_verifying) {
+        rules->waiting_since_ms = rules->health_ms;
+        rules->postponed = 0;
+    }
 }
 
 /* This result is reported with the acknowledgment, so it is never held back. */
@@ -72,7 +80,6 @@ static void finish_verifying(struct audit_rules *rules, const char *failure, uin
     note_result(&rules->health, failure, true);
     rules->shown_health = rules->health;
     rules->is_verifying = false;
-    rules->hold_end_ms = 0;
     schedule_health(rules, now_ms);
 }
 
@@ -173,6 +180,12 @@ void audit_rules_cancel_health(struct audit_rules *rules, uint64_t now_ms)
         postpone(rules, now_ms);
 }
 
+void audit_rules_note_delay(struct audit_rules *rules, uint64_t now_ms)
+{
+    if (now_ms >= rules->waiting_since_ms)
+        postpone(rules, now_ms);
+}
+
 /* One expensive comparison, which has read the files that were touched, does not count. */
 void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint64_t now_ms)
 {
@@ -193,5 +206,5 @@ void audit_rules_note_trial(struct audit_rules *rules, bool has_passed, uint64_t
 
 bool audit_rules_holds_states(const struct audit_rules *rules, uint64_t now_ms)
 {
-    return rules->is_verifying && now_ms < rules->hold_end_ms;
+    return now_ms < rules->hold_end_ms && health_due_ms(rules) != UINT64_MAX;
 }

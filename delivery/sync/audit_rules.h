@@ -81,11 +81,14 @@ void audit_rules_finish_health(struct audit_rules *rules, const char *failure, u
 void audit_rules_cancel_health(struct audit_rules *rules, uint64_t now_ms);
 void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint64_t now_ms);
 
+/* Call this after an update that has taken the turn of the health command without a switch. */
+void audit_rules_note_delay(struct audit_rules *rules, uint64_t now_ms);
+
 /* The result of a health run of a trial, or of the call that has led to one. A failure is not
  * reported, because the machine reverts. */
 void audit_rules_note_trial(struct audit_rules *rules, bool has_passed, uint64_t now_ms);
 
-/* Returns true if new states should wait, so that a busy prefix is still acknowledged. */
+/* Returns true if updates should wait for the health command, because they keep putting it off. */
 bool audit_rules_holds_states(const struct audit_rules *rules, uint64_t now_ms);
 
 #endif

@@ -1,6 +1,7 @@
 #include "delivery/sync/directory.h"
 
 #include "client/program/print_text.h"
+#include "delivery/sync/overlay.h"
 #include "delivery/sync/private_text.h"
 #include "delivery/sync/shared_files.h"
 #include "delivery/sync/tree_walk.h"
@@ -19,9 +20,12 @@ struct update {
     struct local_copy *copy;
     struct failure *failure;
     struct file_modes modes;
-    uint64_t keys; /* those that become files */
+    uint64_t keys;                     /* those that become files */
+    struct state_digest source_digest; /* of the copy with its overlay */
     struct version candidate;
-    bool differs, is_trial;
+    bool is_unchanged; /* the live version was built from these keys */
+    bool differs;      /* from the candidate */
+    bool is_trial;
     bool has_manifest; /* of the live version */
     uint64_t built_ns;
     /* For the render command. Both are in the temporary directory, which no other user can enter,
@@ -37,13 +41,13 @@ static struct hook_call call_for(const struct directory *directory, const char *
 
 /* ---- edits ----------------------------------------------------------------------------------- */
 
+/* `live` must have its records, unless it is the live version already. */
 static void set_live(struct directory *directory, const struct version *live)
 {
-    if (strcmp(live->path, directory->live.path) != 0) {
-        directory->switches++;
-        directory->edits = (struct edits){0};
-    }
+    if (strcmp(live->path, directory->live.path) == 0)
+        return;
     directory->live = *live;
+    directory->edits = (struct edits){0};
 }
 
 static void log_edits(const struct directory *directory, const struct version *replaced)
@@ -63,6 +67,11 @@ static void record(const struct directory *directory, const struct version *vers
 
 /* ---- comparing ------------------------------------------------------------------------------- */
 
+static bool has_source(const struct version *version, const struct state_digest *digest)
+{
+    return version->has_source && state_digest_equal(&version->source, digest);
+}
+
 static bool has_foreign_entries(const struct version *live)
 {
     struct tree_size size;
@@ -70,16 +79,24 @@ static bool has_foreign_entries(const struct version *live)
            size.empty_directories > 0;
 }
 
+/* An earlier release neither writes nor renews the source of a version, so an equal one only says
+ * that the ignored files need no comparison. */
 static enum err compare_keys(struct update *update)
 {
-    const struct version *live = &update->directory->live;
+    const struct directory *directory = update->directory;
+    const struct version *live = &directory->live;
+    /* A manifest shows all of them but an empty directory, which may hold ignored files later. */
+    bool looks_for_entries =
+        !update->has_manifest || (!directory->is_compared && directory->ignored.count == 0);
     update->candidate.files = update->keys;
     update->differs = live->path[0] == '\0' || live->files != update->keys ||
-                      update->directory->edits.has_directory ||
-                      (update->copy->all_changed && has_foreign_entries(live));
+                      directory->edits.count > 0 ||
+                      (looks_for_entries && has_foreign_entries(live));
     if (update->differs)
         return ERR_NONE;
-    return version_tree_differs(update->copy, &update->modes, live->path, &update->differs);
+    return version_tree_differs(
+        update->copy, &update->modes, live->path,
+        has_source(live, &update->source_digest) ? &directory->ignored : NULL, &update->differs);
 }
 
 /* Takes away both paths that the render command was given. A link that depends on one of them, by
@@ -109,23 +126,14 @@ static enum err detach_output(struct update *update)
     return ERR_NONE;
 }
 
-static const char *tried_source(const struct directory *directory, char path[PATH_MAX])
-{
-    return path_join(path, PATH_MAX, directory->state->temporary, "tried");
-}
-
-/* The output of the render command may vary, so a promotion keeps the one that was tried. Only the
- * first update after a trial can be its promotion. */
-static bool take_tried_source(const struct update *update)
+/* Edits stay as long as the output is what it was, except at the start. */
+static bool is_output_new(const struct update *update)
 {
     const struct directory *directory = update->directory;
-    char path[PATH_MAX];
-    tried_source(directory, path);
-    bool is_same = directory->live.path[0] != '\0' &&
-                   strcmp(directory->live.path, directory->prepared.path) == 0 &&
-                   tree_walk_equal(path, update->source);
-    (void)tree_walk_remove(path);
-    return is_same;
+    if (!update->has_manifest)
+        return !tree_walk_equal(update->output, directory->live.path);
+    return (!directory->is_compared && directory->edits.count > 0) ||
+           !version_manifest_describes(directory->live.path, update->output);
 }
 
 static enum err render_and_compare(struct update *update)
@@ -139,8 +147,6 @@ static enum err render_and_compare(struct update *update)
     snprintf(name, sizeof name, "output-%016" PRIx64, random_u64());
     path_join(update->output, sizeof update->output, directory->state->temporary, name);
     TRY(version_tree_write(update->copy, &update->modes, update->source));
-    if (take_tried_source(update))
-        return ERR_NONE;
     if (mkdir(update->output, update->modes.directory) != 0)
         return failure_set_errno(update->failure, "create", update->output);
     call.source = update->source;
@@ -150,7 +156,7 @@ static enum err render_and_compare(struct update *update)
     private_text_warn(update->source, update->output, update->modes.plain);
     TRY(detach_output(update));
     update->candidate.files = size.files;
-    update->differs = !tree_walk_equal(update->output, directory->live.path);
+    update->differs = is_output_new(update);
     return ERR_NONE;
 }
 
@@ -174,7 +180,8 @@ static enum err build(struct update *update)
 {
     const struct directory *directory = update->directory;
     const char *path = update->candidate.path;
-    const char *live = directory->live.path[0] != '\0' ? directory->live.path : NULL;
+    bool shares = directory->live.path[0] != '\0' && !directory->no_hard_links;
+    const char *live = shares ? directory->live.path : NULL;
     if (directory->render.command == NULL)
         return version_tree_build(update->copy, &update->modes, live, directory->verified_ns, path);
     if (rename(update->output, path) != 0 || !tree_walk_sync(path))
@@ -206,14 +213,14 @@ static enum err build_and_check(struct update *update)
 {
     struct directory *directory = update->directory;
     TRY(check_not_empty(update));
-    TRY(version_set_begin(directory->state, &update->candidate, directory->reload.command != NULL,
-                          update->failure));
+    TRY(version_set_begin(directory->state, &update->candidate, update->failure));
     TRY(build(update));
     if (update->is_trial && directory->render.command == NULL &&
         !shared_files_separate(update->candidate.path))
         return failure_set_errno(update->failure, "copy the files of", update->candidate.path);
     update->built_ns = clock_wall_ns(NULL);
     record(directory, &update->candidate);
+    version_set_write_source(&update->candidate, &update->source_digest);
     return check(update);
 }
 
@@ -239,6 +246,24 @@ static enum err replace_live(struct update *update)
     return ERR_NONE;
 }
 
+static enum err find_live(struct directory *directory, struct local_copy *copy,
+                          struct failure *failure)
+{
+    struct version live;
+    TRY(version_set_read_live(directory->state, &live, failure));
+    bool has_moved = strcmp(live.path, directory->live.path) != 0;
+    if (has_moved && directory->live.path[0] != '\0')
+        print_stderr("sync: %s no longer points to change %" PRIu64, directory->state->target,
+                     directory->live.id);
+    if (!has_moved && access(live.path, F_OK) == 0)
+        return ERR_NONE;
+    version_set_read_records(&live);
+    set_live(directory, &live);
+    directory->is_compared = false;
+    copy->all_changed = true;
+    return ERR_NONE;
+}
+
 /* Finds out whether the copy differs from the live version. */
 static enum err update_open(struct update *update, struct directory *directory,
                             struct local_copy *copy, uint64_t id, struct failure *failure)
@@ -251,16 +276,15 @@ static enum err update_open(struct update *update, struct directory *directory,
         .failure = failure,
         .modes = {modes->plain & allowed, modes->executable & allowed, modes->directory & allowed},
         .candidate.id = id};
-    struct version live;
-    TRY(version_set_read_live(directory->state, &live, failure));
-    bool has_moved = strcmp(live.path, directory->live.path) != 0;
-    if (has_moved && directory->live.path[0] != '\0')
-        print_stderr("sync: %s no longer points to change %" PRIu64, directory->state->target,
-                     directory->live.id);
-    set_live(directory, &live);
-    update->has_manifest =
-        version_manifest_compare(live.path, &directory->ignored, false, &directory->edits);
-    if (has_moved || !update->has_manifest || directory->edits.count > 0)
+    TRY(find_live(directory, copy, failure));
+    TRY(overlay_digest(copy, &update->source_digest));
+    update->is_unchanged =
+        directory->is_compared && has_source(&directory->live, &update->source_digest);
+    if (update->is_unchanged)
+        return ERR_NONE;
+    update->has_manifest = version_manifest_compare(directory->live.path, &directory->ignored,
+                                                    false, &directory->edits);
+    if (!update->has_manifest || directory->edits.count > 0)
         copy->all_changed = true;
     if (copy->all_changed)
         directory->verified_ns = clock_wall_ns(NULL);
@@ -279,12 +303,16 @@ static enum err bring_to_copy(struct directory *directory, struct local_copy *co
 {
     SCOPED(update) update = {0};
     TRY(update_open(&update, directory, copy, id, failure));
+    if (update.is_unchanged)
+        return ERR_NONE;
     if (update.differs) {
         TRY(replace_live(&update));
-    } else if (!update.has_manifest || directory->edits.count > 0) {
-        record(directory, &directory->live); /* the edits have been published */
-        directory->edits = (struct edits){0};
+    } else {
+        if (!update.has_manifest)
+            record(directory, &directory->live);
+        version_set_write_source(&directory->live, &update.source_digest);
     }
+    directory->is_compared = true;
     return local_copy_forget_changed(copy);
 }
 
@@ -292,7 +320,6 @@ static enum err prepare(struct directory *directory, struct local_copy *copy, ui
                         struct failure *failure)
 {
     SCOPED(update) update = {0};
-    char path[PATH_MAX];
     directory->prepared = (struct version){0};
     TRY(update_open(&update, directory, copy, id, failure));
     if (directory->live.path[0] == '\0')
@@ -301,8 +328,6 @@ static enum err prepare(struct directory *directory, struct local_copy *copy, ui
     update.is_trial = true;
     if (update.differs)
         TRY(build_and_check(&update));
-    if (update.differs && directory->render.command != NULL)
-        TRY(version_tree_write(copy, &update.modes, tried_source(directory, path)));
     directory->prepared = update.candidate;
     return ERR_NONE;
 }
@@ -312,8 +337,7 @@ static enum err try_prepared(struct directory *directory, struct failure *failur
     const struct state_dir *state = directory->state;
     if (directory->prepared.path[0] == '\0')
         return ERR_NONE;
-    enum err err =
-        version_set_mark_good(state, &directory->live, directory->reload.command != NULL, failure);
+    enum err err = version_set_mark_good(state, &directory->live, failure);
     if (err == ERR_NONE)
         err = version_set_switch(state, failure);
     version_set_discard(state);
@@ -333,11 +357,24 @@ static enum err revert(struct directory *directory, struct failure *failure)
         live = (struct version){0};
     if (strcmp(live.path, directory->live.path) != 0)
         log_edits(directory, &directory->live);
+    version_set_read_records(&live);
     set_live(directory, &live);
+    directory->live.needs_reload = live.needs_reload; /* even if the switch had failed */
     return ERR_NONE;
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
+
+bool directory_is_changed(const struct directory *directory, const struct local_copy *copy)
+{
+    return !directory->is_compared || !has_source(&directory->live, &copy->digests.secret);
+}
+
+uint64_t directory_version(const struct directory *directory)
+{
+    const char *name = strrchr(directory->live.path, '/');
+    return name != NULL ? hash_short(SPAN_TEXT(name)) | 1 : 0;
+}
 
 enum err directory_update(struct directory *directory, struct local_copy *copy, uint64_t id,
                           struct failure *failure)
@@ -394,15 +431,36 @@ void directory_find_edits(struct directory *directory)
     keepalive_set(directory->keepalive, false);
 }
 
-bool directory_needs_reload(const struct directory *directory)
+/* Without audits, nobody has had a reason to list the files that the service adds. */
+enum err directory_check_edits(struct directory *directory, struct failure *failure)
 {
-    return directory->reload.command != NULL && version_set_needs_reload(&directory->live);
+    const struct edits *edits = &directory->edits;
+    const struct hook_call call = call_for(directory, directory->state->target, directory->live.id);
+    struct failure reason;
+    directory_find_edits(directory);
+    if (edits->count == 0)
+        return ERR_NONE;
+    enum err err = hook_run(&directory->check, &call, &reason);
+    if (directory->check.command == NULL && (edits->has_own || directory->looks_for_edits))
+        err = failure_set(&reason, ERR_REJECTED,
+                          "sync has no --check; for a file of the service, use --audit-ignore");
+    if (err == ERR_NONE || err == ERR_ABORTED)
+        return err;
+    return failure_set(failure, err,
+                       "%.40s was edited, and a revert would load that; undo the edit, or restart "
+                       "sync: %s",
+                       edits->first, reason.text);
 }
 
-enum err directory_reload(struct directory *directory, struct failure *failure)
+bool directory_needs_reload(const struct directory *directory)
+{
+    return directory->reload.command != NULL && directory->live.needs_reload;
+}
+
+enum err directory_reload(struct directory *directory, int ignored_stops, struct failure *failure)
 {
     struct hook_call call = call_for(directory, directory->state->target, directory->live.id);
-    call.ignored_stops = directory->ignored_stops;
+    call.ignored_stops = ignored_stops;
     TRY(hook_run(&directory->reload, &call, failure));
     version_set_mark_reloaded(&directory->live);
     return ERR_NONE;

@@ -1,5 +1,5 @@
 /* directory.h - brings a synced directory to the state of the local copy: build or render, check,
- * switch and reload. When to do that, and when to retry, is decided in sync_loop.h. */
+ * switch and reload. When to do that, and when to retry, is decided in sync_rules.h. */
 #ifndef DELIVERY_SYNC_DIRECTORY_H
 #define DELIVERY_SYNC_DIRECTORY_H
 
@@ -14,20 +14,28 @@ struct directory {
     struct file_modes modes;
     struct hook render, check, reload, health;
     struct new_connection connection;
-    bool allow_empty, check_at_dir;
+    bool allow_empty, check_at_dir, no_hard_links;
+    bool looks_for_edits;        /* audits are on */
     uint64_t keep_s;             /* how long a replaced version stays */
     struct source_list ignored;  /* changes to these files are not edits */
     struct hook_poll poll;       /* for the commands */
     struct keepalive *keepalive; /* is active during the work on the disk */
-    int ignored_stops;           /* for the reload of a revert before the process exits */
     struct version live;         /* as of the last call */
-    uint64_t switches;           /* counts the changes of `live` */
-    struct edits edits;          /* of `live`, as of the last update or comparison */
+    bool is_compared;        /* an update has succeeded since the start, or since DIR was lost */
+    struct edits edits;      /* of `live`, as of the last update or comparison */
     uint64_t verified_ns;    /* wall time at which all its files were known to equal their keys */
     struct version prepared; /* for a trial; no path if the live version has the same files */
 };
 
-/* Switches to a new version if the copy, which is at change `id`, differs from the live one.
+/* Returns true if the keys are not known to be those that the live version was built from. Edits
+ * play no part in this. */
+bool directory_is_changed(const struct directory *directory, const struct local_copy *copy);
+
+/* Returns a number that identifies the live version, or 0 if there is none. */
+uint64_t directory_version(const struct directory *directory);
+
+/* If the copy, which is at change `id`, is changed, switches to a new version, unless that would
+ * equal the live one. The first update of a process also undoes edits.
  * Returns ERR_CONFIG if the keys cannot go live, so that a retry is pointless; ERR_REJECTED if a
  * command has failed; ERR_ABORTED
  * after a stop signal; or another error, which may be temporary. */
@@ -52,11 +60,16 @@ bool directory_is_intact(const struct directory *directory);
 /* Sets `edits`. */
 void directory_find_edits(struct directory *directory);
 
+/* A revert loads the live files with their edits, so these must pass the check before a trial.
+ * Returns ERR_REJECTED if they do not, or if there is no check; or the errors of hook_run. */
+MUST_USE enum err directory_check_edits(struct directory *directory, struct failure *failure);
+
 /* Returns true if there is a reload command, and it has not succeeded for the live version. */
 bool directory_needs_reload(const struct directory *directory);
 
 /* Both return the errors of hook_run. */
-MUST_USE enum err directory_reload(struct directory *directory, struct failure *failure);
+MUST_USE enum err directory_reload(struct directory *directory, int ignored_stops,
+                                   struct failure *failure);
 MUST_USE enum err directory_check_health(struct directory *directory, struct hook_poll poll,
                                          struct failure *failure);
 

@@ -8,9 +8,8 @@
 /* Zeroed: they do not differ. */
 struct edits {
     uint64_t count;
-    char first[160];    /* the name of one of them, as a line of UTF-8 */
-    bool has_own;       /* one of them was written by `sync`, and so was `first` */
-    bool has_directory; /* one of them is the mode of a directory */
+    char first[160]; /* the name of one of them, as a line of UTF-8 */
+    bool has_own;    /* one of them was written by `sync`, and so was `first` */
 };
 
 #endif

@@ -35,6 +35,10 @@ static const char temporary_sql[] =
     "INSERT INTO markers SELECT key, data FROM changes WHERE key GLOB '*" PREFIX_MARKER_NAME "';"
     "CREATE TEMP TABLE changed (key TEXT PRIMARY KEY) WITHOUT ROWID;";
 
+static const char all_rows_sql[] = "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FROM changes";
+static const char staged_rows_sql[] =
+    "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FROM changes WHERE key IN (SELECT key FROM staged)";
+
 static const char about_sql[] =
     "SELECT (SELECT value FROM about WHERE name = 'prefix'),"
     " (SELECT value FROM about WHERE name = 'cursor'),"
@@ -81,7 +85,10 @@ static enum err prepare_statements(struct local_copy *copy)
     TRY(sqlite_file_prepare(database, "SELECT key, data FROM markers", &copy->each_marker));
     TRY(sqlite_file_prepare(database, "REPLACE INTO markers VALUES (?, ?)", &copy->put_marker));
     TRY(sqlite_file_prepare(database, "DELETE FROM markers WHERE key = ?", &copy->drop_marker));
-    return sqlite_file_prepare(database, put_about_sql, &copy->put_about);
+    TRY(sqlite_file_prepare(database, all_rows_sql, &copy->all_rows));
+    TRY(sqlite_file_prepare(database, staged_rows_sql, &copy->staged_rows));
+    TRY(sqlite_file_prepare(database, put_about_sql, &copy->put_about));
+    return local_copy_digest(copy, copy->all_rows, 1, &copy->digests);
 }
 
 static enum err open_draft(struct local_copy *copy, struct failure *failure)
@@ -196,12 +203,18 @@ static enum err apply_staged(struct local_copy *copy)
     if (copy->has_reset) {
         TRY(sqlite_file_run(database, "DELETE FROM changes"));
         copy->rows = 0;
+        copy->digests = (struct state_digests){0};
         copy->all_changed = true;
+    } else {
+        TRY(local_copy_digest(copy, copy->staged_rows, -1, &copy->digests));
     }
     for (bool has_row = true; has_row;) {
         TRY(sqlite_file_next(database, copy->each_staged, &has_row));
         TRY(has_row ? apply_staged_row(copy) : ERR_NONE);
     }
+    if (!copy->is_draft) /* a draft is opened again */
+        TRY(local_copy_digest(copy, copy->has_reset ? copy->all_rows : copy->staged_rows, 1,
+                              &copy->digests));
     if (copy->options.is_private && !copy->all_changed)
         TRY(sqlite_file_execute(database, copy->mark));
     return sqlite_file_run(database, "DELETE FROM staged");
@@ -360,6 +373,23 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
     return copy->is_restricted
                ? copy_mode_update(database, copy->options.mode, &copy->is_restricted)
                : ERR_NONE;
+}
+
+enum err local_copy_digest(struct local_copy *copy, sqlite3_stmt *rows, int sign,
+                           struct state_digests *digests)
+{
+    for (bool has_row = copy->options.is_private; has_row;) {
+        TRY(sqlite_file_next(&copy->database, rows, &has_row));
+        if (has_row)
+            state_digests_add(digests,
+                              &(struct state_row){.id = (uint64_t)sqlite3_column_int64(rows, 0),
+                                                  .key = sqlite_file_column(rows, 1),
+                                                  .data = sqlite_file_column(rows, 2),
+                                                  .is_executable = sqlite3_column_int(rows, 3) != 0,
+                                                  .is_private = sqlite3_column_int(rows, 4) != 0},
+                              sign);
+    }
+    return ERR_NONE;
 }
 
 enum err local_copy_forget_changed(struct local_copy *copy)

@@ -9,9 +9,12 @@
 #ifndef DELIVERY_SYNC_LOCAL_COPY_H
 #define DELIVERY_SYNC_LOCAL_COPY_H
 
+#include "delivery/format/state_digest.h"
 #include "delivery/sync/sqlite_file.h"
 #include "delivery/sync/state_dir.h"
 #include "protocol/log/cursor.h"
+
+#define LOCAL_COPY_DIGEST_COLUMNS "key, data, " DATABASE_IS_EXECUTABLE ", " DATABASE_IS_PRIVATE
 
 /* Everything is borrowed until the copy is closed. */
 struct local_copy_options {
@@ -27,7 +30,7 @@ struct local_copy_options {
 struct local_copy {
     struct local_copy_options options;
     struct sqlite_file database;
-    sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about;
+    sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about, *all_rows, *staged_rows;
     sqlite3_stmt *overlay, *mark_key; /* for overlay.h */
     /* `each_marker` returns the key and the value of the markers that would exist after a commit,
      * and possibly other keys. */
@@ -35,11 +38,12 @@ struct local_copy {
     struct bytes tags, headers;
     char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
     uint64_t rows;
-    bool is_draft;      /* the file is still in the temporary directory */
-    bool has_staged;    /* events that are not committed */
-    bool has_reset;     /* one of them is a reset */
-    bool has_private;   /* one of them is a private value */
-    bool is_restricted; /* see copy_mode.h */
+    struct state_digests digests; /* of the stored state, with `options.is_private` */
+    bool is_draft;                /* the file is still in the temporary directory */
+    bool has_staged;              /* events that are not committed */
+    bool has_reset;               /* one of them is a reset */
+    bool has_private;             /* one of them is a private value */
+    bool is_restricted;           /* see copy_mode.h */
     /* Every key counts as changed. Otherwise the changed keys are in the table temp.changed. */
     bool all_changed;
 };
@@ -61,6 +65,10 @@ MUST_USE enum err local_copy_stage(struct local_copy *copy, const struct ca_watc
 /* Stores the collected events and the cursor atomically and durably. After ERR_BUSY, the caller may
  * call it again. */
 MUST_USE enum err local_copy_commit(struct local_copy *copy, const char *cursor);
+
+/* Adds or removes the rows of a query for an id and LOCAL_COPY_DIGEST_COLUMNS. */
+MUST_USE enum err local_copy_digest(struct local_copy *copy, sqlite3_stmt *rows, int sign,
+                                    struct state_digests *digests);
 
 /* From here on, no key counts as changed. */
 MUST_USE enum err local_copy_forget_changed(struct local_copy *copy);

@@ -18,6 +18,29 @@ enum err overlay_add(struct local_copy *copy, const struct ca_row *row)
     return sqlite_file_execute(database, copy->mark_key);
 }
 
+static enum err add_rows(struct local_copy *copy, const char *sql, int sign,
+                         struct state_digests *digests)
+{
+    sqlite3_stmt *rows;
+    TRY(sqlite_file_prepare(&copy->database, sql, &rows));
+    enum err err = local_copy_digest(copy, rows, sign, digests);
+    sqlite3_finalize(rows);
+    return err;
+}
+
+enum err overlay_digest(struct local_copy *copy, struct state_digest *digest)
+{
+    struct state_digests digests = copy->digests;
+    TRY(add_rows(copy,
+                 "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS
+                 " FROM changes WHERE key IN (SELECT key FROM overlay)",
+                 -1, &digests));
+    TRY(add_rows(copy, "SELECT 0, " LOCAL_COPY_DIGEST_COLUMNS " FROM overlay WHERE NOT removes", 1,
+                 &digests));
+    *digest = digests.secret;
+    return ERR_NONE;
+}
+
 enum err overlay_clear(struct local_copy *copy)
 {
     copy->all_changed = true;

@@ -18,6 +18,9 @@
  * ERR_CONFIG if the key is outside the prefix; the copy then stays usable. */
 MUST_USE enum err overlay_add(struct local_copy *copy, const struct ca_row *row);
 
+/* Computes the secret digest of the copy with its overlay. */
+MUST_USE enum err overlay_digest(struct local_copy *copy, struct state_digest *digest);
+
 /* Removes all changes of the overlay. Every key of the copy then counts as changed. */
 MUST_USE enum err overlay_clear(struct local_copy *copy);
 

@@ -14,7 +14,8 @@
     "(CASE typeof(headers) WHEN 'text' THEN json_extract(headers, '$.\"" name "\"')" \
     " WHEN 'blob' THEN packed_header(headers, '" name "') END)"
 
-#define DATABASE_IS_PRIVATE DATABASE_HEADER(PRIVATE_HEADER) " IS 'true'"
+#define DATABASE_IS_PRIVATE    DATABASE_HEADER(PRIVATE_HEADER) " IS 'true'"
+#define DATABASE_IS_EXECUTABLE DATABASE_HEADER(MODE_HEADER) " IS '" MODE_EXECUTABLE "'"
 
 /* Zeroed is closed. */
 struct sqlite_file {

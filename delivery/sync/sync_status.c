@@ -54,6 +54,13 @@ static bool can_acknowledge(const struct sync_observation *seen)
            (!seen->is_verifying || seen->release == SYNC_RELEASE_OPEN);
 }
 
+/* If states keep arriving, the last one is always pending. */
+static bool can_acknowledge_earlier(const struct sync_observation *seen)
+{
+    return seen->has_earlier_state && !seen->is_verifying && seen->release == SYNC_RELEASE_NONE &&
+           !seen->is_behind_marker && seen->failure == NULL && seen->certificate == NULL;
+}
+
 struct sync_status sync_status_of(const struct sync_observation *seen)
 {
     struct sync_status status = {.failure = failure_of(seen), .flags = flags_of(seen)};
@@ -61,6 +68,8 @@ struct sync_status sync_status_of(const struct sync_observation *seen)
         status.answer = SYNC_FAIL;
     else if (can_acknowledge(seen))
         status.answer = SYNC_ACKNOWLEDGE;
+    else if (can_acknowledge_earlier(seen))
+        status.answer = SYNC_ACKNOWLEDGE_EARLIER;
     describe(seen, &status);
     return status;
 }

@@ -16,6 +16,7 @@ enum sync_release {
 struct sync_observation {
     bool is_once;
     bool is_pending;         /* the last state has not been applied or rejected yet */
+    bool has_earlier_state;  /* an earlier one is linked and reloaded */
     bool is_behind_marker;   /* it is part of a large publish */
     const char *overdue;     /* that publish has been incomplete for too long */
     const char *failure;     /* of the copy, the render, the check or the reload */
@@ -27,7 +28,7 @@ struct sync_observation {
     const char *release_id;
 };
 
-enum sync_answer { SYNC_NO_ANSWER, SYNC_ACKNOWLEDGE, SYNC_FAIL };
+enum sync_answer { SYNC_NO_ANSWER, SYNC_ACKNOWLEDGE, SYNC_ACKNOWLEDGE_EARLIER, SYNC_FAIL };
 
 struct sync_status {
     enum sync_answer answer; /* for the last state */

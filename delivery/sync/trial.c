@@ -31,7 +31,8 @@ static const char *reason_of(const struct trial *trial, enum trial_failure failu
 {
     if (failure == FAILURE_OF_UPDATE)
         return trial->trouble.text;
-    return failure == FAILURE_OF_STEP ? trial->failure.text : reasons[failure];
+    bool is_described = failure == FAILURE_OF_STEP || failure == FAILURE_EDITED;
+    return is_described ? trial->failure.text : reasons[failure];
 }
 
 static void set_flags(const struct trial *trial, const char *release, uint64_t flags)
@@ -296,7 +297,7 @@ static enum err switch_and_reload(const struct trial *trial, struct failure *fai
     TRY(directory_try(directory, failure));
     print_stderr("sync: trying release %s in %s", trial->rules.joined.release,
                  directory->state->target);
-    return directory_needs_reload(directory) ? directory_reload(directory, failure) : ERR_NONE;
+    return directory_needs_reload(directory) ? directory_reload(directory, 0, failure) : ERR_NONE;
 }
 
 static enum err follow(const struct trial *trial, uint64_t id, struct failure *failure)
@@ -304,7 +305,6 @@ static enum err follow(const struct trial *trial, uint64_t id, struct failure *f
     struct local_copy *copy = trial->options.copy;
     if (copy->cursor[0] == '\0')
         return failure_set(failure, ERR_IO, "the copy of the keys cannot be read");
-    copy->all_changed = true;
     enum err err = directory_update(trial->options.directory, copy, id, copy->database.failure);
     *failure = *copy->database.failure;
     return err;
@@ -346,16 +346,30 @@ static bool poll_until_abort(void *owner)
     return poll->call(poll->owner) && !trial_rules_interrupts(&trial->rules, &trial->last.plan);
 }
 
-static enum err perform(struct trial *trial, const struct trial_facts *facts,
-                        struct trial_outcome *outcome, struct failure *failure)
+/* A hotfix would let a version pass that does not work on any other machine. */
+static enum err verify(const struct trial *trial, struct hook_poll poll, struct failure *failure)
+{
+    struct directory *directory = trial->options.directory;
+    directory_find_edits(directory);
+    if (directory->edits.has_own)
+        return failure_set(failure, ERR_REJECTED,
+                           "%.40s was edited during the trial; if the service changes it, use "
+                           "--audit-ignore",
+                           directory->edits.first);
+    return new_connection_check(&directory->connection, poll, TRIAL_SILENCE_MS, failure);
+}
+
+static enum err perform(struct trial *trial, uint64_t id, struct trial_outcome *outcome,
+                        struct failure *failure)
 {
     const struct hook_poll poll = {poll_until_abort, trial};
     switch (outcome->step) {
     case STEP_RUN_HEALTH:
         return directory_check_health(trial->options.directory, poll, failure);
     case STEP_CONNECT:
-        return new_connection_check(&trial->options.directory->connection, poll, TRIAL_SILENCE_MS,
-                                    failure);
+        return verify(trial, poll, failure);
+    case STEP_CHECK_EDITS:
+        return directory_check_edits(trial->options.directory, failure);
     case STEP_RECALL:
         return recall(trial, &outcome->answers, failure);
     case STEP_LOCATE:
@@ -369,7 +383,7 @@ static enum err perform(struct trial *trial, const struct trial_facts *facts,
     case STEP_SWITCH:
         return switch_and_reload(trial, failure);
     case STEP_FOLLOW:
-        return follow(trial, facts->id, failure);
+        return follow(trial, id, failure);
     case STEP_KEEP:
         return keep(trial, failure);
     case STEP_REVERT:
@@ -456,35 +470,39 @@ enum sync_release trial_release(const struct trial *trial)
     return is_joined && plan->state == TRIAL_PLAN_RUNNING ? SYNC_RELEASE_OPEN : SYNC_RELEASE_ENDED;
 }
 
-enum trial_step trial_advance(struct trial *trial, const struct trial_facts *facts)
+enum trial_step trial_decide(struct trial *trial, const struct trial_facts *facts)
 {
     if (see_last(trial))
         report(trial);
-    enum trial_answer before = trial_rules_answer(&trial->rules);
-    uint64_t flags_before = trial_rules_flags(&trial->rules);
+    enum trial_answer answer = trial_rules_answer(&trial->rules);
+    uint64_t flags = trial_rules_flags(&trial->rules);
     const char *trouble = facts->update_error != NULL ? facts->update_error : facts->health_error;
     if (trouble != NULL)
         failure_set(&trial->trouble, ERR_REJECTED, "%s", trouble);
-    struct trial_outcome outcome = {.step = trial_rules_next(&trial->rules, facts),
-                                    .begin_ms = facts->now_ms};
-    struct failure failure = {0};
-    if (trial_rules_flags(&trial->rules) != flags_before)
+    enum trial_step step = trial_rules_next(&trial->rules, facts);
+    if (trial_rules_flags(&trial->rules) != flags ||
+        (step == STEP_WAIT && trial_rules_answer(&trial->rules) != answer))
         report(trial);
-    trial->step = outcome.step;
-    enum err err = perform(trial, facts, &outcome, &failure);
+    return step;
+}
+
+void trial_perform(struct trial *trial, enum trial_step step, uint64_t id)
+{
+    struct trial_outcome outcome = {.step = step, .begin_ms = clock_now_ms()};
+    struct failure failure = {0};
+    trial->step = step;
+    enum err err = perform(trial, id, &outcome, &failure);
     trial->step = STEP_WAIT;
     outcome.is_interrupted = err == ERR_ABORTED;
-    outcome.is_unchanged =
-        outcome.step == STEP_BUILD && trial->options.directory->prepared.path[0] == '\0';
+    outcome.is_unchanged = step == STEP_BUILD && trial->options.directory->prepared.path[0] == '\0';
     if (err != ERR_NONE && (!outcome.is_interrupted || stop_signal_received()))
         note_failure(trial, err, &failure);
     trial->shows_health = shows_health(trial, &outcome, err);
     outcome.is_ok = trial->has_succeeded = err == ERR_NONE;
     outcome.end_ms = clock_now_ms();
     trial_rules_finish(&trial->rules, &outcome);
-    if (see_last(trial) || outcome.step != STEP_WAIT || trial_rules_answer(&trial->rules) != before)
-        report(trial);
-    return outcome.step;
+    (void)see_last(trial);
+    report(trial);
 }
 
 /* A failure stays until the name expires, so that the publisher learns the reason. */

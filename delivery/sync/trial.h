@@ -63,9 +63,12 @@ void trial_poll(struct trial *trial);
 /* Says whether a candidate is live, by the newest plan. Never returns SYNC_RELEASE_REVERTED. */
 enum sync_release trial_release(const struct trial *trial);
 
-/* Performs one step, if any is due. Returns it, or STEP_WAIT. After STEP_KEEP and STEP_REVERT,
- * the caller must reload the directory if it needs that, and update it. */
-enum trial_step trial_advance(struct trial *trial, const struct trial_facts *facts);
+/* Returns the step that is due, or STEP_WAIT. The caller may put it off, and ask again. */
+enum trial_step trial_decide(struct trial *trial, const struct trial_facts *facts);
+
+/* Performs the step that was just decided, with the copy at change `id`. After STEP_KEEP and
+ * STEP_REVERT, the caller must reload the directory if it needs that, and update it. */
+void trial_perform(struct trial *trial, enum trial_step step, uint64_t id);
 
 /* Before the process exits: waits until the last report is stored, or removes the name. */
 void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms);

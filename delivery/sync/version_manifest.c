@@ -214,7 +214,6 @@ static void compare_entry(const struct comparison *comparison)
         note_edit(comparison, walk->name, "was changed");
     } else if (mode != recorded) {
         note_edit(comparison, walk->name, "has another mode");
-        comparison->edits->has_directory |= S_ISDIR(mode);
     }
 }
 
@@ -242,6 +241,21 @@ static void compare_all(const struct comparison *comparison)
         if (order >= 0)
             has_entry = sorted_walk_next(walk);
     }
+}
+
+/* The manifest has no owners, so those of the files in `version` stand in. */
+static bool is_recorded(const struct reader *reader, const struct sorted_walk *walk,
+                        const char *version)
+{
+    char path[2 * PATH_MAX];
+    uint8_t hash[HASH_SIZE];
+    struct stat own;
+    if (strcmp(reader->name, walk->name) != 0 || reader->record.mode != walk->info.st_mode)
+        return false;
+    hash_content(walk, hash);
+    return memcmp(hash, reader->record.hash, sizeof hash) == 0 &&
+           (lstat(path_join(path, sizeof path, version, walk->name), &own) != 0 ||
+            (own.st_uid == walk->info.st_uid && own.st_gid == walk->info.st_gid));
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
@@ -278,5 +292,18 @@ bool version_manifest_compare(const char *version, const struct source_list *ign
         print_stderr("sync: discarding %" PRIu64 " more edits", edits->count - LOGGED_MAX);
     if (!reader.is_complete)
         *edits = (struct edits){0};
+    return reader.is_complete;
+}
+
+bool version_manifest_describes(const char *version, const char *tree)
+{
+    SCOPED(reader) reader = {0};
+    SCOPED(sorted_walk) walk = {0};
+    reader_open(&reader, version);
+    if (!sorted_walk_open(&walk, tree))
+        return false;
+    for (; sorted_walk_next(&walk); read_record(&reader))
+        if (!reader.has_record || !is_recorded(&reader, &walk, version))
+            return false;
     return reader.is_complete;
 }

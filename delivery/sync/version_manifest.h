@@ -20,4 +20,8 @@ bool version_manifest_write(const char *version, const char *earlier);
 bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
                               struct edits *edits);
 
+/* Returns true if `tree` has the names, modes, owners and contents that `version` was written with.
+ */
+bool version_manifest_describes(const char *version, const char *tree);
+
 #endif

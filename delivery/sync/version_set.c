@@ -17,18 +17,25 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SOURCE_SUFFIX ".source"
+
 enum {
     KEEP_EXTRA_MS = 1000, /* a version gets its time shortly before it is replaced */
     PRUNE_MIN_MS = 1000,
-    MARKER_PATH_MAX = PATH_MAX + 8,
+    RECORD_PATH_MAX = PATH_MAX + 8,
 };
 
 static const char placeholder_name[] = "versions/0-0-0000000000000000";
 
-static const char *marker_path(const char *version, char path[MARKER_PATH_MAX])
+static const char *record_path(const char *version, const char *suffix, char path[RECORD_PATH_MAX])
 {
-    snprintf(path, MARKER_PATH_MAX, "%s.reload", version);
+    snprintf(path, RECORD_PATH_MAX, "%s%s", version, suffix);
     return path;
+}
+
+static const char *marker_path(const char *version, char path[RECORD_PATH_MAX])
+{
+    return record_path(version, ".reload", path);
 }
 
 static bool parse_name(const char *name, struct version *version)
@@ -64,7 +71,7 @@ static bool read_own_link(const struct state_dir *state, const char *name, struc
     return read_link(state, path_join(link, sizeof link, state->path, name), version);
 }
 
-/* Returns true if `path` is the version, its marker or its manifest. */
+/* Returns true if `path` is the version or one of its records. */
 static bool belongs_to(const char *path, const struct version *version)
 {
     return version->path[0] != '\0' && string_starts_with(path, version->path);
@@ -72,10 +79,10 @@ static bool belongs_to(const char *path, const struct version *version)
 
 static void remove_version(const char *path)
 {
-    char marker[MARKER_PATH_MAX];
-    (void)unlink(marker_path(path, marker));
-    snprintf(marker, sizeof marker, "%s" MANIFEST_SUFFIX, path);
-    (void)unlink(marker);
+    char record[RECORD_PATH_MAX];
+    (void)unlink(marker_path(path, record));
+    (void)unlink(record_path(path, MANIFEST_SUFFIX, record));
+    (void)unlink(record_path(path, SOURCE_SUFFIX, record));
     if (!tree_walk_remove(path))
         print_stderr("sync: cannot remove the old version %s: %s", path, strerror(errno));
 }
@@ -104,9 +111,9 @@ enum err version_set_read_live(const struct state_dir *state, struct version *li
 }
 
 enum err version_set_begin(const struct state_dir *state, struct version *candidate,
-                           bool needs_reload, struct failure *failure)
+                           struct failure *failure)
 {
-    char name[80], path[MARKER_PATH_MAX], text[PATH_MAX];
+    char name[80], path[RECORD_PATH_MAX], text[PATH_MAX];
     /* The mode of the state directory decides who can reach the versions. */
     path_join(path, sizeof path, state->path, "versions");
     if (mkdir(path, 0755) == 0 ? !file_sync(state->path) : errno != EEXIST)
@@ -117,7 +124,8 @@ enum err version_set_begin(const struct state_dir *state, struct version *candid
     path_join(text, sizeof text, state->name, name);
     if (symlink(text, path_join(path, sizeof path, state->path, "next")) != 0)
         return failure_set_errno(failure, "create", path);
-    if (needs_reload && mknod(marker_path(candidate->path, path), S_IFREG | 0600, 0) != 0)
+    candidate->needs_reload = true;
+    if (mknod(marker_path(candidate->path, path), S_IFREG | 0600, 0) != 0)
         return failure_set_errno(failure, "create", path);
     return ERR_NONE;
 }
@@ -164,11 +172,10 @@ void version_set_discard(const struct state_dir *state)
 }
 
 enum err version_set_mark_good(const struct state_dir *state, const struct version *live,
-                               bool needs_reload, struct failure *failure)
+                               struct failure *failure)
 {
-    char path[MARKER_PATH_MAX], text[PATH_MAX];
-    if (needs_reload && mknod(marker_path(live->path, path), S_IFREG | 0600, 0) != 0 &&
-        errno != EEXIST)
+    char path[RECORD_PATH_MAX], text[PATH_MAX];
+    if (mknod(marker_path(live->path, path), S_IFREG | 0600, 0) != 0 && errno != EEXIST)
         return failure_set_errno(failure, "create", path);
     if (!file_sync(path_join(path, sizeof path, state->path, "versions")))
         return failure_set_errno(failure, "sync", path);
@@ -211,17 +218,37 @@ enum err version_set_revert(const struct state_dir *state, struct failure *failu
     return ERR_NONE;
 }
 
-bool version_set_needs_reload(const struct version *version)
+void version_set_read_records(struct version *version)
 {
-    char marker[MARKER_PATH_MAX];
-    return version->path[0] != '\0' &&
-           (access(marker_path(version->path, marker), F_OK) == 0 || errno != ENOENT);
+    char path[RECORD_PATH_MAX];
+    if (version->path[0] == '\0')
+        return;
+    version->needs_reload = access(marker_path(version->path, path), F_OK) == 0 || errno != ENOENT;
+    int fd = open(record_path(version->path, SOURCE_SUFFIX, path), O_RDONLY | O_CLOEXEC);
+    version->has_source = fd >= 0 && read(fd, version->source.sum, HASH_SIZE) == HASH_SIZE;
+    if (fd >= 0)
+        close(fd);
 }
 
-void version_set_mark_reloaded(const struct version *version)
+void version_set_mark_reloaded(struct version *version)
 {
-    char marker[MARKER_PATH_MAX];
+    char marker[RECORD_PATH_MAX];
     (void)unlink(marker_path(version->path, marker));
+    version->needs_reload = false;
+}
+
+/* The file need not be durable, because a new process also compares the keys with the files. */
+void version_set_write_source(struct version *version, const struct state_digest *source)
+{
+    char path[RECORD_PATH_MAX];
+    version->source = *source;
+    version->has_source = true;
+    int fd = open(record_path(version->path, SOURCE_SUFFIX, path),
+                  O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0)
+        return;
+    (void)file_write_all(fd, SPAN(source->sum, HASH_SIZE));
+    close(fd);
 }
 
 uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s)

@@ -2,8 +2,9 @@
  *
  *   DIR                       symbolic link to the live version, relative to the parent of DIR
  *   STATE/versions/V/         a version; V is ID-FILES-RANDOM, so a name is never used twice
- *   STATE/versions/V.reload   exists until the reload command has succeeded for V
+ *   STATE/versions/V.reload   exists until a reload command has succeeded for V
  *   STATE/versions/V.files    the manifest of V; see version_manifest.h
+ *   STATE/versions/V.source   the secret digest of the keys that V stands for; see state_digest.h
  *   STATE/next                link to the candidate; renaming it to DIR is the switch
  *   STATE/good                during a trial: link to the version to go back to
  *   STATE/times               see file_times.h
@@ -14,6 +15,7 @@
 #ifndef DELIVERY_SYNC_VERSION_SET_H
 #define DELIVERY_SYNC_VERSION_SET_H
 
+#include "delivery/format/state_digest.h"
 #include "delivery/sync/state_dir.h"
 
 #include <stdint.h>
@@ -21,6 +23,9 @@
 struct version {
     char path[PATH_MAX]; /* empty if there is no such version */
     uint64_t id, files;
+    /* Its records; see version_set_read_records. */
+    bool needs_reload, has_source;
+    struct state_digest source;
 };
 
 /* Reads which version is live. Returns ERR_DENIED if DIR was not created by `sync`, or ERR_IO. The
@@ -31,7 +36,7 @@ MUST_USE enum err version_set_read_live(const struct state_dir *state, struct ve
 /* Names a candidate with the given `id` and `files`; the caller then builds it at its path. It must
  * be followed by a switch or by version_set_discard. Returns ERR_IO. */
 MUST_USE enum err version_set_begin(const struct state_dir *state, struct version *candidate,
-                                    bool needs_reload, struct failure *failure);
+                                    struct failure *failure);
 
 /* Lets the missing DIR point to a version that never exists, so that a private view can fill it.
  * version_set_discard removes the link again. Returns ERR_IO. */
@@ -48,15 +53,18 @@ void version_set_discard(const struct state_dir *state);
 /* Points `good` at the live version, durably. Everything that a revert needs is created here, so
  * that it works on a full disk. Returns ERR_IO. */
 MUST_USE enum err version_set_mark_good(const struct state_dir *state, const struct version *live,
-                                        bool needs_reload, struct failure *failure);
+                                        struct failure *failure);
 bool version_set_has_good(const struct state_dir *state);
 
 /* Both remove `good` durably, if it exists; a revert makes its version live. They return ERR_IO. */
 MUST_USE enum err version_set_drop_good(const struct state_dir *state, struct failure *failure);
 MUST_USE enum err version_set_revert(const struct state_dir *state, struct failure *failure);
 
-bool version_set_needs_reload(const struct version *version);
-void version_set_mark_reloaded(const struct version *version);
+void version_set_read_records(struct version *version);
+
+/* Both change `version` even if they cannot change the disk. */
+void version_set_mark_reloaded(struct version *version);
+void version_set_write_source(struct version *version, const struct state_digest *source);
 
 /* Removes the versions that were replaced more than `keep_s` ago, except the good one.
  * Returns the milliseconds until it should be called again. */

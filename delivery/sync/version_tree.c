@@ -1,6 +1,7 @@
 #include "delivery/sync/version_tree.h"
 
 #include "client/program/stop_signal.h"
+#include "delivery/source/path_pattern.h"
 #include "delivery/sync/file_name.h"
 #include "delivery/sync/flush_list.h"
 #include "delivery/sync/joined_file.h"
@@ -26,10 +27,8 @@ static const char marked_keys_sql[] =
     OVERLAY_SELECT("key, key IN changed", IS_FILE) " ORDER BY key";
 static const char changed_keys_sql[] = "SELECT key, 1 FROM changed";
 
-#define IS_EXECUTABLE DATABASE_HEADER(MODE_HEADER) " IS '" MODE_EXECUTABLE "'"
-
-static const char content_sql[] =
-    OVERLAY_SELECT("data, " IS_EXECUTABLE ", " DATABASE_IS_PRIVATE, "key = ?1 AND " IS_FILE);
+static const char content_sql[] = OVERLAY_SELECT(
+    "data, " DATABASE_IS_EXECUTABLE ", " DATABASE_IS_PRIVATE, "key = ?1 AND " IS_FILE);
 
 /* A pass over the keys. Zeroed is closed. */
 struct pass {
@@ -331,7 +330,7 @@ enum err version_tree_count(struct local_copy *copy, uint64_t *files)
 }
 
 enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
-                              const char *live, bool *differs)
+                              const char *live, const struct source_list *ignored, bool *differs)
 {
     SCOPED(pass) pass = {0};
     TRY(pass_open(&pass, copy, modes, live, changed_keys_sql));
@@ -342,6 +341,8 @@ enum err version_tree_differs(struct local_copy *copy, const struct file_modes *
         TRY(next_key(&pass, &has_key));
         if (!has_key)
             break;
+        if (ignored != NULL && path_pattern_any_matches(ignored, pass.name))
+            continue;
         TRY(read_content(&pass, &content));
         *differs = pass.problem != NULL ? content.exists : !equals_live_file(&pass, &content);
     }

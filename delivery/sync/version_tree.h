@@ -6,6 +6,7 @@
 #ifndef DELIVERY_SYNC_VERSION_TREE_H
 #define DELIVERY_SYNC_VERSION_TREE_H
 
+#include "delivery/source/source_options.h"
 #include "delivery/sync/local_copy.h"
 
 struct file_modes {
@@ -16,10 +17,12 @@ struct file_modes {
  * stop signal. */
 MUST_USE enum err version_tree_count(struct local_copy *copy, uint64_t *files);
 
-/* Checks whether the changed keys of the copy differ from their files in the tree `live`. Returns
- * the errors of sqlite_file.h, or ERR_ABORTED after a stop signal. */
+/* Checks whether the changed keys of the copy differ from their files in the tree `live`, except
+ * for the `ignored` ones, which may be NULL. Returns the errors of sqlite_file.h, or ERR_ABORTED
+ * after a stop signal. */
 MUST_USE enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
-                                       const char *live, bool *differs);
+                                       const char *live, const struct source_list *ignored,
+                                       bool *differs);
 
 /* Like version_tree_build, for a temporary tree: it shares no files, and is not synced to disk. */
 MUST_USE enum err version_tree_write(struct local_copy *copy, const struct file_modes *modes,

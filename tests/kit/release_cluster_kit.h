@@ -169,10 +169,17 @@ static inline struct release_fingerprint fingerprint_of(const struct state *stat
     struct release_fingerprint fingerprint = {0};
     for (unsigned key = 0; key < KEYS; key++)
         if (state->files.values[key] != 0)
-            release_fingerprint_add(&fingerprint, state->key_ids[key]);
+            release_fingerprint_add(
+                &fingerprint, (struct state_row){.key = SPAN(&key, sizeof key),
+                                                 .data = SPAN(&state->files.values[key],
+                                                              sizeof state->files.values[key]),
+                                                 .id = state->key_ids[key],
+                                                 .is_private = true});
     for (unsigned directory = 0; directory < DIRECTORIES; directory++)
         if (state->marker_ids[directory] != 0)
-            release_fingerprint_add(&fingerprint, state->marker_ids[directory]);
+            release_fingerprint_add(
+                &fingerprint,
+                (struct state_row){.id = state->marker_ids[directory], .is_private = true});
     return fingerprint;
 }
 

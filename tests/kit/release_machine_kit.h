@@ -90,11 +90,10 @@ static inline struct trial_plan plan_for(const struct machine *machine, const st
 
 static inline struct trial_facts facts_of(const struct machine *machine)
 {
-    struct release_fingerprint fingerprint = fingerprint_of(machine->copy);
     return (struct trial_facts){.now_ms = world.now_ms,
                                 .history = machine->copy->history,
                                 .id = machine->copy->id,
-                                .fingerprint = {fingerprint.keys, fingerprint.highest_id},
+                                .fingerprint = fingerprint_of(machine->copy),
                                 .is_live = machine->process.is_live,
                                 .is_stopping = machine->process.is_stopping,
                                 .signs_off = machine->process.signs_off,
@@ -423,6 +422,8 @@ static inline bool perform(struct machine *machine, enum trial_step step)
     switch (step) {
     case STEP_RUN_HEALTH:
         return run_health(machine);
+    case STEP_CHECK_EDITS:
+        return !fault(5);
     case STEP_CONFIRM:
         return confirm(machine);
     case STEP_LOCATE:

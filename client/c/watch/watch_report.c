@@ -3,6 +3,7 @@
 #include "client/c/calls/consumer_page.h"
 #include "client/c/watch/heartbeat.h"
 #include "client/c/watch/watch.h"
+#include "client/private.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "common/utf8.h"
@@ -461,6 +462,19 @@ void ca_watch_ack(struct ca_watch *watch)
     report->has_used = true;
     report->is_reset_state = false;
     set_failure(watch, "", 0);
+}
+
+void watch_ack_earlier(struct ca_watch *watch, uint64_t id)
+{
+    struct watch_report *report = watch->report;
+    if (report == NULL || (report->has_used && !report->is_reset_state && report->used.id >= id))
+        return;
+    uint64_t synced_id = report->synced.id;
+    report->synced.id = id;
+    report->is_new_state = true;
+    ca_watch_ack(watch);
+    report->synced.id = synced_id;
+    report->is_new_state = true;
 }
 
 void ca_watch_fail(struct ca_watch *watch, const char *reason)

@@ -393,8 +393,8 @@ static int plan_keys(struct publish *publish)
         if (order <= 0 && publish->flags->base != NULL && row->id > publish->base.id &&
             (order == 0 || !row_is_lock(row)))
             return report_newer_change(publish, row->id, false, SPAN_OF(row->key));
-        if (order <= 0)
-            release_fingerprint_add(&publish->release.fingerprint, row->id);
+        if (order <= 0 && publish->release.stages[0] != '\0')
+            release_fingerprint_add(&publish->release.fingerprint, row_for_digest(row));
         if (order < 0)
             plan_key_without_file(publish, row);
         else if (plan_file(publish, &tree->files[next++], order == 0 ? row : NULL) != CA_OK)

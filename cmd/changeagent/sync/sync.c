@@ -2,6 +2,7 @@
 #include "client/private.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
+#include "delivery/sync/crash_restart.h"
 #include "delivery/sync/hook_url.h"
 #include "delivery/sync/sync_loop.h"
 #include "delivery/sync/trial.h"
@@ -114,6 +115,8 @@ static int read_settings(const struct args *args, struct settings *settings)
     if (flags->sqlite != NULL &&
         (flags->render != NULL || flags->min_interval != NULL || flags->keep_old != NULL))
         return args_usage(args, "--render, --min-interval and --keep-old need a directory");
+    if (flags->sqlite != NULL && flags->no_hard_links)
+        return args_usage(args, "--no-hard-links needs a directory");
     if (flags->check_at_dir && flags->check == NULL)
         return args_usage(args, "--check-at-dir needs --check");
     if (!parse_time(flags->min_interval, &settings->interval_s) ||
@@ -158,7 +161,9 @@ static enum err open_target(const struct args *args, struct state_dir *state,
     TRY(version_set_read_live(state, &directory->live, failure));
     TRY(state_dir_open(state, failure));
     version_set_discard(state);
-    return version_set_read_live(state, &directory->live, failure);
+    TRY(version_set_read_live(state, &directory->live, failure));
+    version_set_read_records(&directory->live);
+    return ERR_NONE;
 }
 
 static const char *consumer_name(const char *given, const char *certificate, char name[NAME_MAX])
@@ -205,7 +210,9 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .connection = {open_again, args, args->words[0], ca},
         .allow_empty = flags->allow_empty,
         .check_at_dir = flags->check_at_dir,
+        .no_hard_links = flags->no_hard_links,
         .keep_s = settings->keep_s};
+    crash_restart_prepare(args->argv, user_umask);
     enum err err = open_target(args, &state, &directory, &failure);
     if (err != ERR_NONE) {
         print_stderr("sync: %s", failure.text);

@@ -86,7 +86,8 @@ def test_sync_removes_a_version_60_seconds_after_it_was_replaced(sandbox):
     target.age_versions(3600)
     target.once()
     live = os.path.basename(os.readlink(target.path))
-    check(sorted(os.listdir(os.path.join(target.state, "versions"))) == [live, live + ".files"], "left")
+    check(all(name.startswith(live) for name in os.listdir(os.path.join(target.state, "versions"))), "left")
+    check(os.stat(os.path.join(target.state, "versions", live + ".source")).st_mode & 0o077 == 0, "others can read it")
 
     put_files(model, node, {"a": b"3"})
     target.start("--check", "touch checking; exec sleep 100")

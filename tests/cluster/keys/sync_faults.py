@@ -54,7 +54,7 @@ def check_cleanup(target):
     target.once()
     left = os.listdir(os.path.join(target.state, "versions")) + os.listdir(os.path.join(target.state, "tmp"))
     live = os.path.basename(os.readlink(target.path))
-    check(sorted(left) == [live, live + ".files"], "left over: %r" % left[:5])
+    check(set(left) <= {live + suffix for suffix in ("", ".files", ".source", ".reload")}, "left over: %r" % left[:5])
 
 
 @has_long_form

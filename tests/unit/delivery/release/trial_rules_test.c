@@ -45,14 +45,16 @@ static bool fails(const struct machine *machine, enum trial_failure failure)
 
 static void call(struct machine *machine)
 {
-    *machine = (struct machine){
-        .facts = {.history = HISTORY, .id = 9, .fingerprint = {2, 9}, .is_live = true},
-        .plan = {.release = "one",
-                 .change = 9,
-                 .history = HISTORY,
-                 .fingerprint = {2, 9},
-                 .bake_ms = BAKE_MS,
-                 .is_admitted = true}};
+    *machine = (struct machine){.facts = {.history = HISTORY,
+                                          .id = 9,
+                                          .fingerprint = {.keys = 2, .highest_id = 9},
+                                          .is_live = true},
+                                .plan = {.release = "one",
+                                         .change = 9,
+                                         .history = HISTORY,
+                                         .fingerprint = {.keys = 2, .highest_id = 9},
+                                         .bake_ms = BAKE_MS,
+                                         .is_admitted = true}};
     trial_rules_open(&machine->rules, INTERVAL_MS, false);
     see(machine, TRIAL_PLAN_CALLING);
 }
@@ -60,11 +62,12 @@ static void call(struct machine *machine)
 static bool begin_trial(struct machine *machine)
 {
     call(machine);
-    if (!take(machine, STEP_RUN_HEALTH, true) || !take(machine, STEP_CONFIRM, true))
+    if (!take(machine, STEP_CHECK_EDITS, true) || !take(machine, STEP_RUN_HEALTH, true) ||
+        !take(machine, STEP_CONFIRM, true))
         return false;
     see(machine, TRIAL_PLAN_RUNNING);
-    return take(machine, STEP_BUILD, true) && take(machine, STEP_CONFIRM, true) &&
-           take(machine, STEP_SWITCH, true);
+    return take(machine, STEP_BUILD, true) && take(machine, STEP_CHECK_EDITS, true) &&
+           take(machine, STEP_CONFIRM, true) && take(machine, STEP_SWITCH, true);
 }
 
 TEST(health_runs_after_each_interval_and_at_the_end_of_the_bake)
@@ -87,11 +90,51 @@ TEST(a_machine_that_is_unhealthy_at_the_call_can_still_become_ready)
 {
     struct machine machine;
     call(&machine);
+    CHECK(take(&machine, STEP_CHECK_EDITS, true));
     CHECK(take(&machine, STEP_RUN_HEALTH, false) && fails(&machine, FAILURE_OF_STEP));
     CHECK(take(&machine, STEP_WAIT, true));
     machine.facts.now_ms = INTERVAL_MS;
     CHECK(take(&machine, STEP_RUN_HEALTH, true) && take(&machine, STEP_CONFIRM, true));
     CHECK(answers(&machine, ANSWER_ACKNOWLEDGE));
+}
+
+TEST(a_machine_with_a_bad_edit_is_not_ready_even_if_unhealthy_ones_are_included)
+{
+    struct machine machine;
+    call(&machine);
+    machine.plan.includes_unhealthy = true;
+    see(&machine, TRIAL_PLAN_CALLING);
+    CHECK(take(&machine, STEP_CHECK_EDITS, false) && take(&machine, STEP_WAIT, true));
+    CHECK(fails(&machine, FAILURE_OF_STEP));
+    machine.facts.now_ms = INTERVAL_MS;
+    CHECK(take(&machine, STEP_CHECK_EDITS, true) && take(&machine, STEP_CONFIRM, true));
+    CHECK(answers(&machine, ANSWER_ACKNOWLEDGE));
+}
+
+TEST(a_machine_with_a_bad_edit_after_the_call_drops_out)
+{
+    struct machine machine;
+    call(&machine);
+    CHECK(take(&machine, STEP_CHECK_EDITS, true) && take(&machine, STEP_RUN_HEALTH, true));
+    CHECK(take(&machine, STEP_CONFIRM, true));
+    machine.rules.part.is_asked = true;
+    see(&machine, TRIAL_PLAN_RUNNING);
+    CHECK(take(&machine, STEP_BUILD, true) && take(&machine, STEP_CHECK_EDITS, false));
+    CHECK(take(&machine, STEP_DISCARD, true) && fails(&machine, FAILURE_EDITED));
+    uint64_t dropped = RELEASE_ANSWER_UNSWITCHED | RELEASE_ANSWER_GONE;
+    CHECK((trial_rules_flags(&machine.rules) & dropped) == dropped);
+}
+
+TEST(a_write_that_changes_nothing_does_not_end_a_trial)
+{
+    struct machine machine;
+    CHECK(begin_trial(&machine));
+    machine.facts.fingerprint.has_digest = true;
+    CHECK(take(&machine, STEP_WAIT, true));
+    machine.facts.fingerprint.highest_id++;
+    CHECK(take(&machine, STEP_WAIT, true));
+    machine.facts.fingerprint.digest.sum[0]++;
+    CHECK(take(&machine, STEP_FOLLOW, true));
 }
 
 TEST(stale_events_are_no_contact_with_the_cluster)
@@ -120,13 +163,15 @@ TEST(a_promotion_that_the_watch_has_skipped_causes_no_revert)
 {
     struct machine machine;
     CHECK(begin_trial(&machine));
-    machine.plan = (struct trial_plan){
-        .release = "two", .change = 20, .history = HISTORY, .fingerprint = {2, 15}};
+    machine.plan = (struct trial_plan){.release = "two",
+                                       .change = 20,
+                                       .history = HISTORY,
+                                       .fingerprint = {.keys = 2, .highest_id = 15}};
     see(&machine, TRIAL_PLAN_CALLING);
     CHECK(take(&machine, STEP_WAIT, true) && answers(&machine, ANSWER_NONE));
     machine.facts.fingerprint = machine.plan.fingerprint;
     CHECK(take(&machine, STEP_FOLLOW, true) && take(&machine, STEP_KEEP, true));
-    CHECK(take(&machine, STEP_RUN_HEALTH, true));
+    CHECK(take(&machine, STEP_CHECK_EDITS, true));
 }
 
 TEST(a_plan_of_another_format_is_not_acknowledged)

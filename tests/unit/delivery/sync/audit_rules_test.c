@@ -136,6 +136,20 @@ TEST(states_wait_only_if_they_keep_putting_off_the_health_run)
     CHECK(!audit_rules_holds_states(&rules, facts.now_ms));
 }
 
+TEST(changes_without_a_switch_wait_for_the_result_if_the_machine_is_shown_as_ok)
+{
+    start(100, 15000, HEALTH_UNKNOWN);
+    run_health(NULL);
+    for (int i = 0; i < 45; i++) {
+        CHECK(!audit_rules_holds_states(&rules, facts.now_ms));
+        pass_time(1000);
+        audit_rules_note_delay(&rules, facts.now_ms);
+    }
+    CHECK(audit_rules_holds_states(&rules, facts.now_ms + 10 * AUDIT_HOLD_MS));
+    run_health("hangs");
+    CHECK(!audit_rules_holds_states(&rules, facts.now_ms));
+}
+
 TEST(an_expensive_comparison_stretches_the_interval)
 {
     start(100, 15000, HEALTH_UNKNOWN);

@@ -35,6 +35,20 @@ TEST(a_state_is_acknowledged_only_after_its_health_run)
     CHECK(has_status(&seen, SYNC_NO_ANSWER, CA_REPORT_REVERTING, "reverting a release"));
 }
 
+TEST(an_earlier_state_is_acknowledged_while_the_last_one_is_pending)
+{
+    struct sync_observation seen = quiet();
+    seen.is_pending = true;
+    CHECK(has_status(&seen, SYNC_NO_ANSWER, 0, ""));
+    seen.has_earlier_state = true;
+    CHECK(has_status(&seen, SYNC_ACKNOWLEDGE_EARLIER, 0, ""));
+    seen.is_verifying = true;
+    CHECK(has_status(&seen, SYNC_NO_ANSWER, 0, ""));
+    seen.is_verifying = false;
+    seen.failure = "check: exit code 1";
+    CHECK(has_status(&seen, SYNC_NO_ANSWER, 0, ""));
+}
+
 TEST(conditions_are_not_failures_and_the_worst_one_is_described)
 {
     struct sync_observation seen = quiet();

@@ -1,0 +1,28 @@
+/* retry.h - work of `sync` that is attempted until it succeeds, with growing pauses. */
+#ifndef DELIVERY_SYNC_RETRY_H
+#define DELIVERY_SYNC_RETRY_H
+
+#include "delivery/sync/failure.h"
+
+#include <stdint.h>
+
+enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 30000 };
+
+/* Zeroed is not scheduled, and has not failed. */
+struct retry {
+    uint64_t due_ms;        /* 0: it is not scheduled */
+    uint64_t pause_ms;      /* 0: it has not failed for the present state */
+    bool is_rejected;       /* the state or a command is the cause, and not the system */
+    struct failure failure; /* of the last attempt */
+};
+
+/* Logs the failure for the state `id`, and schedules the next attempt. `is_last` says that the
+ * process will exit instead. */
+void retry_later(struct retry *retry, const struct failure *failure, uint64_t id, bool is_last);
+
+static inline bool retry_has_failed(const struct retry *retry)
+{
+    return retry->failure.text[0] != '\0';
+}
+
+#endif

@@ -1,0 +1,294 @@
+#include "delivery/sync/state_feed.h"
+
+#include "client/program/exit_code.h"
+#include "client/program/print_text.h"
+#include "client/program/stop_signal.h"
+#include "common/clock.h"
+
+#include <unistd.h>
+
+enum {
+    CURSOR_SAVE_MS = 60000, /* while no key changes */
+    STALE_QUIET_MS = 10000, /* a stale node that stands still for this long is not catching up */
+    HOLD_MAX_MS = 60000,    /* nor is one that stays stale for this long */
+};
+
+/* ---- the local copy -------------------------------------------------------------------------- */
+
+static enum err open_with_download(struct state_feed *feed, struct watch_place *place)
+{
+    TRY(local_copy_open(&feed->copy, &feed->options->copy, &feed->failure));
+    if (download_load(&feed->download, &feed->copy, place))
+        return ERR_NONE;
+    local_copy_close(&feed->copy);
+    return local_copy_open(&feed->copy, &feed->options->copy, &feed->failure);
+}
+
+static enum err open_copy(struct state_feed *feed, struct watch_place *place)
+{
+    struct state_dir *state = feed->options->state;
+    enum err err = state_dir_is_intact(state) ? ERR_NONE : state_dir_open(state, &feed->failure);
+    if (err == ERR_LOCKED || err == ERR_DENIED) {
+        print_stderr("sync: %s", feed->failure.text);
+        feed->exit = EXIT_REFUSED;
+        return err;
+    }
+    if (err == ERR_NONE)
+        err = open_with_download(feed, place);
+    if (err != ERR_NONE)
+        state_feed_drop_copy(feed, err);
+    return err;
+}
+
+static void open_again(struct state_feed *feed)
+{
+    local_copy_close(&feed->copy);
+    feed->open.due_ms = clock_now_ms();
+}
+
+static void save_download(struct state_feed *feed)
+{
+    struct watch_place place;
+    if (!state_feed_has_copy(feed) || !download_is_due(&feed->download) ||
+        !watch_place_get(feed->watch, &place))
+        return;
+    keepalive_set(feed->keepalive, true);
+    enum err err = download_save(&feed->download, &feed->copy, &place);
+    keepalive_set(feed->keepalive, false);
+    if (err != ERR_NONE)
+        state_feed_drop_copy(feed, err);
+}
+
+static enum err commit(struct state_feed *feed, const char *cursor)
+{
+    for (bool is_first = true;; is_first = false) {
+        keepalive_set(feed->keepalive, true);
+        enum err err = local_copy_commit(&feed->copy, cursor);
+        keepalive_set(feed->keepalive, false);
+        if (err != ERR_BUSY || !state_feed_has_copy(feed) || stop_signal_received() ||
+            state_feed_has_timed_out(feed))
+            return err;
+        if (is_first)
+            print_stderr("sync: waiting for a reader of %s to end its transaction",
+                         feed->options->copy.path);
+        stop_signal_wait(-1, RETRY_MIN_MS);
+        ca_poll(feed->options->ca, 0);
+        (void)ca_watch_flush(feed->watch, 0); /* or the name may expire */
+    }
+}
+
+static enum err store_state(struct state_feed *feed, const struct ca_watch_event *event)
+{
+    bool has_moved = strcmp(feed->copy.cursor, event->cursor) != 0;
+    TRY(local_copy_check_files(&feed->copy));
+    if (feed->copy.has_staged ||
+        (has_moved && (!feed->is_synced || clock_now_ms() >= feed->save_ms))) {
+        TRY(commit(feed, event->cursor));
+        download_remove(&feed->download, feed->options->state);
+        feed->save_ms = clock_now_ms() + CURSOR_SAVE_MS;
+    }
+    feed->stored.history = feed->history;
+    feed->stored.id = event->id;
+    if (!feed->options->copy.is_private)
+        return ERR_NONE;
+    feed->stored.fingerprint = (struct release_fingerprint){
+        .keys = feed->copy.rows, .has_digest = true, .digest = feed->copy.digests.shared};
+    return sqlite_file_number(&feed->copy.database, "SELECT max(id) FROM changes",
+                              &feed->stored.fingerprint.highest_id);
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+/* A node that is catching up passes through states that the cluster has already replaced, such as
+ * a bad value before its rollback. Their changes stay staged, and become part of a later state. */
+static bool holds_back(struct state_feed *feed, const struct ca_watch_event *event)
+{
+    uint64_t now_ms = clock_now_ms();
+    if (feed->held_ms == 0)
+        feed->hold_began_ms = now_ms;
+    if (feed->held_ms == 0 || event->id != feed->held_id)
+        feed->held_ms = now_ms;
+    feed->held_id = event->id;
+    if (!event->stale || !feed->copy.has_staged || now_ms >= feed->held_ms + STALE_QUIET_MS ||
+        now_ms >= feed->hold_began_ms + HOLD_MAX_MS || !state_feed_has_state_in_use(feed))
+        feed->held_ms = 0;
+    return feed->held_ms != 0;
+}
+
+static bool is_behind_marker(struct state_feed *feed, const struct ca_watch_event *event)
+{
+    bool has_rewound = false;
+    enum err err = marker_hold_check(&feed->marker, &feed->copy, feed->options->ca, event,
+                                     state_feed_has_state_in_use(feed), &has_rewound);
+    if (has_rewound || err == ERR_ABORTED) {
+        open_again(feed);
+        return true;
+    }
+    if (err != ERR_NONE)
+        state_feed_drop_copy(feed, err);
+    if (feed->marker.since_ms == 0)
+        return false;
+    feed->is_synced = true;
+    feed->is_current = !event->stale;
+    return true;
+}
+
+/* Without an explanation, a restore looks like a step backwards. `text` may be empty. */
+static void note_history(struct state_feed *feed, const char *text)
+{
+    struct cursor cursor;
+    if (cursor_parse(SPAN_TEXT(text), &cursor) != ERR_NONE)
+        return;
+    if (feed->history != 0 && feed->history != cursor.history)
+        print_stderr("sync: the cluster was restored, and may have returned to an earlier state");
+    feed->history = cursor.history;
+}
+
+/* Servers that have lost all their data create a new cluster, which only a machine with a stored
+ * state can tell from the old one. */
+static void warn_of_empty_cluster(const struct state_feed *feed, const struct ca_watch_event *event)
+{
+    if (event->id == 0 && !event->stale && !feed->is_synced)
+        print_stderr("sync: warning: the cluster is new and empty, so this machine has no files; "
+                     "if the cluster should have data, run `changeagent doctor`");
+}
+
+static void on_synced(struct state_feed *feed, const struct ca_watch_event *event)
+{
+    feed->is_resetting = false;
+    note_history(feed, event->cursor);
+    warn_of_empty_cluster(feed, event);
+    if (holds_back(feed, event) || (state_feed_has_copy(feed) && is_behind_marker(feed, event)))
+        return;
+    enum err err = state_feed_has_copy(feed) ? store_state(feed, event) : ERR_NONE;
+    if (err != ERR_NONE)
+        state_feed_drop_copy(feed, err);
+    feed->id = event->id;
+    feed->is_synced = true;
+    feed->is_current = !event->stale;
+}
+
+static void on_change(struct state_feed *feed, const struct ca_watch_event *event)
+{
+    if (event->kind == CA_WATCH_RESET) {
+        feed->resets++;
+        feed->is_resetting = true;
+        feed->is_announced = false;
+    }
+    if (!state_feed_has_copy(feed))
+        return;
+    enum err err = local_copy_stage(&feed->copy, event);
+    if (err != ERR_NONE)
+        state_feed_drop_copy(feed, err);
+    else
+        download_note(&feed->download, &feed->copy, event);
+}
+
+static void on_error(struct state_feed *feed)
+{
+    const struct ca_error *error = ca_last_error(feed->options->ca);
+    if (feed->is_continued) { /* the saved position may be of another cluster */
+        download_remove(&feed->download, feed->options->state);
+        open_again(feed);
+        return;
+    }
+    feed->exit = feed->options->report_error(error);
+    if (strcmp(error->name, "E_HISTORY") == 0 || strcmp(error->name, "E_AHEAD") == 0)
+        print_stderr("sync: check the endpoints. If all nodes have lost their data, restore a "
+                     "backup. To start over with this cluster, remove %s",
+                     feed->options->copy.path);
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+void state_feed_open(struct state_feed *feed)
+{
+    struct ca_watch_options watch = feed->options->watch;
+    struct watch_place place = {0};
+    feed->open.due_ms = 0;
+    enum err err = open_copy(feed, &place);
+    if (feed->exit != SYNC_RUNNING || (err != ERR_NONE && feed->watch != NULL))
+        return;
+    ca_watch_close(feed->watch);
+    feed->is_synced = feed->is_current = feed->is_announced = false;
+    feed->held_ms = 0;
+    if (feed->history == 0)
+        note_history(feed, feed->copy.cursor);
+    watch.cursor = feed->copy.cursor[0] != '\0' ? feed->copy.cursor : NULL;
+    feed->is_continued = feed->copy.has_staged;
+    if (ca_watch_open(feed->options->ca, &watch, &feed->watch) != CA_OK)
+        feed->exit = feed->options->report_error(ca_last_error(feed->options->ca));
+    else if (feed->is_continued)
+        watch_place_set(feed->watch, &place);
+}
+
+void state_feed_close(struct state_feed *feed)
+{
+    ca_watch_close(feed->watch);
+    feed->watch = NULL;
+    local_copy_close(&feed->copy);
+}
+
+bool state_feed_read(struct state_feed *feed)
+{
+    const struct ca_watch_event *event;
+    enum ca_code code;
+    while ((code = ca_watch_next(feed->watch, 0, &event)) == CA_OK) {
+        bool is_synced = event->kind == CA_WATCH_SYNCED;
+        feed->is_continued = false;
+        (is_synced ? on_synced : on_change)(feed, event);
+        save_download(feed);
+        if (is_synced || feed->exit != SYNC_RUNNING || stop_signal_received())
+            return is_synced;
+    }
+    if (code != CA_AGAIN)
+        on_error(feed);
+    return false;
+}
+
+void state_feed_drop_copy(struct state_feed *feed, enum err err)
+{
+    const struct local_copy_options *options = &feed->options->copy;
+    bool is_invalid = err == ERR_CORRUPT || err == ERR_DENIED || err == ERR_VERSION;
+    if (state_feed_has_copy(feed) && err == ERR_IO) /* the next attempt may need its space */
+        download_remove(&feed->download, feed->options->state);
+    local_copy_close(&feed->copy);
+    feed->marker = (struct marker_hold){0};
+    if (is_invalid && options->is_private)
+        local_copy_remove(options->path);
+    if (is_invalid && !options->is_private) {
+        print_stderr("sync: %s%s", feed->failure.text,
+                     err == ERR_CORRUPT ? "; remove the file to start over" : "");
+        feed->exit = EXIT_REFUSED;
+        return;
+    }
+    retry_later(&feed->open, &feed->failure, feed->id, feed->options->once);
+    if (feed->options->once && !is_invalid && err != ERR_BUSY)
+        feed->exit = EXIT_SYSTEM;
+}
+
+bool state_feed_has_copy(const struct state_feed *feed)
+{
+    return feed->copy.database.db != NULL;
+}
+
+bool state_feed_use_stored(struct state_feed *feed)
+{
+    struct cursor cursor;
+    if (cursor_parse(SPAN_TEXT(feed->copy.cursor), &cursor) != ERR_NONE)
+        return false;
+    feed->id = cursor.id;
+    return true;
+}
+
+bool state_feed_has_state_in_use(const struct state_feed *feed)
+{
+    const struct directory *directory = feed->options->directory;
+    return directory != NULL ? access(directory->state->target, F_OK) == 0 : !feed->copy.is_draft;
+}
+
+bool state_feed_has_timed_out(const struct state_feed *feed)
+{
+    return feed->give_up_ms != 0 &&
+           clock_now_ms() >= feed->give_up_ms + history_survey_delay_ms(feed->options->ca);
+}

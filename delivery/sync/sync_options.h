@@ -1,0 +1,23 @@
+/* sync_options.h - what one `sync` follows, and where it keeps it. Everything is borrowed. */
+#ifndef DELIVERY_SYNC_SYNC_OPTIONS_H
+#define DELIVERY_SYNC_SYNC_OPTIONS_H
+
+#include "delivery/source/source_options.h"
+#include "delivery/sync/directory.h"
+
+struct sync_options {
+    struct ca *ca;
+    struct state_dir *state;       /* open; it is opened again if it is removed */
+    struct ca_watch_options watch; /* without a cursor */
+    struct local_copy_options copy;
+    struct directory *directory; /* NULL with --sqlite */
+    uint64_t interval_ms;        /* the shortest time between two reloads */
+    uint64_t health_interval_ms;
+    uint64_t audit_interval_ms;      /* 0: no audits between changes */
+    struct source_list audit_ignore; /* see path_pattern.h */
+    bool once;
+    uint64_t timeout_ms; /* with `once`: how long to wait for a state; 0: without limit */
+    int (*report_error)(const struct ca_error *error); /* of the cluster; returns the exit code */
+};
+
+#endif

@@ -1,0 +1,53 @@
+/* sync_rules.h - PURE: decides the next step of `sync`.
+ *
+ * Events only update the facts. The first row of the table in docs/internals/delivery.md that holds
+ * is the next step, which sync_loop.h performs. */
+#ifndef DELIVERY_SYNC_SYNC_RULES_H
+#define DELIVERY_SYNC_SYNC_RULES_H
+
+#include "delivery/release/trial_rules.h"
+
+#define SYNC_NEVER UINT64_MAX
+
+/* An update waits at most this long for further states, which belong in the same version. */
+enum { SYNC_CATCH_UP_MAX_MS = 200 };
+
+enum sync_step {
+    SYNC_STEP_TRIAL,              /* perform `trial_step` */
+    SYNC_STEP_OPEN,               /* open the local copy and the watch */
+    SYNC_STEP_RELOAD_AFTER_TRIAL, /* reload, despite --min-interval and one stop signal */
+    SYNC_STEP_EXIT,
+    SYNC_STEP_RELOAD,
+    SYNC_STEP_READ,   /* read the watches, up to the next complete state */
+    SYNC_STEP_PRUNE,  /* remove old versions */
+    SYNC_STEP_UPDATE, /* build, check and switch, if the keys have changed */
+    SYNC_STEP_AUDIT,  /* run the health command, or look for edits */
+    SYNC_STEP_WAIT,   /* for an event, or until sync_rules_wake_ms */
+};
+
+/* A time says when that work is due, and is SYNC_NEVER if there is none. */
+struct sync_facts {
+    uint64_t now_ms;
+    enum sync_step last_step;
+    bool is_stopping;
+    uint64_t open_ms, update_ms, reload_ms, audit_ms, prune_ms, trial_ms;
+    uint64_t rest_end_ms;   /* of --min-interval */
+    bool is_changed;        /* the keys differ from those that the live version was built from */
+    bool has_update_failed; /* for these keys */
+    bool has_reload_failed; /* for the live version */
+    bool has_trial_ended;   /* and no reload was attempted since */
+    bool is_health_starved; /* see audit_rules_holds_states */
+    bool trial_allows_update, has_new_plan;
+    enum trial_step trial_step;
+};
+
+enum sync_step sync_rules_next(const struct sync_facts *facts);
+
+/* Returns when SYNC_STEP_WAIT must end, or SYNC_NEVER. */
+uint64_t sync_rules_wake_ms(const struct sync_facts *facts);
+
+/* Returns true if the health command of SYNC_STEP_AUDIT must give way, so that neither a rollback
+ * nor a release waits for a service that hangs. */
+bool sync_rules_interrupts(const struct sync_facts *facts);
+
+#endif
