@@ -17,11 +17,11 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "install"))
 from containers import ROOT, Failed, Machine, base_system, host, isolate, read, retry, write  # noqa: E402
-from services import SERVICES, TAKEN_PORT, Nftables, Nginx  # noqa: E402
+from services import SERVICES, TAKEN_PORT, Cron, Nftables, Nginx  # noqa: E402
 from systemd import as_operator, check, manual  # noqa: E402
 
 TOOLS = ("systemd-sysv,dbus,procps,curl,git,iproute2,netcat-openbsd,nginx,apache2,haproxy,bind9,bind9-dnsutils,"
-         "prometheus,nftables,openssh-server,postfix,sudo,swaks")
+         "prometheus,nftables,openssh-server,postfix,sudo,swaks,cron")
 
 
 def recipe(title, language):
@@ -129,7 +129,7 @@ class Story:
         check(reloads == [1 if self.service.unit else 0] * 3, "the machines reloaded %s times" % reloads)
         self.version = version
 
-    def the_first_version_arrives(self):
+    def start_machines(self):
         self.edit("v1")
         self.command("changeagent authority sign ca client {0} --read-keys {0}/ --read-keys .release/{0}/\n"
                      "changeagent publish {0} {0}/ --delete".format(self.name))
@@ -138,6 +138,9 @@ class Story:
             shutil.copy("%s/ca/%s.cred" % (self.client.home, self.name), machine.root + "/etc/changeagent")
             write("%s/etc/changeagent/sync/%s.zpl" % (machine.root, self.name), settings)
             machine.run("systemctl start changeagent-sync@" + self.name)
+
+    def the_first_version_arrives(self):
+        self.start_machines()
         for user in self.users:
             user.start()
         for user in self.users:
@@ -219,6 +222,35 @@ class Story:
         return passed, 0
 
 
+class CronStory(Story):
+    """Nobody can ask cron, so this looks at what its jobs have written."""
+
+    def both_jobs_run(self, version):
+        for machine in self.fleet:
+            retry(lambda: check(machine.shell("cat /run/seen").stdout == version + "\n",
+                                "%s does not run both jobs of %s" % (machine.name, version)), 150)
+
+    def the_first_version_arrives(self):
+        self.start_machines()
+        self.both_jobs_run("v1")
+
+    def a_good_change_is_live_everywhere(self, version):
+        self.edit(version)
+        self.release(0)
+        self.both_jobs_run(version)
+
+    def a_bad_change_stops(self, kind, fault):
+        self.edit("v3", fault)
+        said = self.release(1)
+        check(re.search("%s failed: check: .*%s" % (self.canary, fault[3]), said), "the check has passed:\n" + said)
+
+    def steps(self):
+        yield "the first version arrives", self.the_first_version_arrives
+        yield "an unchanged job runs after a change", self.a_good_change_is_live_everywhere, "v2"
+        for what, fault in self.service.rejected.items():
+            yield "a change with %s reaches no machine" % what, self.a_bad_change_stops, "rejected", fault
+
+
 def start_cluster(servers):
     client = servers[0]
     client.run(manual("authority new") + "ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
@@ -261,7 +293,8 @@ def main(words):
         services, fleet = [kind(machines[0]) for kind in chosen], machines[3:]
         list(pool.map(lambda machine: prepare(machine, services), fleet))
         # The firewall comes last, because it would cut the others off.
-        results = list(pool.map(Story.play, [Story(s, fleet) for s in services if not isinstance(s, Nftables)]))
+        results = list(pool.map(Story.play, [(CronStory if isinstance(s, Cron) else Story)(s, fleet)
+                                             for s in services if not isinstance(s, Nftables)]))
         results += [Story(s, fleet).play() for s in services if isinstance(s, Nftables)]
     passed, failed = map(sum, zip(*results))
     print("%d passed, %d failed" % (passed, failed))

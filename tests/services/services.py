@@ -219,4 +219,16 @@ class Sudo(Service):
                       % (TAKEN_PORT, address))
 
 
-SERVICES = [Nginx, HAProxy, Apache, Bind, Prometheus, OpenSSH, Postfix, Sudo, Nftables]
+class Cron(Service):
+    """Its jobs run once a minute. The one that is the same in all versions copies what the other has written."""
+    title, name, pause_s = "cron", "cron", 1
+    prepare = "systemctl start cron"
+    rejected = {"a syntax error": ("version", "* * * * *", "* * 99 * *", "bad"),
+                "a file that cron would skip": ("more.conf", "", "# nothing\n", r"skips more\.conf")}
+
+    def files(self, version):
+        return {"same": "* * * * * root sleep 2; cp /run/version /run/seen\n",
+                "version": "* * * * * root echo %s >/run/version\n" % version}
+
+
+SERVICES = [Nginx, HAProxy, Apache, Bind, Prometheus, OpenSSH, Postfix, Sudo, Cron, Nftables]
