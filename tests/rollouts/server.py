@@ -13,7 +13,6 @@ from kit.releases import LEVEL
 class Server:
     def __init__(self, sandbox: Sandbox) -> None:
         self.sandbox, self.authority = sandbox, Authority(sandbox, "unused")
-        self.can_render = "--render" in cli("help", "sync")
         cluster = sandbox.cluster(1, start=False)
         self.node = cluster.nodes[0]
         self.keyed, stream = ("tcp://127.0.0.1:%d" % port for port in tool.free_ports(2))
@@ -30,9 +29,6 @@ class Server:
 
     def sign(self, name: str, *flags: str) -> None:
         cli("authority", "sign", self.authority.dir, "client", name, *flags)
-
-    def revoke(self, name: str) -> None:
-        cli("authority", "revoke", self.authority.dir, name, "--endpoints", self.keyed)
 
     def restart(self) -> None:
         self.node.kill()

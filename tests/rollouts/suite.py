@@ -1,5 +1,4 @@
-"""Plays random rollouts or staged releases on real processes. README.md describes the scenarios."""
-import argparse
+"""Plays random staged releases on real processes. README.md describes the scenarios."""
 import contextlib
 import shutil
 import sys
@@ -9,7 +8,6 @@ from collections.abc import Iterator
 from kit import harness
 from kit.machine import isolate
 from kit.releases import LEVEL7, older_programs
-from scenario import Scenario
 from seeds import Result, Suite
 from server import Server
 from staged import StagedScenario, mixes_releases
@@ -23,21 +21,15 @@ class Rollouts(Suite):
     seeds_per_worker = None
     sandbox: harness.Sandbox | None = None
 
-    @staticmethod
-    def add_options(parser: argparse.ArgumentParser) -> None:
-        parser.add_argument("--staged", action="store_true", help="play staged releases; needs root")
-
     @contextlib.contextmanager
     def prepare(self, seeds: list[int]) -> Iterator[list[int]]:
         try:
-            if self.options.staged:
-                isolate()  # for the small disks
+            isolate()  # for the small disks
         except harness.Skipped as reason:
             print("skipped: staged releases: %s\n0 passed, 0 failed, 1 skipped" % reason)
             sys.exit(int(len(seeds) >= SEEDS_FOR_SHARES))  # a long run fails if it cannot run
         try:
-            if self.options.staged:
-                older_programs(LEVEL7)
+            older_programs(LEVEL7)
         except harness.Skipped as reason:
             print("skipped: the seeds with mixed releases: %s" % reason)
             seeds = [seed for seed in seeds if not mixes_releases(seed)]
@@ -47,7 +39,7 @@ class Rollouts(Suite):
         if self.sandbox is None:
             self.sandbox = harness.Sandbox("rollouts", False)
             self.server = Server(self.sandbox)
-        scenario, failure = (StagedScenario if self.options.staged else Scenario)(self.server, seed), ""
+        scenario, failure = StagedScenario(self.server, seed), ""
         try:
             scenario.play()
         except harness.Failed as failed:
