@@ -243,19 +243,21 @@ static void compare_all(const struct comparison *comparison)
     }
 }
 
-/* The manifest has no owners, so those of the files in `version` stand in. */
+/* The manifest has no owners, so that of the file in `version` stands in, unless it is edited. */
 static bool is_recorded(const struct reader *reader, const struct sorted_walk *walk,
                         const char *version)
 {
+    const struct record *record = &reader->record;
     char path[2 * PATH_MAX];
     uint8_t hash[HASH_SIZE];
     struct stat own;
-    if (strcmp(reader->name, walk->name) != 0 || reader->record.mode != walk->info.st_mode)
+    if (strcmp(reader->name, walk->name) != 0 || record->mode != walk->info.st_mode)
         return false;
     hash_content(walk, hash);
-    return memcmp(hash, reader->record.hash, sizeof hash) == 0 &&
-           (lstat(path_join(path, sizeof path, version, walk->name), &own) != 0 ||
-            (own.st_uid == walk->info.st_uid && own.st_gid == walk->info.st_gid));
+    bool has_owner = lstat(path_join(path, sizeof path, version, walk->name), &own) == 0 &&
+                     !record->is_edited && record->size == (uint64_t)own.st_size;
+    return memcmp(hash, record->hash, sizeof hash) == 0 &&
+           (!has_owner || (own.st_uid == walk->info.st_uid && own.st_gid == walk->info.st_gid));
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
