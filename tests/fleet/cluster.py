@@ -27,7 +27,7 @@ api
 # Each machine runs with its own group id. The kernel repeats lost packets in real time, so none may be dropped.
 FIREWALL = """add table ip cuts; add set ip cuts groups { typeof meta skgid; }
 add chain ip cuts out { type filter hook output priority 0; }
-add rule ip cuts out tcp dport { 7603, 7604 } meta skgid @groups reject with tcp reset"""
+add rule ip cuts out tcp dport 7600-7604 meta skgid @groups reject with tcp reset"""
 LARGE_FILE = "large.bin"
 READS = ("--read-keys", PREFIX, "--read-keys", ".release/" + PREFIX, "--read-keys", "/" + PREFIX)
 

@@ -42,7 +42,11 @@ class MachineEvents:
         machine.start()
 
     def stop(self, machine: Machine) -> None:
+        was_in_trial = machine.is_running() and machine.is_in_trial()
         machine.end(signal.SIGTERM)
+        if was_in_trial and machine.has("reload") and not machine.service.has(*OBSTACLES):
+            require(machine.loaded().version == machine.version() and not machine.is_in_trial(),
+                    "stop-leaves-a-trial", machine)
 
     def kill(self, machine: Machine) -> None:
         machine.end(signal.SIGKILL)
@@ -50,12 +54,11 @@ class MachineEvents:
     def crash(self, machine: Machine) -> None:
         """Raises the signal of a failed assertion. Nothing restarts the process, but a trial must not go on."""
         machine.pause(False)
-        state = machine.home / ".live.sync"
-        was_in_trial = machine.is_running() and (state / "good").is_symlink()
+        was_in_trial = machine.is_running() and machine.is_in_trial()
         machine.send(signal.SIGABRT)
         time.sleep(1)
         if was_in_trial and not machine.has("earlier"):
-            require(not (state / "good").is_symlink(), "crash-leaves-a-trial", machine)
+            require(not machine.is_in_trial(), "crash-leaves-a-trial", machine)
         self.fleet.kept_edits.pop(machine, None)
         if machine.process is not None and machine.process.poll() is not None:
             machine.process = None
@@ -65,7 +68,8 @@ class MachineEvents:
         if not self.fleet.is_releasing:
             self.fleet.settle(45)
         files, count = self.fleet.cluster.files(), len(machine.service.loads())
-        is_idle = machine.is_current(files) and not machine.is_edited() and not self.fleet.is_releasing
+        is_current = machine.is_current(files) and not self.fleet.is_releasing
+        is_idle = is_current and not machine.is_edited()
         machine.end(signal.SIGKILL if "killed" in words else signal.SIGTERM)
         if "upgrade" in words:
             machine.traits.discard("earlier")
@@ -74,6 +78,9 @@ class MachineEvents:
             time.sleep(12)
             require(len(machine.service.loads()) == count or files != self.fleet.cluster.files(), "restart-reloads",
                     machine)
+        elif is_current:
+            time.sleep(12)
+            require(not machine.is_edited(), "restart-keeps-an-edit", machine)
 
     def once(self, machine: Machine) -> None:
         if not machine.has("astray"):

@@ -183,6 +183,9 @@ class Machine:
     def wanted(self, prefix_files: dict[str, str]) -> dict[str, str]:
         return {"app.conf": "v1"} if self.has("render-constant") else prefix_files
 
+    def is_in_trial(self) -> bool:
+        return (self.home / ".live.sync/good").is_symlink()
+
     def is_ordinary(self) -> bool:
         return not self.has("astray", *REJECTED)
 

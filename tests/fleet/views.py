@@ -82,7 +82,6 @@ def check_files(machine: Machine, files: dict[str, str]) -> None:
         info = (machine.live / name).stat()
         mode = 0o600 if name == "key.pem" else 0o640 if machine.has("mode") else 0o644
         require(stat.S_IMODE(info.st_mode) == mode, "wrong-mode", machine, name, oct(info.st_mode))
-        require(info.st_nlink == 1 or not machine.has("no-hard-links"), "hard-link", machine, name)
     versions = {path.name.partition(".")[0] for path in (machine.home / ".live.sync/versions").iterdir()}
     require(versions == {machine.version()}, "old-version-stays", machine, versions)
 

@@ -92,7 +92,8 @@ class Writes:
                    check=not (waits_itself or may_fail))
         after = fleet.cluster.files()
         if after != before:
-            fleet.kept_edits.clear()
+            fleet.kept_edits = {machine: edit._replace(prefix_files=after) for machine, edit in fleet.kept_edits.items()
+                                if machine.has("render-constant")}
         if "wait" in words and not waits_itself:
             done = run("rollout", PREFIX, "--consumers", "edge.*", *waiting, check=False)
         if "wait" in words and after | {"job": ""} != before | {"job": ""}:
@@ -120,6 +121,8 @@ class Writes:
                 continue
             with_lock = files | {name: text for name, text in machine.original().items() if name == "job"}
             require(machine.has_delivered(with_lock) or machine.has_delivered(files), "success-but-not-loaded", machine)
+            require(not machine.has("no-hard-links") or all(
+                path.stat().st_nlink == 1 for path in machine.live.iterdir()), "hard-link", machine)
             if machine in healthy and not machine.has("render-constant") and not machine.is_edited():
                 require(machine.is_well(), "success-but-sick", machine)
 
