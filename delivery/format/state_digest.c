@@ -1,5 +1,7 @@
 #include "delivery/format/state_digest.h"
 
+#include "common/text.h"
+
 static void hash_row(const struct state_row *row, bool hides_data, uint8_t hash[HASH_SIZE])
 {
     struct hash_state state;
@@ -26,6 +28,8 @@ static void add(struct state_digest *digest, const uint8_t hash[HASH_SIZE], int 
 void state_digests_add(struct state_digests *digests, const struct state_row *row, int sign)
 {
     uint8_t hash[HASH_SIZE];
+    if (row->data.size == 0 && span_ends_with(row->key, SPAN_TEXT("/")))
+        return; /* it marks a folder, and has no file */
     hash_row(row, false, hash);
     add(&digests->secret, hash, sign);
     if (row->is_private)

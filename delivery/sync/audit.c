@@ -37,7 +37,8 @@ static void load_health(struct audit *audit)
         *stored = (struct stored_health){0};
     stored->health.reason[sizeof stored->health.reason - 1] = '\0';
     name_live_version(audit, live);
-    if (stored->health.state == HEALTH_PASSED && memcmp(stored->version, live, sizeof live) != 0)
+    if (size == sizeof *stored && stored->health.state == HEALTH_PASSED &&
+        memcmp(stored->version, live, sizeof live) != 0)
         stored->health.state = HEALTH_CHANGED;
 }
 

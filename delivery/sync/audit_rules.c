@@ -36,9 +36,8 @@ static void postpone(struct audit_rules *rules, uint64_t now_ms)
         sub_or_zero(now_ms, max_u64(rules->waiting_since_ms, rules->hold_end_ms)) <
             AUDIT_STARVED_MS)
         return;
-    /* A machine that is shown as ok must not stay so, however long its service hangs. */
-    bool is_shown_ok = !rules->is_verifying && !is_failing(&rules->health);
-    rules->hold_end_ms = is_shown_ok ? UINT64_MAX : now_ms + AUDIT_HOLD_MS;
+    rules->is_verifying = rules->options.has_health; /* the last result is too old to rely on */
+    rules->hold_end_ms = now_ms + AUDIT_HOLD_MS;
     rules->postponed = 0;
 }
 

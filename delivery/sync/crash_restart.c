@@ -1,5 +1,7 @@
 #include "delivery/sync/crash_restart.h"
 
+#include "client/program/stop_signal.h"
+
 #include <signal.h>
 #include <sys/auxv.h>
 #include <sys/stat.h>
@@ -14,6 +16,13 @@ static void on_abort(int number)
     static const char message[] = "changeagent: sync: internal error during a trial; restarting\n";
     (void)!write(STDERR_FILENO, message, sizeof message - 1);
     umask(first_umask);
+    if (stop_signal_received()) { /* the signal stays pending for the new process */
+        sigset_t stop;
+        sigemptyset(&stop);
+        sigaddset(&stop, SIGTERM);
+        (void)sigprocmask(SIG_BLOCK, &stop, NULL);
+        (void)raise(SIGTERM);
+    }
     execv(program, arguments);
     (void)raise(number);
 }

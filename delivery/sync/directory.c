@@ -83,7 +83,7 @@ static bool has_foreign_entries(const struct version *live)
  * that the ignored files need no comparison. */
 static enum err compare_keys(struct update *update)
 {
-    const struct directory *directory = update->directory;
+    struct directory *directory = update->directory;
     const struct version *live = &directory->live;
     /* A manifest shows all of them but an empty directory, which may hold ignored files later. */
     bool looks_for_entries =
@@ -94,9 +94,11 @@ static enum err compare_keys(struct update *update)
                       (looks_for_entries && has_foreign_entries(live));
     if (update->differs)
         return ERR_NONE;
-    return version_tree_differs(
-        update->copy, &update->modes, live->path,
-        has_source(live, &update->source_digest) ? &directory->ignored : NULL, &update->differs);
+    bool skips_ignored = has_source(live, &update->source_digest) && directory->ignored.count > 0;
+    if (skips_ignored)
+        directory->verified_ns = 0;
+    return version_tree_differs(update->copy, &update->modes, live->path,
+                                skips_ignored ? &directory->ignored : NULL, &update->differs);
 }
 
 /* Takes away both paths that the render command was given. A link that depends on one of them, by
@@ -342,7 +344,7 @@ static enum err try_prepared(struct directory *directory, struct failure *failur
         err = version_set_switch(state, failure);
     version_set_discard(state);
     TRY(err);
-    log_edits(directory, &directory->live);
+    directory->before_trial = directory->live;
     set_live(directory, &directory->prepared);
     return ERR_NONE;
 }
@@ -367,7 +369,7 @@ static enum err revert(struct directory *directory, struct failure *failure)
 
 bool directory_is_changed(const struct directory *directory, const struct local_copy *copy)
 {
-    return !directory->is_compared || !has_source(&directory->live, &copy->digests.secret);
+    return !has_source(&directory->live, &copy->digests.secret);
 }
 
 uint64_t directory_version(const struct directory *directory)
@@ -402,6 +404,15 @@ enum err directory_try(struct directory *directory, struct failure *failure)
     return err;
 }
 
+enum err directory_keep(struct directory *directory, struct failure *failure)
+{
+    keepalive_set(directory->keepalive, true);
+    log_edits(directory, &directory->before_trial);
+    enum err err = version_set_drop_good(directory->state, failure);
+    keepalive_set(directory->keepalive, false);
+    return err;
+}
+
 enum err directory_revert(struct directory *directory, struct failure *failure)
 {
     keepalive_set(directory->keepalive, true);
@@ -427,7 +438,8 @@ void directory_find_edits(struct directory *directory)
     if (directory_is_intact(directory))
         (void)version_manifest_compare(directory->live.path, &directory->ignored, false, edits);
     else
-        *edits = (struct edits){.count = 1, .first = "the directory was removed or replaced"};
+        *edits = (struct edits){
+            .count = 1, .first = "the directory was removed or replaced", .has_own = true};
     keepalive_set(directory->keepalive, false);
 }
 
@@ -435,7 +447,8 @@ void directory_find_edits(struct directory *directory)
 enum err directory_check_edits(struct directory *directory, struct failure *failure)
 {
     const struct edits *edits = &directory->edits;
-    const struct hook_call call = call_for(directory, directory->state->target, directory->live.id);
+    const char *path = directory->check_at_dir ? directory->state->target : directory->live.path;
+    const struct hook_call call = call_for(directory, path, directory->live.id);
     struct failure reason;
     directory_find_edits(directory);
     if (edits->count == 0)
@@ -447,8 +460,7 @@ enum err directory_check_edits(struct directory *directory, struct failure *fail
     if (err == ERR_NONE || err == ERR_ABORTED)
         return err;
     return failure_set(failure, err,
-                       "%.40s was edited, and a revert would load that; undo the edit, or restart "
-                       "sync: %s",
+                       "a revert would load an edit (%.40s); undo it, or restart sync: %s",
                        edits->first, reason.text);
 }
 

@@ -25,6 +25,7 @@ struct directory {
     struct edits edits;      /* of `live`, as of the last update or comparison */
     uint64_t verified_ns;    /* wall time at which all its files were known to equal their keys */
     struct version prepared; /* for a trial; no path if the live version has the same files */
+    struct version before_trial; /* the good version of the last trial that this process began */
 };
 
 /* Returns true if the keys are not known to be those that the live version was built from. Edits
@@ -48,8 +49,11 @@ MUST_USE enum err directory_prepare(struct directory *directory, struct local_co
                                     uint64_t id, struct failure *failure);
 
 /* Switches to the prepared version, and keeps the live one as the good one. It must be followed by
- * directory_revert or version_set_drop_good, also after an error. */
+ * directory_keep or directory_revert, also after an error. */
 MUST_USE enum err directory_try(struct directory *directory, struct failure *failure);
+
+/* Gives up the way back to the good version. Returns ERR_IO. */
+MUST_USE enum err directory_keep(struct directory *directory, struct failure *failure);
 
 /* Switches back to the good version, if there is one. Returns ERR_IO. */
 MUST_USE enum err directory_revert(struct directory *directory, struct failure *failure);

@@ -220,10 +220,11 @@ static void want_update(struct sync_loop *loop)
 static void note_linked(struct sync_loop *loop)
 {
     const struct state_feed *feed = &loop->feed;
-    bool is_known = feed->is_synced && state_feed_has_copy(feed) && !feed->copy.has_reset;
-    if (!is_known)
+    if (loop->directory == NULL || !feed->is_synced || !state_feed_has_copy(feed) ||
+        feed->copy.has_reset)
         loop->linked_id = 0;
-    else if (loop->update.due_ms == 0 && !retry_has_failed(&loop->update))
+    else if (loop->directory->is_compared && !directory_is_changed(loop->directory, &feed->copy) &&
+             loop->update.due_ms == 0 && !retry_has_failed(&loop->update))
         loop->linked_id = feed->id;
 }
 

@@ -305,6 +305,9 @@ static enum err follow(const struct trial *trial, uint64_t id, struct failure *f
     struct local_copy *copy = trial->options.copy;
     if (copy->cursor[0] == '\0')
         return failure_set(failure, ERR_IO, "the copy of the keys cannot be read");
+    /* A revert leads to the same keys, and keeps any edits. */
+    if (state_digest_equal(&trial->options.directory->before_trial.source, &copy->digests.secret))
+        return failure_set(failure, ERR_REJECTED, "a key was written again with the same value");
     enum err err = directory_update(trial->options.directory, copy, id, copy->database.failure);
     *failure = *copy->database.failure;
     return err;
@@ -312,7 +315,7 @@ static enum err follow(const struct trial *trial, uint64_t id, struct failure *f
 
 static enum err keep(const struct trial *trial, struct failure *failure)
 {
-    TRY(version_set_drop_good(trial->options.directory->state, failure));
+    TRY(directory_keep(trial->options.directory, failure));
     print_stderr("sync: the trial of release %s has ended; following the prefix again",
                  trial->rules.joined.release);
     return ERR_NONE;
@@ -353,8 +356,8 @@ static enum err verify(const struct trial *trial, struct hook_poll poll, struct 
     directory_find_edits(directory);
     if (directory->edits.has_own)
         return failure_set(failure, ERR_REJECTED,
-                           "%.40s was edited during the trial; if the service changes it, use "
-                           "--audit-ignore",
+                           "the files were edited during the trial (%.40s); for a file of the "
+                           "service, use --audit-ignore",
                            directory->edits.first);
     return new_connection_check(&directory->connection, poll, TRIAL_SILENCE_MS, failure);
 }

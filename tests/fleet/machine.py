@@ -27,7 +27,8 @@ class Machine:
         self.home = pathlib.Path(name).absolute()
         self.home.mkdir()
         self.live, self.service = self.home / "live", Service(self.home)
-        self.environment = {**os.environ, "LOADED": "loaded" if self.has("reload") else "live/app.conf"}
+        self.environment = {**os.environ, "LOADED": "loaded" if self.has("reload") else "live/app.conf",
+                            "AT_DIR": "yes" * self.has("check-at-dir")}
         self.process: subprocess.Popen[bytes] | None = None
         self.is_paused = self.is_cut = False
         self.connected = 0.0  # since when

@@ -6,7 +6,7 @@ CONTENTS = ("v1", "v2", "v3", "v1", "v2", "bad", "typo")
 STAGES = ("1,100%", "1,100%", "edge.m0,2,100%", "edge.m0,approve,100%", "1")
 ENDINGS = ("wait",) * 7 + ("retry", "retry", "resume", "promote", "abort", "supersede", "expire")
 # The kinds of events, and the share of the seeds that have each.
-KINDS = {"release": 0.7, "edit": 0.6, "lock": 0.3, "hang": 0.35, "stray": 0.3, "restart": 0.4, "once": 0.3,
+KINDS = {"release": 0.7, "edit": 0.6, "lock": 0.3, "hang": 0.45, "stray": 0.3, "restart": 0.4, "once": 0.3,
          "keys": 0.4, "rewrite": 0.25, "obstacle": 0.25, "absence": 0.3, "scale": 0.15, "servers": 0.2}
 STEP_COUNT = 12
 MACHINES_MAX = 5
@@ -18,6 +18,7 @@ class Planner:
         self.uses_earlier, self.uses_new_flags = uses_earlier, uses_new_flags
         self.kinds = [kind for kind, share in KINDS.items() if self.random.random() < share]
         self.is_large = self.random.random() < 0.15
+        self.is_locked = False
         self.machines: list[str] = []
         self.earlier: set[str] = set()
 
@@ -75,7 +76,8 @@ class Planner:
     def release(self) -> list[str]:
         words = self.some(at_once=0.15, tolerate=0.1, no_promote=0.1, include_unhealthy=0.15, policy=0.1,
                           large=0.5 * self.is_large)
-        steps = [" ".join(["release", self.one(*CONTENTS, "bad"), self.one(*STAGES), *words])]
+        steps = self.edit() if "edit" in self.kinds and self.random.random() < 0.4 else []
+        steps += [" ".join(["release", self.one(*CONTENTS, "bad"), self.one(*STAGES), *words])]
         for _ in range(self.random.choice([0, 0, 0, 1, 1, 2])):
             steps += ["wait " + self.one("0.1", "1", "4", "8", "14"), *self.event(False)]
         return steps + ["wait " + self.one("0.1", "2", "7", "16"), "finish " + self.one(*ENDINGS)]
@@ -87,6 +89,17 @@ class Planner:
             self.earlier.remove(name)
         return [" ".join(["restart", name, *words])]
 
+    def once(self) -> list[str]:
+        name = self.machine(False)
+        return [*(["stop " + name, "publish " + self.one(*CONTENTS)] * (self.random.random() < 0.6)), "once " + name]
+
+    def lock(self) -> list[str]:
+        """It is held for most of the time."""
+        if self.is_locked and self.random.random() < 0.6:
+            return []
+        self.is_locked = not self.is_locked
+        return ["lock"]
+
     def scale(self) -> list[str]:
         if self.random.random() < 0.5 and len(self.machines) < MACHINES_MAX:
             return self.join()
@@ -97,7 +110,7 @@ class Planner:
                                      if may_release or kind != "release"))
         name, current = self.machine(), self.machine(False)
         choices = {
-            "lock": ["lock"], "rewrite": ["rewrite"], "stray": ["stray " + current], "once": ["once " + current],
+            "rewrite": ["rewrite"], "stray": ["stray " + current],
             "hang": ["fault %s hung" % name] * 2 + ["fault %s slow" % name],
             "obstacle": ["fault %s %s" % (name, fault) for fault in (
                 "render-fails", "check-fails", "check-hangs", "reload-fails")] + ["repair " + name] * 2,

@@ -20,6 +20,7 @@ class Before(NamedTuple):
     loaded: Load
     load_count: int
     is_current: bool
+    is_edited: bool
 
 
 def is_good(content: str) -> bool:
@@ -44,7 +45,8 @@ class Releases:
         fleet.settle(45)
         self.content, self.words, self.prefix_files = content, words, fleet.cluster.files()
         self.before = {machine: Before(machine.files(), machine.loaded(), len(machine.service.loads()),
-                                       machine.is_current(self.prefix_files)) for machine in fleet.all()}
+                                       machine.is_current(self.prefix_files), machine.is_edited())
+                       for machine in fleet.all()}
         members = list(filter(self.takes_part, fleet.all()))
         self.must_succeed = is_good(content) and all(machine.is_fine(self.prefix_files) for machine in members) and any(
             machine.name == "edge.m0" and not machine.has("render-constant") for machine in members)
@@ -124,12 +126,16 @@ class Releases:
 
     def check_abort(self) -> None:
         for machine, before in self.before.items():
+            draft = contents(before.files)
+            if before.is_edited and draft[0] != self.content and (draft[0] == "typo" or not machine.has("check")):
+                require(draft not in [load[:2] for load in machine.service.loads()[before.load_count:]]
+                        or not before.is_current, "revert-loads-a-draft", machine, before)
+        for machine, before in self.before.items():
             if before.is_current:
                 require(machine.files() == before.files, "abort-changes-files", machine, before)
-                may_load_draft = machine.has("check") and contents(before.files)[0] != "typo"
-                require(machine.loaded()[:2] == before.loaded[:2]
-                        or machine.loaded()[:2] == contents(before.files) and (
-                            may_load_draft or not machine.is_edited()), "revert-loads-a-draft", machine, before)
+                require(machine.loaded()[:2] in (before.loaded[:2], contents(before.files)),
+                        "abort-changes-the-service",
+                        machine, before)
 
     def check_promotion(self) -> None:
         for machine, before in self.before.items():

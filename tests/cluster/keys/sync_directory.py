@@ -273,3 +273,28 @@ def test_sync_kills_a_slow_command_but_not_a_service_that_it_started(sandbox):
     check(target.process.wait(PATIENCE_S) == 0, "it waits for the service")
     touch(sandbox, "go")
     target.wait_log("still here")
+
+
+def test_a_new_version_restores_an_ignored_file_that_is_published(sandbox):
+    _, node, model = node_and_model(sandbox)
+    target, flags = Target(sandbox, node, "live"), ("--audit-ignore", "state")
+    put_files(model, node, {"a": b"1", "state": b"published"})
+    target.once(*flags)
+    with open(os.path.join(target.path, "state"), "w") as file:
+        file.write("changed")
+    os.utime(file.name, (1, 1))
+    target.start(*flags, "--consumer", "m")
+    wait_for("its report",
+             lambda: [row for row in expect(node, "consumer_page")["consumers"] if not row.get("starting")])
+    check(len(target.versions()) == 1, "the start has switched")
+    put_files(model, node, {"a": b"2"})
+    target.wait_files({"a": b"2", "state": b"published"})
+
+
+def test_the_first_comparison_does_not_wait_for_the_minimum_interval(sandbox):
+    _, node, model = node_and_model(sandbox)
+    target = Target(sandbox, node, "live")
+    put_files(model, node, {"a": b"1"})
+    target.once()
+    target.once("--reload", "touch reloaded", "--min-interval", "1h")
+    check(os.path.exists(os.path.join(sandbox.dir, "reloaded")), "the version of the first run was not reloaded")

@@ -140,3 +140,19 @@ def test_sync_reports_a_marker_that_stays_for_a_minute(sandbox):
     wait_for("the failure", lambda: "incomplete for 60 s" in report_of(node).get("failure", ""), every=0.5, seconds=120)
     last = put_files(model, node, {MARKER: None})
     wait_for("the recovery", lambda: report_of(node).get("position") == last and "failure" not in report_of(node))
+
+
+def test_a_start_behind_a_marker_does_not_acknowledge_a_state_that_was_rejected(sandbox):
+    _, node, model = node_and_model(sandbox)
+    wait_level(node, 7)
+    target, flags = Target(sandbox, node, "live"), ("--consumer", "m", "--check", "! grep -q typo $CHANGEAGENT_DIR/a")
+    good = put_files(model, node, {"a": b"1"})
+    target.once(*flags)
+    rejected = put_files(model, node, {"a": b"typo"})
+    target.once(*flags, code=1)
+    put_files(model, node, {MARKER: marker(rejected)})
+    target.start(*flags)
+    wait_for("its announcement", lambda: report_of(node).get("starting"))
+    last = put_files(model, node, {MARKER: None, "b": b"1"})
+    wait_for("its failure", lambda: report_of(node).get("failed_at") == last)
+    check(report_of(node)["position"] == good, "it reports %r" % report_of(node))

@@ -37,6 +37,12 @@ TEST(names_bytes_and_marks_count_but_ids_do_not)
     CHECK(!have_same_secret(plain, executable) && !have_same_secret(plain, private));
 }
 
+TEST(a_key_that_marks_a_folder_does_not_count)
+{
+    CHECK(have_same_secret(row("a/", "", 1), row("b/", "", 2)));
+    CHECK(!have_same_secret(row("a/", "x", 1), row("b/", "x", 2)));
+}
+
 TEST(the_shared_digest_does_not_depend_on_a_private_value)
 {
     struct state_row one = row("key", "1234", 7), guess = row("key", "0000", 7), later = one;

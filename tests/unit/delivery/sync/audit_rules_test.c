@@ -136,7 +136,7 @@ TEST(states_wait_only_if_they_keep_putting_off_the_health_run)
     CHECK(!audit_rules_holds_states(&rules, facts.now_ms));
 }
 
-TEST(changes_without_a_switch_wait_for_the_result_if_the_machine_is_shown_as_ok)
+TEST(changes_that_starve_the_health_run_without_a_switch_are_not_acknowledged)
 {
     start(100, 15000, HEALTH_UNKNOWN);
     run_health(NULL);
@@ -145,9 +145,8 @@ TEST(changes_without_a_switch_wait_for_the_result_if_the_machine_is_shown_as_ok)
         pass_time(1000);
         audit_rules_note_delay(&rules, facts.now_ms);
     }
-    CHECK(audit_rules_holds_states(&rules, facts.now_ms + 10 * AUDIT_HOLD_MS));
-    run_health("hangs");
-    CHECK(!audit_rules_holds_states(&rules, facts.now_ms));
+    CHECK(audit_rules_holds_states(&rules, facts.now_ms) && rules.is_verifying);
+    CHECK(!audit_rules_holds_states(&rules, facts.now_ms + AUDIT_HOLD_MS));
 }
 
 TEST(an_expensive_comparison_stretches_the_interval)
