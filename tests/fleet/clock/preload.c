@@ -2,7 +2,6 @@
  *
  * A wait with a timeout stores its deadline in the shared clock, and blocks without one.
  * scheduler.c ends it with a signal. */
-#undef _FORTIFY_SOURCE
 #include "tests/fleet/clock/shared_clock.h"
 
 #include <dlfcn.h>
