@@ -102,7 +102,7 @@ class Releases:
         if files != self.prefix_files or self.is_disturbed:
             self.fleet.kept_edits.clear()
         if not is_good(self.content) and contents(self.prefix_files)[0] != self.content:
-            self.check_bad(files)
+            self.check_bad(files, 2 if how == "retry" else 1)
         if self.must_succeed and not self.is_disturbed and how in ("wait", "retry"):
             require(contents(files)[0] == self.content, "good-release-fails", *self.before)
         if not self.is_disturbed:
@@ -111,14 +111,15 @@ class Releases:
     def new_loads(self, machine: Machine) -> list[str]:
         return [load.app for load in machine.service.loads()[self.before[machine].load_count:]]
 
-    def check_bad(self, files: dict[str, str]) -> None:
+    def check_bad(self, files: dict[str, str], attempts: int) -> None:
+        """A job that is retried after the abort begins a new release, which may choose another canary."""
         members = [machine for machine in self.before if self.takes_part(machine)]
         if not all(machine.has("render-constant") or not machine.is_ordinary() for machine in members):
             require(contents(files)[0] != self.content or self.was_written(), "bad-release-promoted", *members)
         hit = [machine for machine, before in self.before.items()
                if self.content in self.new_loads(machine) and contents(before.files)[0] != self.content]
         if not self.is_disturbed and "tolerate" not in self.words and contents(files)[0] != self.content:
-            require(len(hit) <= 1, "bad-release-passes-the-canary", *hit)
+            require(len(hit) <= attempts, "bad-release-passes-the-canary", *hit)
 
     def was_written(self) -> bool:
         """Another step has given the prefix the content of the release."""
