@@ -43,7 +43,7 @@ struct plan_args {
 };
 
 struct rollback_args {
-    const char *to;
+    const char *to, *undo;
     struct confirm_args confirm;
     struct plan_args plan;
     struct rollout_args rollout; /* --wait-for and the flags that depend on it */
@@ -76,7 +76,7 @@ struct publish_args {
 struct sync_args {
     const char *instance;
     bool check_config;
-    const char *sqlite, *mode;
+    const char *sqlite, *mode, *private_group;
     const char *render, *check, *reload, *command_timeout;
     const char *min_interval, *keep_old;
     const char *health, *health_interval, *audit_interval;

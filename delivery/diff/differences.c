@@ -26,7 +26,7 @@ static bool next_header(struct header_walk *walk)
 {
     while (ca_header_next(&walk->rest, &walk->name, &walk->value)) {
         struct span name = SPAN_OF(walk->name);
-        if (!span_is(name, ROLLBACK_HEADER) &&
+        if (!row_header_is_of_rollback(name) &&
             !(walk->ignores_message && span_is(name, MESSAGE_HEADER)) &&
             !(walk->ignored != NULL && span_is(name, walk->ignored)))
             return true;

@@ -124,6 +124,8 @@ static void add_change(const struct put_history *history, struct put_reader *rea
     summary->message = keep_first(&reader->message, row_header(row, MESSAGE_HEADER));
     if (!summary->is_rollback)
         summary->is_rollback = parse_u64(row_header(row, ROLLBACK_HEADER), &summary->rollback_to);
+    if (summary->is_rollback && summary->undoes == 0)
+        (void)parse_u64(row_header(row, UNDO_HEADER), &summary->undoes);
     if (!put->has_ordinary_key)
         put->has_ordinary_key =
             history->skips_locks ? !put_history_is_locking(history->ca, row) : !row_is_lock(row);
@@ -205,6 +207,7 @@ static void add_to_group(struct put_group *group, const struct put_summary *put,
         sum->message = keep_first(&group->message, put->message);
         sum->is_rollback = put->is_rollback;
         sum->rollback_to = put->rollback_to;
+        sum->undoes = put->undoes;
     }
     sum->first_id = put->first_id;
     sum->first_ts = put->first_ts;

@@ -22,6 +22,7 @@ struct put_summary {
     struct span token, message;
     bool is_rollback;
     uint64_t rollback_to; /* the id of the point that was restored */
+    uint64_t undoes;      /* with `rollback --undo`: `first_id` of that publish; otherwise 0 */
     bool is_large;        /* it stands for the puts behind a marker */
     bool is_incomplete;   /* these have not deleted the marker */
 };

@@ -12,9 +12,13 @@
 #define MODE_HEADER     "mode"
 #define MODE_EXECUTABLE "0755"
 #define ROLLBACK_HEADER "changeagent-rollback" /* the id of the point, in decimal */
+#define UNDO_HEADER     "changeagent-undo" /* with it: the first id of the publish that is undone */
 
 /* Returns the value, which is borrowed from the row, or an empty span. */
 struct span row_header(const struct ca_row *row, const char *name);
+
+/* Returns true for the headers that describe a rollback, and not the value that it has restored. */
+bool row_header_is_of_rollback(struct span name);
 
 /* Returns false if the row is NULL or does not expire. */
 bool row_has_ttl(const struct ca_row *row);

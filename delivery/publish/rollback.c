@@ -52,7 +52,7 @@ static uint32_t add_header(struct bytes *pairs, struct span name, struct span va
 
 /* Returns false if the headers exceed the limits of a change. */
 static bool encode_headers(const struct difference *difference, const char *point,
-                           const char *message, struct bytes *headers)
+                           const char *undone, const char *message, struct bytes *headers)
 {
     SCOPED(bytes) pairs = {0};
     uint32_t count = 0;
@@ -60,7 +60,7 @@ static bool encode_headers(const struct difference *difference, const char *poin
     if (difference->to != NULL)
         rest = difference->to->headers;
     while (ca_header_next(&rest, &name, &value))
-        if (!span_is(SPAN_OF(name), ROLLBACK_HEADER) &&
+        if (!row_header_is_of_rollback(SPAN_OF(name)) &&
             !span_is(SPAN_OF(name), ROW_LOCK_SESSION_HEADER) &&
             !(message != NULL && span_is(SPAN_OF(name), MESSAGE_HEADER)) &&
             !(difference->keeps_mark && span_is(SPAN_OF(name), PRIVATE_HEADER)))
@@ -69,6 +69,8 @@ static bool encode_headers(const struct difference *difference, const char *poin
         count += add_header(&pairs, SPAN_TEXT(PRIVATE_HEADER), SPAN_TEXT(PRIVATE_VALUE));
     if (point != NULL)
         count += add_header(&pairs, SPAN_TEXT(ROLLBACK_HEADER), SPAN_TEXT(point));
+    if (undone != NULL)
+        count += add_header(&pairs, SPAN_TEXT(UNDO_HEADER), SPAN_TEXT(undone));
     if (message != NULL)
         count += add_header(&pairs, SPAN_TEXT(MESSAGE_HEADER), SPAN_TEXT(message));
     bytes_clear(headers);
@@ -109,12 +111,14 @@ enum ca_code rollback_next(struct differences *differences, struct difference *d
 
 /* A value without room for more headers is still restored. */
 void rollback_change(const struct differences *differences, const struct difference *difference,
-                     const char *message, struct bytes *headers, struct change *change)
+                     uint64_t undone_id, const char *message, struct bytes *headers,
+                     struct change *change)
 {
-    char point[24];
+    char point[24], undone[24];
+    snprintf(undone, sizeof undone, "%" PRIu64, undone_id);
     snprintf(point, sizeof point, "%" PRIu64, differences->to.point.id);
-    if (!encode_headers(difference, point, message, headers))
-        (void)encode_headers(difference, NULL, NULL, headers);
+    if (!encode_headers(difference, point, undone_id != 0 ? undone : NULL, message, headers))
+        (void)encode_headers(difference, NULL, NULL, NULL, headers);
     prefix_put_change(&(struct prefix_put){0}, difference, change);
     change->headers = bytes_span(headers);
 }

@@ -23,9 +23,11 @@ enum ca_code rollback_resolve_point(struct differences *differences, uint64_t *i
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action);
 
-/* Builds the change for ROLLBACK_RESTORE, with the mark of a rollback. Unless `message` is NULL, it
- * replaces the message of the value. The change borrows from the difference and from `headers`. */
+/* Builds the change for ROLLBACK_RESTORE, with the mark of a rollback, and of an undo unless
+ * `undone_id` is 0. Unless `message` is NULL, it replaces the message of the value. The change
+ * borrows from the difference and from `headers`. */
 void rollback_change(const struct differences *differences, const struct difference *difference,
-                     const char *message, struct bytes *headers, struct change *change);
+                     uint64_t undone_id, const char *message, struct bytes *headers,
+                     struct change *change);
 
 #endif

@@ -44,7 +44,7 @@ static bool has_foreign_header(const struct ca_row *row)
     struct ca_bytes headers = row->headers, name, value;
     while (ca_header_next(&headers, &name, &value))
         if (!span_is(SPAN_OF(name), MODE_HEADER) && !span_is(SPAN_OF(name), MESSAGE_HEADER) &&
-            !span_is(SPAN_OF(name), PRIVATE_HEADER) && !span_is(SPAN_OF(name), ROLLBACK_HEADER))
+            !span_is(SPAN_OF(name), PRIVATE_HEADER) && !row_header_is_of_rollback(SPAN_OF(name)))
             return true;
     return false;
 }

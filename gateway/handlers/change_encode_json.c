@@ -46,7 +46,7 @@ void change_encode_headers(const struct change *change, const struct encode_opti
         if (span_is(name.bytes, TOKEN_HEADER) || (ttl_s > 0 && span_is(name.bytes, TTL_HEADER)) ||
             (options->mark != NULL && span_is(name.bytes, PRIVATE_HEADER)) ||
             (options->message != NULL &&
-             (span_is(name.bytes, MESSAGE_HEADER) || span_is(name.bytes, ROLLBACK_HEADER))))
+             (span_is(name.bytes, MESSAGE_HEADER) || row_header_is_of_rollback(name.bytes))))
             continue;
         wire_pack_text(&pairs, name.bytes);
         wire_pack_text(&pairs, value.bytes);

@@ -77,7 +77,7 @@ static void add_key(struct plan *plan, struct difference difference)
     const struct encode_options options = {.rights = plan->request->rights};
     SCOPED(bytes) marked = {0}, headers = {0};
     struct change change;
-    rollback_change(&plan->differences, &difference,
+    rollback_change(&plan->differences, &difference, 0,
                     params_string(&plan->request->params, PARAM_MESSAGE), &marked, &change);
     change_encode_headers(&change, &options, &headers);
     change.headers = bytes_span(&headers);

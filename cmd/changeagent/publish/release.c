@@ -18,7 +18,7 @@ static int abort_release(const struct prefix_command *command, const char *id)
         return args_fail(&request.error);
     memcpy(found.id, request.found_id, sizeof found.id);
     if (request.outcome == RELEASE_OUTCOME_PROMOTED) {
-        print_stderr("release: %s is already promoted; to undo it, use changeagent rollback",
+        print_stderr("release: %s is already promoted; to undo it, use changeagent rollback --undo",
                      found.id);
         return EXIT_CONFLICT;
     }

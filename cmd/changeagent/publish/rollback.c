@@ -7,6 +7,7 @@
 #include "client/program/print_text.h"
 #include "cmd/changeagent/publish/prefix_command.h"
 #include "cmd/changeagent/publish/release_start.h"
+#include "cmd/changeagent/publish/undo.h"
 #include "cmd/changeagent/verbs.h"
 #include "delivery/diff/put_history.h"
 #include "delivery/format/row_header.h"
@@ -20,7 +21,8 @@ enum { SKIPPED_KEYS_SHOWN = 10 };
 struct rollback {
     const struct args *args;
     struct plan_args flags;
-    bool is_previous;               /* --to previous */
+    bool is_previous; /* --to previous, or --undo with a state to restore */
+    struct undo undo;
     struct differences differences; /* from the current state to the earlier one */
     struct publication target;
     struct prefix_command command;
@@ -47,10 +49,12 @@ static int check_release(struct rollback *rollback, const struct put_summary *la
     if (!release.has_plan || release.plan.state == RELEASE_STATE_PROMOTED ||
         release.plan.base < last->last_id)
         return EXIT_OK;
-    print_stderr(
-        "rollback: the last publish is release %s, which was not promoted, so the keys stay as "
-        "they are; to go back further, give --to an id from: changeagent history %s",
-        release.plan.id, target->prefix);
+    print_stderr("rollback: the last publish is release %s, which was not promoted, so the keys "
+                 "stay as they are",
+                 release.plan.id);
+    undo_print_live(target);
+    if (!release_is_open(&release))
+        return EXIT_NOT_FOUND;
     rollback->differences.to.point.id = target->id;
     rollback->is_previous = false;
     return EXIT_OK;
@@ -72,6 +76,16 @@ static void imply_large(struct rollback *rollback)
         rollback->flags.is_large = rollback->target.batch.is_large = true;
 }
 
+/* The id before the first one of a publish may be in the same put, and would then stand for its
+ * end. */
+static void go_before(struct rollback *rollback, uint64_t last_id, uint64_t first_ts)
+{
+    char name[VERSION_NOTE_SIZE];
+    rollback->differences.to.point = (struct ca_point){.time = first_ts - 1};
+    version_note_name(&rollback->differences, last_id, name);
+    print_stderr("rollback: undoing %s", name);
+}
+
 static int find_before_last_put(struct rollback *rollback)
 {
     struct publication *target = &rollback->target;
@@ -79,7 +93,6 @@ static int find_before_last_put(struct rollback *rollback)
     history = {
         .ca = target->ca, .prefix = target->prefix, .before = target->id + 1, .skips_locks = true};
     struct put_summary last;
-    char name[VERSION_NOTE_SIZE];
     if (put_history_next(&history, &last) != CA_OK)
         return args_fail(ca_last_error(target->ca));
     int exit = check_release(rollback, &last);
@@ -93,10 +106,10 @@ static int find_before_last_put(struct rollback *rollback)
     }
     if (last.is_large)
         imply_large(rollback);
-    /* The id before `first_id` may be in the same put, and would then stand for its end. */
-    rollback->differences.to.point = (struct ca_point){.time = last.first_ts - 1};
-    version_note_name(&rollback->differences, last.last_id, name);
-    print_stderr("rollback: undoing %s", name);
+    if (last.is_rollback)
+        print_stderr("rollback: warning: the last write is a rollback, so this brings back the "
+                     "version that it has removed; --undo ID is safe to repeat");
+    go_before(rollback, last.last_id, last.first_ts);
     return EXIT_OK;
 }
 
@@ -112,6 +125,18 @@ static int find_previous(struct rollback *rollback)
     imply_large(rollback);
     print_stderr("rollback: undoing a large publish that has not finished");
     return EXIT_OK;
+}
+
+static int find_undone(struct rollback *rollback)
+{
+    struct undo *undo = &rollback->undo;
+    int exit = undo_find(&rollback->target, rollback->args->rollback.undo, undo);
+    rollback->is_previous = undo->action == UNDO_RESTORE || undo->action == UNDO_CONTINUE;
+    if (exit == EXIT_OK && rollback->is_previous) {
+        imply_large(rollback);
+        go_before(rollback, undo->last_id, undo->first_ts);
+    }
+    return exit;
 }
 
 /* ---- planning -------------------------------------------------------------------------------- */
@@ -132,8 +157,8 @@ static void plan_key(struct rollback *rollback, const struct difference *differe
         return;
     SCOPED(bytes) headers = {0};
     struct change change;
-    rollback_change(&rollback->differences, difference, rollback->command.flags->message, &headers,
-                    &change);
+    rollback_change(&rollback->differences, difference, rollback->undo.first_id,
+                    rollback->command.flags->message, &headers, &change);
     prefix_command_add(&rollback->command, difference, &change, false);
 }
 
@@ -157,7 +182,7 @@ static int check_point(struct rollback *rollback)
         print_stderr("rollback: nothing was written, because there is no earlier version of %s; to "
                      "delete all its keys, give --to %" PRIu64,
                      rollback->target.prefix, rollback->differences.to.point.id);
-        return EXIT_REFUSED;
+        return rollback->args->rollback.undo != NULL ? EXIT_NOT_FOUND : EXIT_REFUSED;
     }
     if (!rollback->unfinished.has_base)
         return EXIT_OK;
@@ -194,7 +219,7 @@ static bool ask(const struct rollback *rollback)
 {
     const struct args *args = rollback->args;
     uint64_t count = rollback->target.batch.count, point = rollback->differences.to.point.id;
-    if (!rollback->leaves_a_key)
+    if (!rollback->leaves_a_key && args->rollback.to != NULL)
         print_stderr("rollback: warning: this deletes every key under %s, because none of them "
                      "existed at %s; check --to with: changeagent history %s",
                      rollback->target.prefix, args->rollback.to, rollback->target.prefix);
@@ -244,16 +269,28 @@ static int write_parts(struct rollback *rollback)
     return EXIT_OK;
 }
 
-static int roll_back(struct rollback *rollback)
+/* For --undo, if no key has to change. */
+static int abort_or_wait(struct rollback *rollback)
+{
+    const struct rollback_args *flags = &rollback->args->rollback;
+    bool aborts = rollback->undo.action == UNDO_ABORT;
+    print_stderr(aborts ? "rollback: %s is an open release, and has changed no key"
+                        : "rollback: %s has already been undone",
+                 flags->undo);
+    if (flags->confirm.dry_run)
+        return EXIT_OK;
+    int exit = aborts ? undo_abort(&rollback->target, flags->undo) : EXIT_OK;
+    return exit == EXIT_OK ? prefix_command_wait(&rollback->command) : exit;
+}
+
+static int restore(struct rollback *rollback)
 {
     const struct confirm_args *flags = &rollback->args->rollback.confirm;
     struct prefix_command *command = &rollback->command;
-    int exit = prefix_command_open(command);
-    rollback->differences.ca = rollback->target.ca;
-    if (exit == EXIT_OK && rollback->is_previous)
-        exit = find_previous(rollback);
-    if (exit == EXIT_OK)
-        exit = plan_keys(rollback);
+    int exit = plan_keys(rollback);
+    if (exit == EXIT_OK && rollback->undo.action == UNDO_CONTINUE &&
+        !publication_has_work(&rollback->target))
+        return abort_or_wait(rollback);
     if (exit == EXIT_OK)
         exit = prefix_command_show(command, confirm_plan_file(flags));
     if (exit == EXIT_OK)
@@ -273,13 +310,31 @@ static int roll_back(struct rollback *rollback)
     return exit == EXIT_OK ? prefix_command_wait(command) : exit;
 }
 
+static int roll_back(struct rollback *rollback)
+{
+    bool is_undo = rollback->args->rollback.undo != NULL;
+    int exit = prefix_command_open(&rollback->command);
+    rollback->differences.ca = rollback->target.ca;
+    if (exit == EXIT_OK && (is_undo || rollback->is_previous))
+        exit = is_undo ? find_undone(rollback) : find_previous(rollback);
+    if (exit != EXIT_OK)
+        return exit;
+    return is_undo && !rollback->is_previous ? abort_or_wait(rollback) : restore(rollback);
+}
+
 /* ---- the command ----------------------------------------------------------------------------- */
 
 static int check_arguments(const struct args *args)
 {
-    if (args->rollback.to == NULL && *args->words[0] != '\0')
-        return args_usage(args,
-                          "--to is missing: give a change id, a time such as -1d, or previous");
+    const struct rollback_args *flags = &args->rollback;
+    if (flags->undo != NULL && flags->to != NULL)
+        return args_usage(args, "give either --undo or --to");
+    if (flags->undo != NULL && !undo_is_id(flags->undo))
+        return args_usage(args, "--undo takes the id that publish has printed, not '%s'",
+                          flags->undo);
+    if (flags->to == NULL && flags->undo == NULL && *args->words[0] != '\0')
+        return args_usage(args, "--to is missing: give a change id, a time such as -1d, or "
+                                "previous; or give --undo the id that publish has printed");
     return confirm_check_prefix(args, &args->rollback.confirm, args->words[0]);
 }
 
@@ -306,7 +361,7 @@ int verb_rollback(const struct args *args)
                             .takes_over = true}};
     if (check_arguments(args) != EXIT_OK ||
         prefix_command_read_flags(&rollback.command) != EXIT_OK ||
-        (!rollback.is_previous &&
+        (!rollback.is_previous && args->rollback.undo == NULL &&
          !point_read(args, "--to", args->rollback.to, &rollback.differences.to.point)))
         return EXIT_USAGE;
     int exit = roll_back(&rollback);
