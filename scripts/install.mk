@@ -104,7 +104,7 @@ fill = sed -e 's,@prefix@,$(prefix),; s,@libdir@,$(libdir),; s,@includedir@,$(in
 PLACES = $(bindir) $(libexecdir)/changeagent $(libdir)/pkgconfig $(includedir)/changeagent/client $(mandir)/man1 \
 	$(mandir)/man5 $(mandir)/man8 $(sysconfdir)/changeagent/sync $(unitdir) $(sysusersdir) $(bashcompdir) $(zshcompdir) \
 	$(fishcompdir)
-FILES = $(USER_PROGRAMS:%=$(bindir)/%) $(bindir)/changeagent-convert $(mandir)/man1/changeagent-convert.1 $(libdir)/libchangeagent.so $(libdir)/libchangeagent.so.1 \
+FILES = $(USER_PROGRAMS:%=$(bindir)/%) $(bindir)/changeagent-convert $(bindir)/reload-workers $(mandir)/man1/changeagent-convert.1 $(libdir)/libchangeagent.so $(libdir)/libchangeagent.so.1 \
 	$(libdir)/libchangeagent.a $(libdir)/pkgconfig/changeagent.pc $(mandir)/man1/changeagent.1 \
 	$(DAEMON_PAGES:%=$(mandir)/man8/%) $(mandir)/man5/changeagent.conf.5 \
 	$(UNIT_FILES:%=$(unitdir)/%.service) $(unitdir)/changeagent-sync@.service \
@@ -114,7 +114,7 @@ FILES = $(USER_PROGRAMS:%=$(bindir)/%) $(bindir)/changeagent-convert $(mandir)/m
 
 install: installable
 	$(INSTALL) -d $(PLACES:%=$(DESTDIR)%)
-	$(INSTALL) -m 755 $(USER_PROGRAMS:%=build/bin/%) $(DESTDIR)$(bindir)
+	$(INSTALL) -m 755 $(USER_PROGRAMS:%=build/bin/%) deploy/reload-workers $(DESTDIR)$(bindir)
 	sed "s,\.\./share/,$$(realpath -ms --relative-to=$(bindir) $(datadir))/," cmd/changeagent-convert \
 		> $(DESTDIR)$(bindir)/changeagent-convert && chmod 755 $(DESTDIR)$(bindir)/changeagent-convert
 	$(INSTALL) -D -m 644 -t $(DESTDIR)$(datadir)/changeagent/changeagent_convert cmd/changeagent_convert/*.py

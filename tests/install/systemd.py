@@ -103,7 +103,6 @@ def a_bad_release_reaches_one_machine_of_the_fleet(n1, n2, n3):
     n1.run(manual("client edge"))
     for machine in (n1, n2, n3):
         shutil.copy(n1.home + "/ca/edge.cred", machine.home)
-        machine.run(manual("chmod +x"))
         machine.run(manual("enable --now changeagent-sync@edge"))
     n1.run(as_operator(manual("mkdir site").replace("--expect 5", "--expect 3")))
     done = n1.shell(as_operator(manual("--stages")))

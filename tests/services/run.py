@@ -102,7 +102,7 @@ class Story:
         return said
 
     def release(self, code):
-        return self.command("changeagent publish {0} {0}/ --delete --stat --stages {1},100% --bake {2}".format(
+        return self.command("changeagent publish {0} {0}/ --delete --stat --stages {1},100% --bake {2} >{0}.txt".format(
             self.name, self.canary, self.service.bake), code)
 
     def reloads(self):
@@ -172,7 +172,7 @@ class Story:
 
     def a_rollback_takes_effect(self, version):
         with self.changing_to(version):
-            self.command(manual("--to previous", "recipes.md").replace("nginx", self.name))
+            self.command(manual("--undo", "recipes.md").replace("nginx", self.name).replace("release", self.name) * 2)
 
     def the_pipeline_waits_for_its_approval(self):
         def job(words):
@@ -189,7 +189,8 @@ class Story:
                 user.expect(version)
             job("release approve")
         with self.changing_to(old):
-            job("--to previous")
+            job("--undo")
+            job("--undo")
 
     def steps(self):
         yield "the first version arrives", self.the_first_version_arrives
@@ -269,7 +270,6 @@ def prepare(machine, services):
     # Both need /run/sshd, which systemd would remove when the first one exits.
     os.mkdir(machine.root + "/etc/systemd/system/ssh.service.d")
     write(machine.root + "/etc/systemd/system/ssh.service.d/keep.conf", "[Service]\nRuntimeDirectoryPreserve=yes\n")
-    machine.run(manual("chmod +x"))
     for service in services:
         machine.run(service.prepare + "\n" + recipe(service.title, "sh"))
         if service.unit:
