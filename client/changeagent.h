@@ -618,6 +618,7 @@ enum ca_report_flag {
     CA_REPORT_EDITED = 16,    /* its files differ from its version */
     CA_REPORT_TRYING = 32,    /* it runs an open release */
     CA_REPORT_REVERTING = 64, /* it has not finished reverting a release that has ended */
+    CA_REPORT_EMPTY = 128,    /* it expects keys under its prefix, but has never had one */
 };
 
 /* Replaces the flags and the detail, which may be NULL and is cut to 200 bytes. Does not wait. A

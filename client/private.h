@@ -169,6 +169,9 @@ void watch_place_set(struct ca_watch *watch, const struct watch_place *place);
 /* Like ca_watch_ack, for the synced event `id` since the last reset, if that is news. */
 void watch_ack_earlier(struct ca_watch *watch, uint64_t id);
 
+/* Makes a name that expires last at least this long after its next report. */
+void watch_extend_expiry(struct ca_watch *watch, uint64_t expire_s);
+
 /* The state of a watch between two steps. It belongs to no handle. To begin, zero it, set `prefix`,
  * and copy the cursor into it if there is one. */
 struct watch_step {

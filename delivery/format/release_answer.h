@@ -17,6 +17,7 @@ enum release_answer {
     RELEASE_ANSWER_BACK = 1 << 15,       /* it has reverted, reloaded and run its health command */
     RELEASE_ANSWER_UNHEALTHY = 1 << 16,  /* with BACK: one of those has failed; see the reason */
     RELEASE_ANSWER_SIGNED_OFF = 1 << 17, /* it has exited, and other releases ignore this report */
+    RELEASE_ANSWER_UNPROVEN = 1 << 18,   /* with LEFT: before a health run had passed */
 };
 
 #endif

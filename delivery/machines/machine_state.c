@@ -90,7 +90,8 @@ enum machine_state machine_state_of(const struct machine_facts *facts)
         return MACHINE_UNKNOWN;
     if (has_flag(facts, CA_REPORT_TRYING | CA_REPORT_REVERTING))
         return MACHINE_TRYING;
-    return facts->rollout == ROLLOUT_HAS ? MACHINE_OK : MACHINE_BEHIND;
+    return facts->rollout == ROLLOUT_HAS && !has_flag(facts, CA_REPORT_EMPTY) ? MACHINE_OK
+                                                                              : MACHINE_BEHIND;
 }
 
 uint64_t machine_seen_ms(const struct machine_facts *facts)
@@ -116,6 +117,8 @@ void machine_state_explain(const struct machine_facts *facts, struct bytes *deta
         append(detail, "its release has ended");
     } else if (state == MACHINE_BEHIND && report->is_starting) {
         append(detail, "starting");
+    } else if (state == MACHINE_BEHIND && has_flag(facts, CA_REPORT_EMPTY)) {
+        append(detail, "no files");
     }
 }
 

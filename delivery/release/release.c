@@ -2,12 +2,15 @@
 
 #include "common/text.h"
 #include "delivery/format/prefix_marker.h"
+#include "delivery/rollout/presence_survey.h"
 #include "delivery/rollout/release_lists.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/cursor.h"
 #include "protocol/log/private_mark.h"
 #include "protocol/log/ttl.h"
 #include "protocol/wire.h"
+
+#include <stdio.h>
 
 enum { CHANGES_PER_PUT = 16 };
 
@@ -123,6 +126,37 @@ enum ca_code release_read_answers(struct release *release, struct ca *ca, const 
     return CA_OK;
 }
 
+/* A member of the cluster that was not asked may hear a machine. */
+void release_apply_presence(struct release *release, const struct presence_map *presence,
+                            uint64_t age_ms)
+{
+    bool is_complete = presence->gap_count == 0 && !presence->is_starting;
+    /* The age of a report is in log time, which stands still while nothing is written. */
+    uint64_t idle_ms = sub_or_zero(presence->now_ns, release->consumers.all.now) / 1000000;
+    for (size_t i = 0; i < release->report_count; i++) {
+        struct release_report *report = &release->reports[i];
+        char name[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX];
+        snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, report->name);
+        report->is_silent |= is_complete && report->has_heartbeats &&
+                             report->age_ms + idle_ms >= PRESENCE_SILENT_MS + age_ms &&
+                             presence_map_find(presence, name).age_ms >= PRESENCE_SILENT_MS;
+    }
+}
+
+enum ca_code release_read_status(struct release *release, struct ca *ca, const char *prefix)
+{
+    SCOPED(presence_map) presence = {0};
+    enum ca_code code = release_read_machines(release, ca, prefix);
+    if (code != CA_OK || !release->has_plan)
+        return code;
+    code = release_read_reports(release, ca, prefix, release->change);
+    if (code != CA_OK || release->plan.state == RELEASE_STATE_PROMOTED)
+        return code;
+    presence_survey(&presence, ca, NULL, "*" RELEASE_CONSUMER_SUFFIX);
+    release_apply_presence(release, &presence, 0);
+    return CA_OK;
+}
+
 void release_close(struct release *release)
 {
     close_reports(release);
@@ -156,6 +190,8 @@ const char *release_machine_state(const struct release *release,
     if (!release_is_open(release))
         return "idle";
     enum release_standing standing = release_rules_standing(plan, report->name, report);
+    if (standing == RELEASE_STANDING_TRYING && report->is_silent)
+        return names[RELEASE_STANDING_SILENT];
     bool has_no_stage =
         standing == RELEASE_STANDING_WAITING && release_plan_stage_of(plan, report->name) == 0;
     return names[has_no_stage ? RELEASE_STANDING_LEFT_OUT : standing];

@@ -6,6 +6,7 @@
 #define DELIVERY_RELEASE_RELEASE_H
 
 #include "delivery/rollout/consumer_states.h"
+#include "delivery/rollout/presence_map.h"
 #include "delivery/format/release_body.h"
 #include "delivery/release/release_rules.h"
 
@@ -34,6 +35,14 @@ enum ca_code release_read_reports(struct release *release, struct ca *ca, const 
                                   uint64_t change);
 enum ca_code release_read_answers(struct release *release, struct ca *ca, const char *prefix,
                                   const char *id, uint64_t change);
+
+/* Marks the reports of the machines that no member has heard, by a survey that is `age_ms` old. */
+void release_apply_presence(struct release *release, const struct presence_map *presence,
+                            uint64_t age_ms);
+
+/* For a view: reads the machines of the plan that was read last, their reports and their presence.
+ */
+enum ca_code release_read_status(struct release *release, struct ca *ca, const char *prefix);
 void release_close(struct release *release);
 
 bool release_is_open(const struct release *release);
@@ -41,9 +50,10 @@ bool release_is_open(const struct release *release);
 /* Returns the name of the plan's state, or "void" for one that was open before a restore. */
 const char *release_state(const struct release *release);
 
-/* Returns "ready", "checking", "left_out" or "silent" during the call; "passed", "failed", "trying"
- * or "left" for an admitted machine; "unaffected"; "waiting" for a machine of a later stage or
- * round, and "left_out" for one of none. Returns "idle" if the release is not open. */
+/* Returns "ready", "checking", "left_out" or "silent" during the call; "passed", "failed",
+ * "trying", "silent" or "left" for an admitted machine; "unaffected"; "waiting" for a machine of a
+ * later stage or round, and "left_out" for one of none. Returns "idle" if the release is not open.
+ */
 const char *release_machine_state(const struct release *release,
                                   const struct release_report *report);
 

@@ -53,24 +53,18 @@ static void survey_presence(struct release_driver *driver)
 }
 
 /* One answer would stand for all machines that share a name, and hide the failures of the others,
- * so the call leaves them out. A member of the cluster that was not asked may hear a machine. */
+ * so the call leaves them out. */
 static void apply_presence(struct release_driver *driver, const struct release_plan *plan)
 {
     const struct presence_map *presence = &driver->presence;
     survey_presence(driver);
-    bool is_complete = presence->gap_count == 0 && !presence->is_starting;
-    uint64_t limit_ms = PRESENCE_SILENT_MS + (clock_now_ms() - driver->surveyed_ms);
-    /* The age of a report is in log time, which stands still while nothing is written. */
-    uint64_t idle_ms = sub_or_zero(presence->now_ns, driver->seen.consumers.all.now) / 1000000;
+    release_apply_presence(&driver->seen, presence, clock_now_ms() - driver->surveyed_ms);
     for (size_t i = 0; i < driver->seen.report_count; i++) {
         struct release_report *report = &driver->seen.reports[i];
         char name[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX];
         snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, report->name);
-        struct presence_contact contact = presence_map_find(presence, name);
-        report->is_silent |= is_complete && report->has_heartbeats &&
-                             report->age_ms + idle_ms >= limit_ms &&
-                             contact.age_ms >= PRESENCE_SILENT_MS;
-        if (contact.processes < 2 || !release_rules_is_called(plan, report->name))
+        if (presence_map_find(presence, name).processes < 2 ||
+            !release_rules_is_called(plan, report->name))
             continue;
         report->state = ROLLOUT_FAILED;
         report->answers = 0;

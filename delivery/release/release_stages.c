@@ -258,6 +258,29 @@ static bool has_lost_pattern(const struct view *view)
            lost == added;
 }
 
+/* A pattern may have chosen the only canary of its kind, and the change may be what has ended it.
+ */
+static const char *find_unproven_canary(const struct view *view)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint32_t count = release_plan_parse_stages(view->plan->stages, stages);
+    for (size_t i = 0; i < view->plan->machine_count; i++) {
+        const struct release_machine *machine = &view->plan->machines[i];
+        if (says(view, i, RELEASE_ANSWER_UNPROVEN) && machine->stage > 0 &&
+            machine->stage <= count && stages[machine->stage - 1].kind == RELEASE_STAGE_PATTERN)
+            return machine->name;
+    }
+    return NULL;
+}
+
+static bool have_too_many_left(const struct view *view)
+{
+    const struct release_tally *tally = &view->tally;
+    uint64_t size = tally->total + tally->left;
+    return tally->left > 1 && tally->left * 10 > size &&
+           tally->left + tally->failed > size * view->plan->tolerate_percent / 100;
+}
+
 /* Machines that are replaced while a release waits for a person say nothing about the change. */
 static bool abort_if_shrunk(const struct view *view, struct release_action *action)
 {
@@ -265,7 +288,11 @@ static bool abort_if_shrunk(const struct view *view, struct release_action *acti
     const struct release_tally *tally = &view->tally;
     struct span stage = release_plan_current_stage(plan).text;
     bool needs_queue = !plan->skips_to_promotion && !release_plan_awaits_approval(plan);
-    if (tally->left > 1 && tally->left * 10 > tally->total + tally->left)
+    const char *unproven = find_unproven_canary(view);
+    if (unproven != NULL)
+        release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
+                             "%s has signed off before it was healthy with the change", unproven);
+    else if (have_too_many_left(view))
         release_action_abort(action, plan, RELEASE_CAUSE_SHRUNK,
                              "%" PRIu64 " of %" PRIu64
                              " machines have signed off on the new version",

@@ -61,7 +61,8 @@ static enum release_standing standing_of_admitted(const struct release_plan *pla
         return RELEASE_STANDING_DROPPED;
     if (report->state == ROLLOUT_FAILED)
         return RELEASE_STANDING_FAILED;
-    return report->state == ROLLOUT_HAS ? RELEASE_STANDING_PASSED : RELEASE_STANDING_TRYING;
+    return report->state == ROLLOUT_HAS && !report->is_silent ? RELEASE_STANDING_PASSED
+                                                              : RELEASE_STANDING_TRYING;
 }
 
 static bool is_called(const struct release_plan *plan, const struct release_machine *machine)

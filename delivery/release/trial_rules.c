@@ -253,6 +253,7 @@ static void finish_health(struct trial_rules *rules, const struct trial_outcome 
         return;
     }
     rules->health_ms = outcome->end_ms;
+    rules->part.was_healthy |= outcome->is_ok;
     if (!outcome->is_ok) {
         fail(rules, FAILURE_OF_STEP);
     } else if (outcome->begin_ms >= bake_end_ms(rules) && !rules->has_passed) {
@@ -286,8 +287,9 @@ static void finish_recall(struct trial_rules *rules, const struct trial_outcome 
     rules->has_recalled = outcome->is_ok;
     rules->retry_ms = outcome->is_ok ? 0 : outcome->end_ms + TRIAL_RETRY_MS;
     rules->part.inherited =
-        outcome->answers & (RELEASE_ANSWER_UNSWITCHED | RELEASE_ANSWER_SWITCHING |
-                            RELEASE_ANSWER_UNAFFECTED | RELEASE_ANSWER_LEFT);
+        outcome->answers &
+        (RELEASE_ANSWER_UNSWITCHED | RELEASE_ANSWER_SWITCHING | RELEASE_ANSWER_UNAFFECTED |
+         RELEASE_ANSWER_LEFT | RELEASE_ANSWER_UNPROVEN);
 }
 
 static void finish_locate(struct trial_rules *rules, const struct trial_outcome *outcome)
@@ -563,8 +565,9 @@ uint64_t trial_rules_flags(const struct trial_rules *rules)
         return 0;
     if (!part->was_ready)
         return flags_of_newcomer(rules);
+    uint64_t left = RELEASE_ANSWER_LEFT | (part->was_healthy ? 0 : RELEASE_ANSWER_UNPROVEN);
     if (part->has_switched)
-        return RELEASE_ANSWER_SWITCHING | part->back | (part->has_left ? RELEASE_ANSWER_LEFT : 0) |
+        return RELEASE_ANSWER_SWITCHING | part->back | (part->has_left ? left : 0) |
                (rules->is_stopping ? RELEASE_ANSWER_GONE : 0);
     if (rules->failure == FAILURE_NONE && rules->phase >= PHASE_BUILT && rules->has_checked_edits)
         return RELEASE_ANSWER_SWITCHING;

@@ -112,7 +112,8 @@ enum trial_phase {
 
 /* What a machine knows about its part in the release `joined`. */
 struct trial_part {
-    bool is_asked; /* by any of its plans */
+    bool is_asked;    /* by any of its plans */
+    bool was_healthy; /* on the candidate */
     bool was_ready, has_switched, has_left, has_update_error;
     uint64_t effect;    /* RELEASE_ANSWER_AFFECTED, RELEASE_ANSWER_UNAFFECTED or 0 */
     uint64_t back;      /* RELEASE_ANSWER_BACK and RELEASE_ANSWER_UNHEALTHY */

@@ -67,6 +67,22 @@ const struct ca_consumer_info *consumer_states_other(const struct consumer_state
     return consumer_at(&states->others, slot);
 }
 
+/* A machine with a mistyped prefix, such as web/$ROLE/, has every change under web/. */
+static bool has_missed_keys(struct consumer_states *states, struct ca *ca,
+                            const struct ca_consumer_info *info, enum rollout_state state)
+{
+    struct ca_page *page = NULL;
+    if (state != ROLLOUT_HAS || (info->flags & CA_REPORT_EMPTY) == 0 || states->prefix == NULL)
+        return false;
+    if (!states->has_scanned)
+        states->has_keys =
+            ca_scan(ca, &(struct ca_scan){.prefix = states->prefix, .limit = 1}, &page) != CA_OK ||
+            ca_page_count(page) > 0;
+    states->has_scanned = true;
+    ca_page_close(page);
+    return states->has_keys;
+}
+
 static void count(struct consumer_states *states, struct ca *ca)
 {
     const struct ca_consumer_page *all = &states->list.all;
@@ -78,11 +94,14 @@ static void count(struct consumer_states *states, struct ca *ca)
             (states->includes != NULL && !states->includes(states->owner, info)))
             continue;
         enum rollout_state state = consumer_states_of(states, info);
-        if (states->prefix != NULL && !follows(info, states->prefix)) {
+        if ((states->prefix != NULL && !follows(info, states->prefix)) ||
+            has_missed_keys(states, ca, info, state)) {
             bytes_append(&states->others, info, sizeof *info);
         } else if (rollout_add(&states->rollout, state, info->acked, states->now_ns)) {
             bytes_append(&states->consumers, info, sizeof *info);
             states->rejected += info->is_rejected && state == ROLLOUT_BEHIND;
+            states->rollout.unhealthy += states->needs_one_healthy && state == ROLLOUT_HAS &&
+                                         (info->flags & CA_REPORT_UNHEALTHY) != 0;
         }
     }
 }
@@ -165,6 +184,7 @@ enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *c
     states->change = change;
     states->prefix = prefix;
     states->rejected = 0;
+    states->has_scanned = false;
     states->rollout = (struct rollout){.expected = states->rollout.expected,
                                        .seen_within_s = states->rollout.seen_within_s};
     bytes_clear(&states->consumers);

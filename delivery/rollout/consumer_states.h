@@ -13,12 +13,14 @@ struct consumer_states {
     struct rollout rollout;
     bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
     const void *owner;
-    const char *prefix; /* only consumers that can receive keys under it count; NULL: all */
+    const char *prefix;     /* only consumers that can receive keys under it count; NULL: all */
+    bool needs_one_healthy; /* the rollout fails if all have the change, and are unhealthy */
     bool is_at_head;
-    uint64_t now_ns; /* log time, to compare with `acked` */
+    bool has_scanned, has_keys; /* about `prefix` */
+    uint64_t now_ns;            /* log time, to compare with `acked` */
     struct consumer_list list;
     struct bytes consumers; /* those that are counted; they borrow from the list */
-    struct bytes others;    /* those that `prefix` leaves out */
+    struct bytes others;    /* those that `prefix` leaves out, or that have none of its files */
     uint64_t rejected;      /* of those that are behind */
 };
 

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/string_table.h"
+#include "common/text.h"
 #include "delivery/format/release_answer.h"
 #include "delivery/format/release_plan.h"
 #include "delivery/rollout/consumer_list.h"
@@ -68,13 +69,19 @@ static int compare_name(const void *name, const void *row)
     return strcmp(name, ((const struct ca_consumer_info *)row)->name);
 }
 
-/* The lists of a large release are deleted at its end, and may be trimmed from the log. They are
- * not needed, because all its machines store a flag before they switch. */
-static bool may_have_switched(const struct release_plan *plan,
+/* The flags stay until the machine is back, however many releases follow. The lists of a large
+ * release are not needed, because all its machines store a flag before they switch. */
+static bool may_run_candidate(const struct stored_plan *stored, const char *name,
                               const struct ca_consumer_info *answer)
 {
     uint64_t flags = answer->flags & (RELEASE_ANSWER_SWITCHING | RELEASE_ANSWER_BACK);
-    return plan->list_count == 0 || flags == RELEASE_ANSWER_SWITCHING;
+    if (max_u64(answer->position, answer->failed_at) >= stored->change)
+        return false;
+    if (stored->is_open && answer->detail != NULL &&
+        string_starts_with(answer->detail, stored->plan.id))
+        return false;
+    return flags == RELEASE_ANSWER_SWITCHING ||
+           (!stored->is_open && release_plan_is_admitted(&stored->plan, name));
 }
 
 /* This also finds a canary whose report of the trial has not arrived, or that sends none. */
@@ -92,8 +99,7 @@ static enum ca_code mark_unanswered(struct search *search, const struct stored_p
     snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, info->name);
     const struct ca_consumer_info *answer =
         bsearch(name, all->at, all->count, sizeof *all->at, compare_name);
-    if (answer != NULL && max_u64(answer->position, answer->failed_at) < stored->change &&
-        may_have_switched(&stored->plan, answer))
+    if (answer != NULL && may_run_candidate(stored, info->name, answer))
         info->flags |= CA_REPORT_REVERTING;
     return CA_OK;
 }
@@ -102,12 +108,11 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
 {
     struct stored_plan *stored;
     enum ca_code code = find_plan(search, info->prefix, &stored);
-    if (code != CA_OK || !stored->is_known || stored->is_open)
+    if (code != CA_OK || !stored->is_known)
         return code;
-    if ((info->flags & CA_REPORT_TRYING) != 0)
+    if ((info->flags & CA_REPORT_TRYING) != 0 && !stored->is_open)
         info->flags |= CA_REPORT_REVERTING;
-    else if (stored->plan.state == RELEASE_STATE_ABORTED && info->acked < stored->written_ns &&
-             (stored->plan.list_count > 0 || release_plan_is_admitted(&stored->plan, info->name)))
+    else if (stored->plan.state != RELEASE_STATE_PROMOTED && info->acked < stored->written_ns)
         return mark_unanswered(search, stored, info);
     return CA_OK;
 }

@@ -31,7 +31,7 @@ enum rollout_result rollout_result(const struct rollout *rollout)
         return ROLLOUT_NO_CONSUMERS;
     if (rollout->counts[ROLLOUT_BEHIND] > 0 || rollout_total(rollout) < rollout->expected)
         return ROLLOUT_INCOMPLETE;
-    return ROLLOUT_COMPLETE;
+    return rollout->unhealthy == rollout_total(rollout) ? ROLLOUT_HAS_FAILURES : ROLLOUT_COMPLETE;
 }
 
 bool rollout_is_pending(const struct rollout *rollout)

@@ -14,7 +14,7 @@ enum rollout_state { ROLLOUT_HAS, ROLLOUT_BEHIND, ROLLOUT_FAILED, ROLLOUT_STATES
 enum rollout_result {
     ROLLOUT_COMPLETE,     /* all consumers have the change, and there are enough of them */
     ROLLOUT_INCOMPLETE,   /* some are behind, or fewer than expected */
-    ROLLOUT_HAS_FAILURES, /* whatever the states of the others */
+    ROLLOUT_HAS_FAILURES, /* one has failed, or all have the change and are unhealthy */
     ROLLOUT_NO_CONSUMERS,
 };
 
@@ -23,6 +23,7 @@ struct rollout {
     uint64_t expected;      /* the minimum number of consumers */
     uint64_t seen_within_s; /* consumers that have not reported for longer are ignored; 0: none */
     uint64_t counts[ROLLOUT_STATES], ignored;
+    uint64_t unhealthy;    /* of those that have the change */
     struct span unmatched; /* one of several patterns that matches no consumer, or empty */
 };
 

@@ -1,5 +1,7 @@
 #include "delivery/sync/copy_mode.h"
 
+#include "delivery/sync/private_group.h"
+
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -18,14 +20,24 @@ static bool set_mode(const char *path, mode_t mode)
            errno == ENOENT || (errno == EPERM && (mode & S_IROTH) != 0);
 }
 
+static bool set_private_mode(const char *path, mode_t mode)
+{
+    struct stat info;
+    if (lstat(path, &info) == 0 && (info.st_mode & ALLPERMS) == private_group_mode(mode) &&
+        private_group_owns(&info))
+        return true;
+    return set_mode(path, mode & S_IRWXU) && (private_group_share(path) || errno == ENOENT);
+}
+
 /* The database comes first, because SQLite creates the other files with its mode. */
-static enum err set_modes(struct sqlite_file *database, mode_t mode)
+static enum err set_modes(struct sqlite_file *database, bool (*set)(const char *path, mode_t mode),
+                          mode_t mode)
 {
     static const char *const suffixes[] = {"", "-journal", "-wal", "-shm"};
     for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
         char path[PATH_MAX + 16];
         snprintf(path, sizeof path, "%s%s", sqlite3_db_filename(database->db, "main"), suffixes[i]);
-        if (!set_mode(path, mode))
+        if (!set(path, mode))
             return failure_set_errno(database->failure, "set the mode of", path);
     }
     return ERR_NONE;
@@ -35,7 +47,7 @@ static bool has_only_owner(const struct sqlite_file *database)
 {
     struct stat info;
     return lstat(sqlite3_db_filename(database->db, "main"), &info) != 0 ||
-           (info.st_mode & (S_IRWXG | S_IRWXO)) == 0;
+           (private_group_public_mode(&info) & (S_IRWXG | S_IRWXO)) == 0;
 }
 
 /* Free pages and a WAL keep values that were deleted or rolled back. Returns ERR_BUSY if a reader
@@ -48,9 +60,14 @@ static enum err erase_old_values(struct sqlite_file *database)
     return is_busy != 0 ? ERR_BUSY : ERR_NONE;
 }
 
+enum err copy_mode_set(struct sqlite_file *database, mode_t mode)
+{
+    return set_modes(database, set_mode, mode);
+}
+
 enum err copy_mode_restrict(struct sqlite_file *database, mode_t mode)
 {
-    return set_modes(database, mode & S_IRWXU);
+    return set_modes(database, set_private_mode, mode);
 }
 
 enum err copy_mode_update(struct sqlite_file *database, mode_t mode, bool *is_restricted)
@@ -61,5 +78,5 @@ enum err copy_mode_update(struct sqlite_file *database, mode_t mode, bool *is_re
     enum err err = widens ? erase_old_values(database) : ERR_NONE;
     TRY(err == ERR_BUSY ? ERR_NONE : err);
     *is_restricted = has_private != 0 || err == ERR_BUSY;
-    return *is_restricted ? copy_mode_restrict(database, mode) : set_modes(database, mode);
+    return *is_restricted ? copy_mode_restrict(database, mode) : copy_mode_set(database, mode);
 }

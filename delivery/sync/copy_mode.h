@@ -1,11 +1,14 @@
 /* copy_mode.h - the permissions of an SQLite file that other programs read. While the file or its
- * journal may contain a private value, only the owner has any. */
+ * journal may contain a private value, only the owner and the private group have any. */
 #ifndef DELIVERY_SYNC_COPY_MODE_H
 #define DELIVERY_SYNC_COPY_MODE_H
 
 #include "delivery/sync/sqlite_file.h"
 
 #include <sys/types.h>
+
+/* For a file that no other program reads. Returns ERR_IO. */
+MUST_USE enum err copy_mode_set(struct sqlite_file *database, mode_t mode);
 
 /* Call this before a private value is written. Returns ERR_IO. */
 MUST_USE enum err copy_mode_restrict(struct sqlite_file *database, mode_t mode);

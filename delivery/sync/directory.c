@@ -2,6 +2,7 @@
 
 #include "client/program/print_text.h"
 #include "delivery/sync/overlay.h"
+#include "delivery/sync/private_group.h"
 #include "delivery/sync/private_text.h"
 #include "delivery/sync/shared_files.h"
 #include "delivery/sync/tree_walk.h"
@@ -155,6 +156,8 @@ static enum err render_and_compare(struct update *update)
     TRY(hook_run(&directory->render, &call, update->failure));
     if (!tree_walk_unlock(update->output) || !tree_walk_count(update->output, &size))
         return failure_set_errno(update->failure, "read", "the output of --render");
+    if (!private_group_share_tree(update->output))
+        return failure_set_errno(update->failure, "give --private-group", "the output of --render");
     private_text_warn(update->source, update->output, update->modes.plain);
     TRY(detach_output(update));
     update->candidate.files = size.files;
@@ -427,6 +430,11 @@ bool directory_is_intact(const struct directory *directory)
     struct failure unused;
     return version_set_read_live(directory->state, &live, &unused) == ERR_NONE &&
            strcmp(live.path, directory->live.path) == 0 && access(live.path, F_OK) == 0;
+}
+
+bool directory_lacks_files(const struct directory *directory)
+{
+    return directory->live.path[0] != '\0' && directory->live.files == 0 && !directory->allow_empty;
 }
 
 void directory_find_edits(struct directory *directory)

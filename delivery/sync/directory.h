@@ -61,6 +61,9 @@ MUST_USE enum err directory_revert(struct directory *directory, struct failure *
 /* Returns false if another program has removed or replaced the link or the live version. */
 bool directory_is_intact(const struct directory *directory);
 
+/* Returns true if the live version is empty, although that was not allowed for. */
+bool directory_lacks_files(const struct directory *directory);
+
 /* Sets `edits`. */
 void directory_find_edits(struct directory *directory);
 

@@ -2,6 +2,7 @@
 
 #include "client/program/print_text.h"
 #include "delivery/sync/copy_mode.h"
+#include "delivery/sync/private_group.h"
 #include "common/file.h"
 #include "common/text.h"
 #include "delivery/format/prefix_marker.h"
@@ -162,7 +163,7 @@ static enum err open_existing(struct local_copy *copy, struct failure *failure)
     }
     TRY(read_about(copy, failure));
     TRY(options->is_private
-            ? copy_mode_restrict(&copy->database, options->mode)
+            ? copy_mode_set(&copy->database, options->mode)
             : copy_mode_update(&copy->database, options->mode, &copy->is_restricted));
     TRY(sqlite_file_run(&copy->database, options->is_private ? private_sql : shared_sql));
     return prepare_statements(copy);
@@ -355,7 +356,8 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
     if (!sqlite3_get_autocommit(database->db))
         TRY(sqlite_file_run(database, "COMMIT"));
     if (copy->has_private && !copy->options.is_private) {
-        if (!copy->is_restricted && (copy->options.mode & S_IRWXU) != copy->options.mode)
+        if (!copy->is_restricted && private_group_mode(S_IRUSR) == S_IRUSR &&
+            (copy->options.mode & S_IRWXU) != copy->options.mode)
             print_stderr("sync: warning: only the owner can read %s while it has a private value",
                          copy->options.path);
         TRY(copy_mode_restrict(database, copy->options.mode));

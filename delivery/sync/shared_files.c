@@ -1,7 +1,9 @@
 #include "delivery/sync/shared_files.h"
 
+#include "delivery/sync/private_group.h"
 #include "delivery/sync/sorted_walk.h"
 #include "delivery/sync/tree_walk.h"
+#include "common/text.h"
 
 #include <fcntl.h>
 #include <sys/sendfile.h>
@@ -26,8 +28,9 @@ static bool copy_from(const struct sorted_walk *walk, int from_fd)
     ssize_t size;
     if (unlinkat(walk->root_fd, walk->name, 0) != 0)
         return false;
+    mode_t mode = private_group_public_mode(&walk->info);
     int fd = openat(walk->root_fd, walk->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-                    walk->info.st_mode & ACCESSPERMS);
+                    mode & ACCESSPERMS);
     if (fd < 0)
         return false;
     while ((size = sendfile(fd, from_fd, NULL, FILE_BYTES_MAX)) > 0)
@@ -49,6 +52,7 @@ static bool separate(const struct sorted_walk *walk)
 bool shared_files_separate(const char *version)
 {
     SCOPED(sorted_walk) walk = {0};
+    char path[2 * PATH_MAX];
     bool has_copied = false;
     if (!sorted_walk_open(&walk, version))
         return false;
@@ -58,7 +62,9 @@ bool shared_files_separate(const char *version)
             cost > budget)
             continue;
         budget -= cost;
-        if (!separate(&walk))
+        bool is_private = private_group_public_mode(&walk.info) != walk.info.st_mode;
+        if (!separate(&walk) ||
+            (is_private && !private_group_share(path_join(path, sizeof path, version, walk.name))))
             return false;
         has_copied = true;
     }

@@ -24,6 +24,7 @@ enum {
     WAIT_MAX_MS = 1000,
     FLUSH_MS = 500, /* while a command runs */
     LEAD_MAX_S = 3600,
+    SYSTEMD_WAIT_S = 5,
 };
 
 struct sync_loop {
@@ -42,6 +43,7 @@ struct sync_loop {
     bool has_wanted;            /* since the copy was opened */
     uint64_t linked_id;         /* the newest state that the directory was brought to, or 0 */
     uint64_t version;           /* the live one, as of the last step */
+    bool is_stopped, signs_off; /* it has seen a stop signal; and removes its name at the exit */
     bool has_more_events;       /* the last read may have left some */
     bool has_trial_ended;       /* and no reload was attempted since */
     bool has_reverted;          /* and the reload or the health run after that is not over */
@@ -51,7 +53,7 @@ struct sync_loop {
 
 static bool is_stopping(const struct sync_loop *loop)
 {
-    return loop->feed.exit != SYNC_RUNNING || stop_signal_received();
+    return loop->feed.exit != SYNC_RUNNING || loop->is_stopped;
 }
 
 static bool owes_reload(const struct sync_loop *loop)
@@ -85,19 +87,19 @@ static struct trial_facts trial_facts_of(const struct sync_loop *loop)
     const struct state_feed *feed = &loop->feed;
     const struct retry *failed = failed_work(loop);
     const struct health *health = &loop->audit.rules.health;
-    return (struct trial_facts){
-        .now_ms = clock_now_ms(),
-        .history = feed->stored.history,
-        .id = feed->stored.id,
-        .fingerprint = feed->stored.fingerprint,
-        .is_live = !feed->copy.has_staged && feed->marker.since_ms == 0 && !is_pending(loop) &&
-                   failed == NULL,
-        .rest_end_ms = loop->rest_end_ms,
-        .is_stopping = is_stopping(loop),
-        .signs_off = loop->options->watch.expire_s > 0 && stop_signal_received(),
-        .update_error = failed != NULL ? failed->failure.text : NULL,
-        .is_reverting = loop->has_reverted,
-        .health_error = health->state >= HEALTH_FAILED ? health->reason : NULL};
+    return (struct trial_facts){.now_ms = clock_now_ms(),
+                                .history = feed->stored.history,
+                                .id = feed->stored.id,
+                                .fingerprint = feed->stored.fingerprint,
+                                .is_live = !feed->copy.has_staged && feed->marker.since_ms == 0 &&
+                                           !is_pending(loop) && failed == NULL,
+                                .rest_end_ms = loop->rest_end_ms,
+                                .is_stopping = is_stopping(loop),
+                                .signs_off = loop->signs_off,
+                                .update_error = failed != NULL ? failed->failure.text : NULL,
+                                .is_reverting = loop->has_reverted,
+                                .health_error =
+                                    health->state >= HEALTH_FAILED ? health->reason : NULL};
 }
 
 static uint64_t due_ms(const struct retry *retry)
@@ -160,6 +162,7 @@ static void report(struct sync_loop *loop)
     loop->has_reverted &= owes_reload(loop) || audit->is_verifying;
     const struct sync_status status = sync_status_of(&(struct sync_observation){
         .is_once = loop->options->once,
+        .is_empty = loop->directory != NULL && directory_lacks_files(loop->directory),
         .is_pending = is_pending(loop),
         .has_earlier_state = loop->linked_id != 0 && !owes_reload(loop),
         .is_behind_marker = feed->marker.since_ms != 0,
@@ -196,7 +199,7 @@ static void finish_announcement(struct sync_loop *loop)
 static void flush_report(struct sync_loop *loop)
 {
     uint32_t wait_ms = stop_signal_received() ? STOP_REPORT_WAIT_MS : REPORT_WAIT_MS;
-    bool signs_off = loop->options->watch.expire_s > 0 && stop_signal_received();
+    bool signs_off = loop->signs_off;
     trial_flush(&loop->trial, signs_off, wait_ms);
     if (loop->feed.watch == NULL || loop->options->watch.consumer == NULL ||
         !(loop->feed.is_synced || signs_off))
@@ -458,13 +461,29 @@ static void warn_of_expiry(struct sync_loop *loop)
     loop->warn_ms = clock_now_ms() + EXPIRY_WARNING_MS;
 }
 
+/* A unit that is only stopped, as for an upgrade, leaves a machine that still serves its files. */
+static void note_stop(struct sync_loop *loop)
+{
+    const struct hook question = {.name = "systemctl",
+                                  .command = "systemctl is-system-running | grep -qx stopping",
+                                  .timeout_s = SYSTEMD_WAIT_S,
+                                  .ca = loop->options->ca};
+    const struct hook_call call = {.poll = {poll_command, loop},
+                                   .keepalive = &loop->keepalive,
+                                   .directory = loop->options->state->temporary,
+                                   .ignored_stops = stop_signal_count()};
+    struct failure unused;
+    loop->is_stopped = true;
+    loop->signs_off = loop->options->watch.expire_s > 0 &&
+                      (!loop->options->is_unit || hook_run(&question, &call, &unused) == ERR_NONE);
+}
+
 static void take_step(struct sync_loop *loop)
 {
     const struct trial_facts trial_facts = trial_facts_of(loop);
     enum trial_step trial_step = trial_decide(&loop->trial, &trial_facts);
     struct sync_facts facts = facts_of(loop);
     facts.trial_step = trial_step;
-    facts.is_stopping = trial_facts.is_stopping; /* the trial must have seen a stop first */
     enum sync_step step = sync_rules_next(&facts);
     perform(loop, step, &facts);
     loop->last_step = step;
@@ -492,7 +511,7 @@ int sync_loop_run(const struct sync_options *options)
                              .directory = options->directory,
                              .feed = {.options = options,
                                       .keepalive = &loop.keepalive,
-                                      .exit = SYNC_RUNNING,
+                                      .exit = options->exit != 0 ? options->exit : SYNC_RUNNING,
                                       .open.due_ms = now_ms}};
     if (options->once && options->timeout_ms > 0)
         loop.feed.give_up_ms = now_ms + min_u64(options->timeout_ms, UINT32_MAX);
@@ -511,6 +530,8 @@ int sync_loop_run(const struct sync_options *options)
     while (loop.last_step != SYNC_STEP_EXIT) {
         if (clock_now_ms() >= loop.warn_ms)
             warn_of_expiry(&loop);
+        if (stop_signal_received() && !loop.is_stopped)
+            note_stop(&loop);
         take_step(&loop);
     }
     keepalive_close(&loop.keepalive);

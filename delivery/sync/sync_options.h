@@ -16,6 +16,8 @@ struct sync_options {
     uint64_t audit_interval_ms;      /* 0: no audits between changes */
     struct source_list audit_ignore; /* see path_pattern.h */
     bool once;
+    bool is_unit;        /* of systemd; it signs off only if the system is shutting down */
+    int exit;            /* unless it is 0, `sync` only reverts a trial, and exits with this code */
     uint64_t timeout_ms; /* with `once`: how long to wait for a state; 0: without limit */
     int (*report_error)(const struct ca_error *error); /* of the cluster; returns the exit code */
 };

@@ -12,6 +12,8 @@ static uint64_t flags_of(const struct sync_observation *seen)
         flags |= CA_REPORT_UNHEALTHY;
     if (seen->health->state == HEALTH_REGRESSED)
         flags |= CA_REPORT_REGRESSED;
+    if (seen->is_empty)
+        flags |= CA_REPORT_EMPTY;
     if (seen->edits->count > 0)
         flags |= CA_REPORT_EDITED;
     if (seen->release == SYNC_RELEASE_OPEN)

@@ -15,7 +15,8 @@ enum sync_release {
 /* Everything is borrowed. A text is NULL if there is no such problem. */
 struct sync_observation {
     bool is_once;
-    bool is_pending;         /* the last state has not been applied or rejected yet */
+    bool is_empty;   /* the directory has never had a file, and --allow-empty was not given */
+    bool is_pending; /* the last state has not been applied or rejected yet */
     bool has_earlier_state;  /* an earlier one is linked and reloaded */
     bool is_behind_marker;   /* it is part of a large publish */
     const char *overdue;     /* that publish has been incomplete for too long */

@@ -1,6 +1,7 @@
 #include "delivery/sync/tree_walk.h"
 
 #include "delivery/sync/flush_list.h"
+#include "delivery/sync/private_group.h"
 #include "common/file.h"
 
 #include <dirent.h>
@@ -177,7 +178,8 @@ static bool note_link(struct walk *walk, const char *name, const struct stat *in
 static bool add_to_mask(struct walk *walk, const char *name, const struct stat *info)
 {
     uint8_t buffer[KiB(16)];
-    bool is_secret = S_ISREG(info->st_mode) && (info->st_mode & (S_IRGRP | S_IROTH)) == 0;
+    bool is_secret =
+        S_ISREG(info->st_mode) && (private_group_public_mode(info) & (S_IRGRP | S_IROTH)) == 0;
     int fd = is_secret ? open_at(walk->root_fd, name) : -1;
     if (fd < 0)
         return true;
@@ -191,7 +193,7 @@ static bool read_file(struct walk *walk, const char *name, const struct stat *in
 {
     int fd = S_ISREG(info->st_mode) ? open_at(walk->root_fd, name) : -1;
     if (fd >= 0) {
-        walk->reader(walk->owner, name + strlen("./"), info->st_mode, fd);
+        walk->reader(walk->owner, name + strlen("./"), private_group_public_mode(info), fd);
         close(fd);
     }
     return true;

@@ -32,10 +32,11 @@ bool tree_walk_list_links(const char *root, struct bytes *names);
 /* Makes the tree and its name durable. */
 bool tree_walk_sync(const char *root);
 
-/* Adds the files that only their owner can read to the mask. `root` may be a symbolic link. */
+/* Adds the files that are private to the mask. `root` may be a symbolic link. */
 void tree_walk_mask(const char *root, struct secret_mask *mask);
 
-/* Calls `reader` for each regular file that can be opened. */
+/* Calls `reader` for each regular file that can be opened, with the mode of
+ * private_group_public_mode. */
 typedef void tree_walk_reader(void *owner, const char *name, mode_t mode, int fd);
 void tree_walk_read(const char *root, tree_walk_reader *reader, void *owner);
 

@@ -514,6 +514,8 @@ void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms)
     bool has_failed = trial_rules_answer(&trial->rules) == ANSWER_FAIL;
     if (trial->watch == NULL)
         return;
+    if (trial->rules.part.has_left) /* an approval may come hours later */
+        watch_extend_expiry(trial->watch, release_plan_ttl_s(&trial->plan));
     if (signs_off && has_failed)
         set_flags(trial, trial->rules.joined.release,
                   trial_rules_flags(&trial->rules) | RELEASE_ANSWER_SIGNED_OFF);

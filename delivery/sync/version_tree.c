@@ -6,6 +6,7 @@
 #include "delivery/sync/flush_list.h"
 #include "delivery/sync/joined_file.h"
 #include "delivery/sync/overlay.h"
+#include "delivery/sync/private_group.h"
 #include "common/file.h"
 #include "common/text.h"
 #include "delivery/format/prefix_marker.h"
@@ -38,6 +39,7 @@ struct pass {
     size_t prefix_size;
     sqlite3_stmt *keys, *content;
     uint64_t verified_ns;
+    const char *root; /* of `new_fd` */
     int live_fd, new_fd;
     struct flush_list written;
     /* The current key. `name` is its file, and is valid only if there is no `problem`. */
@@ -49,7 +51,7 @@ struct pass {
 };
 
 struct content {
-    bool exists;
+    bool exists, is_private;
     struct span data; /* borrowed until the next content is read */
     mode_t mode;
     struct split_index index; /* instead of `data`, for a large file */
@@ -115,8 +117,9 @@ static enum err read_content(struct pass *pass, struct content *content)
         content->data = sqlite_file_column(pass->content, 0);
         bool is_executable = sqlite3_column_int(pass->content, 1) != 0;
         content->mode = is_executable ? pass->modes->executable : pass->modes->plain;
-        if (sqlite3_column_int(pass->content, 2) != 0)
-            content->mode &= S_IRWXU;
+        content->is_private = sqlite3_column_int(pass->content, 2) != 0;
+        if (content->is_private)
+            content->mode = private_group_mode(content->mode);
         content->has_index = pass->is_index && split_index_decode(content->data, &content->index);
     }
     return ERR_NONE;
@@ -188,6 +191,7 @@ static bool equals_live_file(const struct pass *pass, const struct content *cont
     if (fd < 0)
         return false;
     bool is_equal = fstat(fd, &info) == 0 && info.st_mode == (S_IFREG | content->mode) &&
+                    (!content->is_private || private_group_owns(&info)) &&
                     has_content(pass, fd, (uint64_t)info.st_size, content);
     close(fd);
     return is_equal;
@@ -255,14 +259,18 @@ static enum err write_content(struct pass *pass, const struct content *content, 
 
 static enum err write_file(struct pass *pass, const struct content *content)
 {
-    int fd =
-        openat(pass->new_fd, pass->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, content->mode);
+    char path[2 * PATH_MAX];
+    mode_t mode = content->is_private ? content->mode & S_IRWXU : content->mode;
+    int fd = openat(pass->new_fd, pass->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (fd < 0)
         return fail_to_create(pass, pass->name);
     enum err err = write_content(pass, content, fd);
     if (close(fd) != 0 && err == ERR_NONE)
         return failure_set_errno(pass->failure, "write", pass->name);
     TRY(err);
+    if (content->is_private &&
+        !private_group_share(path_join(path, sizeof path, pass->root, pass->name)))
+        return failure_set_errno(pass->failure, "give --private-group the file", pass->name);
     flush_list_add(&pass->written, pass->name);
     return ERR_NONE;
 }
@@ -304,6 +312,7 @@ static enum err add_file(struct pass *pass)
 
 static enum err add_files(struct pass *pass, const char *path)
 {
+    pass->root = path;
     if (mkdir(path, pass->modes->directory) == 0)
         pass->new_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (pass->new_fd <= 0)

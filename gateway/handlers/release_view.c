@@ -231,8 +231,7 @@ static bool read_status(struct http_request *request, struct reader *reader)
     const char *prefix = prefix_of(request);
     SCOPED(release) release = {0};
     if (ca == NULL || release_read(&release, ca, prefix) != CA_OK ||
-        release_read_machines(&release, ca, prefix) != CA_OK ||
-        (release.has_plan && release_read_reports(&release, ca, prefix, release.change) != CA_OK))
+        release_read_status(&release, ca, prefix) != CA_OK)
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');
     json_out_string(&json, "prefix", prefix);

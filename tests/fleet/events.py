@@ -145,4 +145,5 @@ class FleetEvents:
     def restore(self) -> None:
         if os.path.exists("backup"):
             self.cluster.restore()
+            self.fleet.undoable = None
             self.fleet.kept_edits.clear()

@@ -12,6 +12,12 @@ class KeptEdit(NamedTuple):
     files: dict[str, str]
 
 
+class Undoable(NamedTuple):
+    change: str  # the id that `publish` has printed
+    earlier_files: dict[str, str]
+    later_files: dict[str, str]
+
+
 class Fleet:
     def __init__(self, traits: set[str]) -> None:
         self.cluster = Cluster(3 if "three-nodes" in traits else 1)
@@ -19,6 +25,7 @@ class Fleet:
         self.machines: dict[str, Machine] = {}
         self.kept_edits: dict[Machine, KeptEdit] = {}  # those that nothing has given `sync` a reason to undo
         self.is_releasing = False  # a release may be open, or its machines may still be reverting
+        self.undoable: Undoable | None = None
         self.has_retired = False  # a restore may bring the name of that machine back
         self.changed = time.monotonic()  # when a step last did something that the fleet needs time for
 

@@ -16,7 +16,7 @@ FLAGS = {"mode": ("mode", "0640"), "allow-empty": ("allow-empty", None), "keep-o
          "check-at-dir": ("check-at-dir", None), "min-interval": ("min-interval", "4s"),
          "command-timeout": ("command-timeout", "8s"), "health-interval": ("health-interval", "2s"),
          "no-audit": ("audit-interval", "0"), "hold": ("for", "1h"), "expire": ("expire", "60s"),
-         "no-hard-links": ("no-hard-links", None), "cron": ("once", None)}
+         "no-hard-links": ("no-hard-links", None), "private-group": ("private-group", "77"), "cron": ("once", None)}
 REJECTED = {"misnamed", "crowded", "revoked"}  # the cluster does not store the reports of such a machine
 
 
@@ -58,9 +58,9 @@ class Machine:
     # ---- the process ----
 
     def settings(self) -> list[tuple[str, str | None]]:
+        prefix = PREFIX + "$ROLE/" if self.has("mistyped") else "/" + PREFIX if self.has("astray") else PREFIX
         settings: list[tuple[str, str | None]] = [
-            ("prefix", "/" + PREFIX if self.has("astray") else PREFIX), ("consumer", self.name),
-            ("credentials", "../ca/%s.cred" % self.certificate),
+            ("prefix", prefix), ("consumer", self.name), ("credentials", "../ca/%s.cred" % self.certificate),
             ("sqlite", "live.db") if self.has("sqlite") else ("audit-ignore", "*.pid")]
         for trait in sorted(self.traits & COMMANDS.keys()):
             is_url = self.has("url") and trait in ("reload", "health")
@@ -97,7 +97,7 @@ class Machine:
         """What an administrator runs while the unit is stopped."""
         target = ["--sqlite", "live.db"] if self.has("sqlite") else [str(self.live)]
         kept = [word for name, value in self.settings() for word in ("--" + name, value)
-                if word and name in ("mode", "render", "no-hard-links")]
+                if word and name in ("mode", "render", "no-hard-links", "private-group")]
         self.spawn([PREFIX, *target, "--once", "--wait", "20s", *kept]).wait()
 
     def is_running(self) -> bool:
@@ -188,7 +188,7 @@ class Machine:
         return (self.home / ".live.sync/good").is_symlink()
 
     def is_ordinary(self) -> bool:
-        return not self.has("astray", *REJECTED)
+        return not self.has("astray", "mistyped", *REJECTED)
 
     def is_well(self) -> bool:
         return self.loaded().app.startswith("v") and not self.service.has("hung")

@@ -8,6 +8,7 @@ ENDINGS = ("wait",) * 7 + ("retry", "retry", "resume", "promote", "abort", "supe
 # The kinds of events, and the share of the seeds that have each.
 KINDS = {"release": 0.7, "edit": 0.6, "lock": 0.3, "hang": 0.45, "stray": 0.3, "restart": 0.4, "once": 0.3,
          "keys": 0.4, "rewrite": 0.25, "obstacle": 0.25, "absence": 0.3, "scale": 0.15, "servers": 0.2}
+NEW_FLAGS = ("no-hard-links", "private-group")  # the earlier release lacks them
 STEP_COUNT = 12
 MACHINES_MAX = 5
 
@@ -30,11 +31,11 @@ class Planner:
 
     def directory_traits(self) -> list[str]:
         traits = self.some(check=0.6, reload=0.9, health=0.85, allow_empty=0.2, keep_old=0.2, min_interval=0.15,
-                           no_audit=0.1, url=0.1, no_hard_links=0.2)
+                           no_audit=0.1, url=0.1, no_hard_links=0.2, private_group=0.2)
         traits += self.one(*[""] * 8, "render", "render", "render-constant").split()
         traits += self.some(check_at_dir=0.2 * ("check" in traits), health_interval=0.3 * ("health" in traits),
                             command_timeout=0.3)
-        return [trait for trait in traits if self.uses_new_flags or trait != "no-hard-links"]
+        return [trait for trait in traits if self.uses_new_flags or trait not in NEW_FLAGS]
 
     def join(self) -> list[str]:
         name = "m%d" % len(self.machines)
@@ -48,7 +49,7 @@ class Planner:
         traits += self.one("", "", "", "", "config", "instance").split()
         # The earlier release has faults that edits, locks and ignored files would show.
         if self.random.random() < 0.4 and self.uses_earlier and "lock" not in self.kinds:
-            traits = [trait for trait in traits if trait != "no-hard-links"] + ["earlier"]
+            traits = [trait for trait in traits if trait not in NEW_FLAGS] + ["earlier"]
             self.earlier.add(name)
         self.machines.append(name)
         return [" ".join(["join", name, *traits])]
@@ -67,7 +68,7 @@ class Planner:
     def keys(self) -> list[str]:
         content = self.one(*CONTENTS)
         return self.write(self.one("put app.conf " + content, "put extra.conf " + content, "import " + content,
-                                   "delete", "rollback", "rollback", "wipe"))
+                                   "delete", "rollback", "undo", "undo", "wipe"))
 
     def edit(self) -> list[str]:
         return [" ".join(["edit", self.machine(False), self.one("app.conf", "app.conf", "app.conf", "extra.conf"),
@@ -80,7 +81,8 @@ class Planner:
         steps += [" ".join(["release", self.one(*CONTENTS, "bad"), self.one(*STAGES), *words])]
         for _ in range(self.random.choice([0, 0, 0, 1, 1, 2])):
             steps += ["wait " + self.one("0.1", "1", "4", "8", "14"), *self.event(False)]
-        return steps + ["wait " + self.one("0.1", "2", "7", "16"), "finish " + self.one(*ENDINGS)]
+        return steps + ["wait " + self.one("0.1", "2", "7",
+                                           "16"), *self.some(review=0.1), "finish " + self.one(*ENDINGS)]
 
     def restart(self) -> list[str]:
         name = self.machine()

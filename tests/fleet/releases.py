@@ -2,16 +2,16 @@
 import json
 import subprocess
 import time
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from fleet import Fleet
+from fleet import Fleet, Undoable
 from machine import Machine
 from programs import PREFIX, note, require, run, start
 from service import Load, contents
-from writes import publish_command, write_source
+from writes import publish_command, without_lock, write_source
 
 TIMES = ("--bake", "10s", "--expire", "120s")
-OPTIONS = {"at-once": ["--at-once", "1"], "tolerate": ["--tolerate", "34%"], "no-promote": ["--no-promote"],
+OPTIONS = {"at-once": ["--at-once", "1"], "tolerate": ["--tolerate", "50%"], "no-promote": ["--no-promote"],
            "include-unhealthy": ["--include-unhealthy"]}
 
 
@@ -59,9 +59,19 @@ class Releases:
                                        *(flag for word in words for flag in OPTIONS.get(word, ())))
         self.job = start(*self.command)
 
+    def status(self) -> dict[str, Any]:
+        done = run("release", "status", PREFIX, "-o", "json", check=False)
+        return dict(json.loads(done.stdout)) if done.stdout else {"state": "none"}
+
     def state(self) -> str:
-        status = run("release", "status", PREFIX, "-o", "json", check=False)
-        return str(json.loads(status.stdout)["state"]) if status.stdout else "none"
+        return str(self.status()["state"])
+
+    def review(self) -> None:
+        """What a person sees before the approval must agree with the machines."""
+        time.sleep(45)
+        states = {row["name"]: row["state"] for row in self.status().get("machines", ())}
+        for machine in self.fleet.all():
+            require(states.get(machine.name) != "passed" or machine.is_connected(), "passed-but-gone", machine)
 
     def is_open(self) -> bool:
         return self.state() in ("calling", "running")
@@ -85,7 +95,8 @@ class Releases:
             time.sleep(180)
             require(not self.is_open(), "release-does-not-expire")
 
-    def finish(self, how: str) -> None:
+    def finish(self, how: str, expected: str = "") -> None:
+        """A story may name the state in which the release must end."""
         if self.job is None:
             return
         self.take_over(how)
@@ -98,7 +109,10 @@ class Releases:
             run("release", "policy", PREFIX, "--none", check=False)
         time.sleep(40)
         self.job, self.fleet.is_releasing = None, False
-        files = self.fleet.cluster.files()
+        files, status = self.fleet.cluster.files(), self.status()
+        require(expected in ("", status["state"]), "release-ends-differently", status)
+        if status["state"] == "promoted" and not self.is_disturbed and files != self.prefix_files:
+            self.fleet.undoable = Undoable(status["id"], without_lock(self.prefix_files), without_lock(files))
         if files != self.prefix_files or self.is_disturbed:
             self.fleet.kept_edits.clear()
         if not is_good(self.content) and contents(self.prefix_files)[0] != self.content:

@@ -80,7 +80,9 @@ def check_files(machine: Machine, files: dict[str, str]) -> None:
         return
     for name in machine.original().keys() & machine.files().keys():
         info = (machine.live / name).stat()
-        mode = 0o600 if name == "key.pem" else 0o640 if machine.has("mode") else 0o644
+        is_shared = name == "key.pem" and machine.has("private-group")
+        mode = 0o640 if is_shared else 0o600 if name == "key.pem" else 0o640 if machine.has("mode") else 0o644
+        require((info.st_gid == 77) == is_shared, "wrong-mode", machine, name, "group %d" % info.st_gid)
         require(stat.S_IMODE(info.st_mode) == mode, "wrong-mode", machine, name, oct(info.st_mode))
     versions = {path.name.partition(".")[0] for path in (machine.home / ".live.sync/versions").iterdir()}
     require(versions == {machine.version()}, "old-version-stays", machine, versions)
@@ -95,6 +97,8 @@ def quiet(fleet: Fleet) -> None:
     files = fleet.cluster.files()
     states = read_settled_views(files)
     note("  " + ", ".join("%s is %s" % pair for pair in sorted(states.items())))
+    for machine in fleet.all():
+        require(states.get(machine.name) != "ok" or not machine.has("mistyped"), "ok-without-files", machine)
     for machine in filter(Machine.is_ordinary, fleet.all()):
         check_files(machine, files)
         if not (machine.has("cron") and machine.is_cut):

@@ -10,7 +10,8 @@ from releases import Releases
 from views import quiet
 from writes import Writes
 
-HARMLESS = ("wait", "rewrite", "stray", "backup", "finish", "release")  # they give a release no reason to fail
+# These steps give a release no reason to fail.
+HARMLESS = ("wait", "rewrite", "stray", "backup", "review", "finish", "release")
 
 
 class World:

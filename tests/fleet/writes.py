@@ -1,13 +1,14 @@
 """The steps that write the prefix directly, and the rule that a successful rollout means loaded."""
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 import time
 from typing import Any
 
 from cluster import LARGE_FILE
-from fleet import Fleet
+from fleet import Fleet, Undoable
 from machine import Machine
 from programs import PREFIX, note, require, run, start
 
@@ -26,6 +27,10 @@ def write_source(content: str, is_large: bool) -> None:
 
 def publish_command(*flags: str) -> list[str]:
     return ["publish", "source", PREFIX, "--delete", "--private", "*.pem", "--stat", *flags]
+
+
+def without_lock(files: dict[str, str]) -> dict[str, str]:
+    return {name: text for name, text in files.items() if name != "job"}
 
 
 class Writes:
@@ -59,6 +64,21 @@ class Writes:
         self.write(["rollback", PREFIX, "--to", "previous", "--yes", "--stat", *self.fleet.write_flags], words,
                    may_fail=True)
 
+    def undo(self, *words: str) -> None:
+        """Undoes the last publish or release, twice, after a job that was killed."""
+        fleet = self.fleet
+        if fleet.undoable is None:
+            return
+        change, earlier, later = fleet.undoable
+        command = ["rollback", PREFIX, "--undo", change, "--yes", "--stat"]
+        is_due = without_lock(fleet.cluster.files()) == later and not fleet.is_releasing
+        self.write(command, words, kills_first=True, may_fail=True)
+        after = without_lock(fleet.cluster.files())
+        code = run(*command, check=False).returncode
+        require(without_lock(fleet.cluster.files()) == after, "undo-is-not-repeatable", after)
+        require(not (is_due and code == 0 and after != earlier), "undo-restores-another-state", after, earlier)
+        require("must" not in words or code == 0, "undo-fails", "exit code %d" % code)
+
     def rewrite(self) -> None:
         """Writes a key again as it is."""
         if "static.conf" in self.fleet.cluster.files():
@@ -91,12 +111,15 @@ class Writes:
         done = run(*command, *(["--wait-for", "edge.*", *waiting] if waits_itself else []),
                    check=not (waits_itself or may_fail))
         after = fleet.cluster.files()
+        if command[0] == "publish" and "--in-parts" not in command and without_lock(after) != without_lock(before):
+            change = (re.findall(r'"last_id": ?(\d+)', done.stdout) or done.stdout.split())[-1]
+            fleet.undoable = Undoable(change, without_lock(before), without_lock(after))
         if after != before:
             fleet.kept_edits = {machine: edit._replace(prefix_files=after) for machine, edit in fleet.kept_edits.items()
                                 if machine.has("render-constant")}
         if "wait" in words and not waits_itself:
             done = run("rollout", PREFIX, "--consumers", "edge.*", *waiting, check=False)
-        if "wait" in words and after | {"job": ""} != before | {"job": ""}:
+        if "wait" in words and without_lock(after) != without_lock(before):
             note("  exit code %d" % done.returncode)
             if done.returncode == 0:
                 self.check_success(json.loads(done.stdout.splitlines()[-1]), after, healthy, reached)
@@ -114,9 +137,14 @@ class Writes:
                       reached: list[Machine]) -> None:
         counted = {row["name"] for row in report["consumers"]}
         named = {row["name"].partition("@")[0] for row in report.get("not_counted", ())}
+        machines = [machine for machine in self.fleet.all() if machine.name in counted]
+        require(any(machine.is_well() or not machine.has("health") or machine.has("no-audit", "render-constant")
+                    or machine.is_edited() or machine.has("earlier") or machine.service.has_passed_lately()
+                    for machine in machines) or not machines, "success-but-all-sick", *machines)
         for machine in self.fleet.all():
             if machine.name not in counted:
-                require(machine not in reached or machine.has("astray") and machine.name in named,
+                require(machine not in reached
+                        or (machine.has("astray") or not machine.files()) and machine.name in named,
                         "success-without-a-machine", machine, report)
                 continue
             with_lock = files | {name: text for name, text in machine.original().items() if name == "job"}

@@ -222,7 +222,9 @@ static inline struct evidence check_round_has_passed(const struct publisher *pub
             "2: a stage passes on answers to an earlier publisher");
     require(evidence.passed >= evidence.members - tolerance(publisher, evidence.members),
             "2: a stage passes without enough answers to its latest plan");
-    require(evidence.left <= 1 && (evidence.left == 0 || evidence.members > 0),
+    require(evidence.left <= max_u64(1, (evidence.members + evidence.left) *
+                                            head()->plan->tolerate_percent / 100) &&
+                (evidence.left == 0 || evidence.members > 0),
             "7: a release continues although its members leave");
     return evidence;
 }

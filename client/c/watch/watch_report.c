@@ -477,6 +477,15 @@ void watch_ack_earlier(struct ca_watch *watch, uint64_t id)
     report->is_new_state = true;
 }
 
+void watch_extend_expiry(struct ca_watch *watch, uint64_t expire_s)
+{
+    struct watch_report *report = watch->report;
+    if (report == NULL || report->expire_s == 0 || report->expire_s >= expire_s)
+        return;
+    report->expire_s = (uint32_t)min_u64(expire_s, CONSUMER_EXPIRE_S_MAX);
+    report->version++;
+}
+
 void ca_watch_fail(struct ca_watch *watch, const char *reason)
 {
     ca_watch_fail_live(watch, reason, 0);

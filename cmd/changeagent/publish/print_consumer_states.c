@@ -105,7 +105,7 @@ static void print_others(const struct consumer_states *states, FILE *file)
             continue;
         fprintf(file, "not counted: %s follows ", info->name);
         print_name(file, SPAN_TEXT(info->prefix));
-        fputs(", not ", file);
+        fputs((info->flags & CA_REPORT_EMPTY) != 0 ? ", and has no file of " : ", not ", file);
         print_name(file, SPAN_TEXT(states->prefix));
         fputc('\n', file);
     }

@@ -61,14 +61,27 @@ static bool read_tolerance(const char *text, uint64_t *percent)
                             parse_u64(SPAN(text, strlen(text) - 1), percent) && *percent < 100);
 }
 
+/* Copies the list without the whitespace around its items. Returns false if it is not valid. */
+static bool read_stages(const char *list, char to[RELEASE_STAGES_SIZE])
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    size_t size = 0;
+    for (const char *at = list; *at != '\0' && size + 1 < RELEASE_STAGES_SIZE; at++) {
+        char next = at[strspn(at, " \t\r\n")];
+        if (next == *at || (size > 0 && to[size - 1] != ',' && next != ',' && next != '\0'))
+            to[size++] = *at;
+    }
+    to[size] = '\0';
+    return strlen(list) < RELEASE_STAGES_SIZE && release_plan_parse_stages(to, stages) > 0;
+}
+
 /* Returns NULL, or what a flag takes; `*value` is then what it was given. */
 static const char *read_values(const struct stages_args *flags, struct release_plan *plan,
                                const char **value)
 {
-    struct release_stage stages[RELEASE_STAGES_MAX];
     _Static_assert(RELEASE_STAGES_MAX == 32, "the message states the limit");
     plan->expire_s = EXPIRE_DEFAULT_S;
-    if ((*value = flags->list) != NULL && release_plan_parse_stages(*value, stages) == 0)
+    if ((*value = flags->list) != NULL && !read_stages(*value, plan->stages))
         return "--stages takes up to 32 patterns, numbers, percentages or approve, with commas "
                "between them, such as 'edge.canary-*,approve,10%,100%'";
     if (!read_bake(*value = flags->bake, &plan->bake_s))
@@ -209,7 +222,10 @@ static int write_policy(const struct prefix_command *command, const struct stage
     SCOPED(bytes) data = {0};
     struct ca_change change = {.key = policy_key(target->prefix, key), .removes = flags->is_off};
     if (!flags->is_off) {
-        encode_policy(*flags, &(struct json_out){.to = &data});
+        struct stages_args stored = *flags;
+        char list[RELEASE_STAGES_SIZE];
+        stored.list = read_stages(flags->list, list) ? list : flags->list;
+        encode_policy(stored, &(struct json_out){.to = &data});
         change.ctype = "application/json";
         change.data = (struct ca_bytes){data.data, data.size};
     }
@@ -416,7 +432,6 @@ int release_flags_resolve(const struct prefix_command *command, struct release_p
                                   .no_promote = flags.no_promote,
                                   .include_unhealthy = flags.includes_unhealthy,
                                   .is_large = given->plan.is_large};
-    span_to_string(plan->stages, sizeof plan->stages, SPAN_TEXT(flags.list));
     read_duration(given->rollout.wait, &plan->wait_s);
     read_values(&flags, plan, &ignored);
     return EXIT_OK;

@@ -227,9 +227,7 @@ static int read_status(struct status *status)
             status->command, release->has_plan ? RELEASE_OUTCOME_OTHER : RELEASE_OUTCOME_MISSING,
             &release->plan, NULL);
     if (code == CA_OK && status->is_current)
-        code = release_read_machines(release, target->ca, target->prefix);
-    if (code == CA_OK && status->is_current)
-        code = release_read_reports(release, target->ca, target->prefix, release->change);
+        code = release_read_status(release, target->ca, target->prefix);
     status->age_s = sub_or_zero(ca_log_time(target->ca), status->record.written_ns) / 1000000000;
     return code == CA_OK ? EXIT_OK : args_fail(ca_last_error(target->ca));
 }

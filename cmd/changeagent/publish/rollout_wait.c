@@ -78,13 +78,15 @@ static void warn_of_older_cluster(struct ca *ca)
 
 static void advise_rollback(const struct rollout_wait *wait, struct ca *ca)
 {
-    SCOPED(put_history) history = {.ca = ca, .prefix = wait->prefix, .before = wait->change + 1};
+    SCOPED(put_history)
+    history = {.ca = ca, .prefix = wait->prefix, .before = wait->change + 1, .skips_locks = true};
     struct put_summary put;
     if (wait->prefix != NULL && put_history_next(&history, &put) == CA_OK && put.count > 0 &&
         put.first_id > 1)
         print_stderr("if the change is wrong, publish a correction, or run: changeagent rollback "
-                     "%s --to %" PRIu64,
-                     wait->prefix, put.first_id - 1);
+                     "%s %s %" PRIu64,
+                     wait->prefix, put.is_rollback ? "--to" : "--undo",
+                     put.is_rollback ? put.first_id - 1 : put.last_id);
     else
         print_stderr("if the change is wrong, publish a correction, or use changeagent rollback");
 }
@@ -94,7 +96,9 @@ static void print_next_step(const struct rollout_wait *wait, const struct consum
 {
     const char *pattern = wait->pattern != NULL ? wait->pattern : "*";
     enum rollout_result result = rollout_result(&states->rollout);
-    if (result == ROLLOUT_HAS_FAILURES)
+    if (result == ROLLOUT_HAS_FAILURES && states->rollout.counts[ROLLOUT_FAILED] == 0)
+        print_stderr("no machine is healthy with this change; see: changeagent machines");
+    else if (result == ROLLOUT_HAS_FAILURES)
         advise_rollback(wait, ca);
     else if (states->rollout.unmatched.size > 0)
         print_stderr("none of the consumers that this rollout counts matches '%.*s'; see: "
@@ -186,6 +190,7 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
                   .prefix = wait->prefix,
                   .includes = is_included,
                   .owner = wait,
+                  .needs_one_healthy = true,
                   .rollout = {.expected = wait->expected, .seen_within_s = wait->seen_within_s}};
         uint64_t asked_ms = clock_now_ms();
         enum ca_code code = consumer_states_open(&states, ca, wait->pattern);

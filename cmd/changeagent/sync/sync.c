@@ -4,6 +4,7 @@
 #include "client/program/stop_signal.h"
 #include "delivery/sync/crash_restart.h"
 #include "delivery/sync/hook_url.h"
+#include "delivery/sync/private_group.h"
 #include "delivery/sync/sync_loop.h"
 #include "delivery/sync/trial.h"
 #include "cmd/changeagent/sync/consumer_name.h"
@@ -16,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum {
     MODE_DEFAULT = 0644,
@@ -145,6 +147,15 @@ static int read_settings(const struct args *args, struct settings *settings)
     return read_health_settings(args, settings);
 }
 
+/* SQLite creates its journal with the mode of the database, but only root can give it the group. */
+static bool can_share_journal(const struct state_dir *state)
+{
+    struct stat info;
+    if (stat(state->parent, &info) != 0 || (info.st_mode & S_ISGID) == 0)
+        info.st_gid = getegid();
+    return geteuid() == 0 || private_group_owns(&info);
+}
+
 /* A directory of the user is rejected before anything is created next to it. */
 static enum err open_target(const struct args *args, struct state_dir *state,
                             struct directory *directory, struct failure *failure)
@@ -156,6 +167,10 @@ static enum err open_target(const struct args *args, struct state_dir *state,
     state->mode = flags->sqlite != NULL ? S_IRWXU : directory->modes.directory;
     if (flags->sqlite != NULL) {
         TRY(local_copy_check_path(state->target, failure));
+        if (!can_share_journal(state))
+            return failure_set(failure, ERR_CONFIG,
+                               "with --sqlite, --private-group needs root, or a directory that "
+                               "belongs to that group and has the set-group-ID bit");
         return state_dir_open(state, failure);
     }
     TRY(version_set_read_live(state, &directory->live, failure));
@@ -193,7 +208,7 @@ static enum ca_code open_again(const void *args, const struct ca_options *option
     return args_open(args, options, ca);
 }
 
-static int run(const struct args *args, const struct settings *settings, struct ca *ca)
+static int run(const struct args *args, const struct settings *settings, struct ca *ca, int exit)
 {
     const struct sync_args *flags = &args->sync;
     SCOPED(state_dir) state = {0};
@@ -239,12 +254,35 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .audit_interval_ms = settings->audit_interval_ms,
         .audit_ignore = {flags->audit_ignore.at, flags->audit_ignore.count},
         .once = flags->once,
+        .is_unit = flags->instance != NULL,
+        .exit = exit,
         .timeout_ms = args->timeout_ms,
         .report_error = args_fail};
     return sync_loop_run(&options);
 }
 
-int verb_sync(const struct args *args)
+/* The trial of an earlier process must end, even if this one cannot reach the cluster. The
+ * commands need a handle, but it sends no request. */
+static int revert_and_fail(const struct args *args, const struct settings *settings)
+{
+    const char *path =
+        args->credentials != NULL ? args->credentials : getenv("CHANGEAGENT_CREDENTIALS");
+    bool may_appear = args->sync.instance != NULL && path != NULL && access(path, F_OK) != 0;
+    int exit = may_appear ? EXIT_SYSTEM : EXIT_USAGE; /* systemd restarts it after the first */
+    struct state_dir state = {0};
+    struct failure unused;
+    struct ca *ca;
+    if (args->sync.check_config || args->word_count < 2 ||
+        state_dir_locate(&state, args->words[1], &unused) != ERR_NONE ||
+        !version_set_has_good(&state) ||
+        ca_open(args->endpoints.at, args->endpoints.count, NULL, &ca) != CA_OK)
+        return exit;
+    exit = run(args, settings, ca, exit);
+    ca_close(ca);
+    return exit;
+}
+
+static int check_and_run(const struct args *args)
 {
     const struct sync_args *flags = &args->sync;
     struct settings settings = {.command_timeout_s = TIMEOUT_DEFAULT_S,
@@ -256,15 +294,32 @@ int verb_sync(const struct args *args)
         exit = check_urls(args);
     if (exit != EXIT_OK)
         return exit;
+    if (flags->private_group != NULL && !private_group_set(flags->private_group))
+        return args_usage(args, "--private-group: this machine has no group '%s'",
+                          flags->private_group);
     /* sh does not set $HOSTNAME, and machines that share a name count as one in a rollout. */
     if (flags->consumer != NULL && flags->consumer[strlen(flags->consumer) - 1] == '.')
         print_stderr("sync: warning: the consumer name '%s' ends in a dot; if the host name is "
                      "missing, use $(hostname)",
                      flags->consumer);
     if (args_open(args, &(struct ca_options){.log = args_log_waits}, &ca) != CA_OK)
-        return EXIT_USAGE;
+        return revert_and_fail(args, &settings);
     log_commands(args);
-    exit = flags->check_config ? EXIT_OK : run(args, &settings, ca);
+    exit = flags->check_config ? EXIT_OK : run(args, &settings, ca, 0);
     ca_close(ca);
     return exit;
+}
+
+/* A unit may start before the machine has its name, or before DNS knows those of the servers. */
+int verb_sync(const struct args *args)
+{
+    struct args own = *args;
+    char host[HOST_NAME_MAX + 1] = "", name[PATH_MAX];
+    const char *given = args->sync.consumer, *mark = given != NULL ? strstr(given, "%H") : NULL;
+    if (mark != NULL && gethostname(host, sizeof host) == 0) {
+        snprintf(name, sizeof name, "%.*s%s%s", (int)(mark - given), given, host, mark + 2);
+        own.sync.consumer = name;
+    }
+    own.awaits_hosts |= args->sync.instance != NULL && !args->sync.check_config;
+    return check_and_run(&own);
 }

@@ -41,7 +41,7 @@ def start_unit(sandbox, code, *flags):
     systemd, loaded = ctypes.CDLL(found[0]), ctypes.POINTER(ctypes.c_char_p)()
     systemd.replace_env_argv.restype = type(loaded)
     unit = read_text(ROOT, "debian/changeagent-sync@.service").replace("/etc/changeagent/sync", sandbox.dir)
-    unit = dict(re.findall(r"^(\w+)=(.*)", unit.replace("%i", "edge").replace("%H", "web1"), re.M))
+    unit = dict(re.findall(r"^(\w+)=(.*)", unit.replace("%i", "edge").replace("%%H", "web1"), re.M))
     systemd.load_env_file(None, unit["EnvironmentFile"].removeprefix("-").encode(), ctypes.byref(loaded))
     variables = [unit["Environment"].encode(), *until_null(loaded)]
     environment = dict(line.split(b"=", 1) for line in variables if re.match(rb"[A-Za-z_]\w*=", line))

@@ -122,7 +122,7 @@ def test_the_packaged_unit_with_a_shared_certificate_and_with_one_for_the_host(s
         output_of(tool.BIN + "/changeagent", "authority", "sign", node.authority.dir, role, certificate, *rights)
         done = execute("sh", "-c", tool.BIN + command, code=0, cwd=sandbox.dir, env=dict(
             os.environ, CHANGEAGENT_ENDPOINTS=node.api, CHANGEAGENT_CREDENTIALS=node.authority.file(certificate),
-            SYNC_CONSUMER=name.replace("%H", host), SYNC_ARGUMENTS="app/ %s --once" % host))
+            SYNC_CONSUMER=name.replace("%%H", host), SYNC_ARGUMENTS="app/ %s --once" % host))
         check(("expires" in done.stderr) == (certificate == "edge"), "%s: %s" % (certificate, done.stderr))
     found = {row["name"]: row["position"] for row in node.operator.ask("consumer_page")["consumers"]}
     check(found == dict.fromkeys(["edge.web1", "web2.edge", "web3.edge", "edge.web4"], 1), "%r" % found)
