@@ -75,9 +75,12 @@ void seen_forget_stale(struct ca *ca);
  * number of a put that has just begun, before the next ca_poll. */
 void put_order_waive(struct ca *ca, uint64_t number);
 
-/* Asks the nodes to keep the private marks (protocol/log/private_mark.h) of the keys that later
- * puts write. Unless `is_ordered`, puts that are in flight together can pass each other. */
-void puts_keep_marks(struct ca *ca, bool is_ordered);
+/* Lets later puts that are in flight together pass each other. A node then need not look up the
+ * private marks (protocol/log/private_mark.h) of their keys in advance. */
+void puts_waive_order(struct ca *ca);
+
+/* Like ca_put_body, but a change without the private mark removes that of its key. */
+enum ca_code put_body_with_marks(struct ca *ca, struct ca_bytes body);
 
 /* Ends a put at this time of clock_now_ms, which is before its timeout. If a quota would delay it
  * until then, it fails immediately with E_QUOTA, and *retry_after_ms, which must stay valid until

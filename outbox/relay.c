@@ -183,7 +183,7 @@ static int open_client(struct relay *relay)
     client_config_close(&relay->options.client);
     if (code == CA_OK) {
         timeout_restart_on_progress(relay->ca);
-        puts_keep_marks(relay->ca, false);
+        puts_waive_order(relay->ca);
         return EXIT_DONE;
     }
     fprintf(stderr, "changeagent-outbox: cannot create a client for the cluster; check "

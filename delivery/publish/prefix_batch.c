@@ -164,7 +164,7 @@ void prefix_batch_close(struct prefix_batch *batch)
 
 void prefix_batch_send_body(struct ca *ca, const struct bytes *body, struct ca_result *result)
 {
-    if (ca_put_body(ca, NULL, (struct ca_bytes){body->data, body->size}, NULL, NULL) != CA_OK) {
+    if (put_body_with_marks(ca, (struct ca_bytes){body->data, body->size}) != CA_OK) {
         *result = (struct ca_result){.error = *ca_last_error(ca)};
         return;
     }

@@ -1,5 +1,6 @@
 #include "delivery/release/release.h"
 
+#include "client/private.h"
 #include "common/text.h"
 #include "delivery/format/prefix_marker.h"
 #include "delivery/rollout/presence_survey.h"
@@ -322,7 +323,7 @@ static enum ca_code put_changes(struct ca *ca, const char *prefix, uint64_t plan
 {
     SCOPED(bytes) body = {0};
     encode_put(prefix, plan_change, changes, count, &body);
-    if (ca_put_body(ca, NULL, (struct ca_bytes){body.data, body.size}, NULL, NULL) != CA_OK)
+    if (put_body_with_marks(ca, (struct ca_bytes){body.data, body.size}) != CA_OK)
         *result = (struct ca_result){.error = *ca_last_error(ca)};
     else
         while (ca_next(ca, result) != CA_OK)

@@ -85,7 +85,7 @@ static const struct ca_error *send_put(struct put_thread *thread, struct ca *ca,
     if (error != NULL)
         return error;
     uint64_t number = 0;
-    puts_keep_marks(ca, false);
+    puts_waive_order(ca);
     enum ca_code code = start(ca, put, &number);
     if (code != CA_OK)
         return code == CA_AGAIN ? &busy : ca_last_error(ca);

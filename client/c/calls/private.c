@@ -14,10 +14,9 @@ void put_order_waive(struct ca *ca, uint64_t number)
     requests_enqueue(ca, put);
 }
 
-void puts_keep_marks(struct ca *ca, bool is_ordered)
+void puts_waive_order(struct ca *ca)
 {
-    ca->keeps_marks = true;
-    ca->is_unordered = !is_ordered;
+    ca->is_unordered = true;
 }
 
 void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms)

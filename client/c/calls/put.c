@@ -1,6 +1,7 @@
 /* put.c - writes: sends changes as a put, and returns its result. */
 #include "client/c/handle/client.h"
 
+#include "client/private.h"
 #include "common/text.h"
 #include "protocol/tables/registry.h"
 #include "common/clock.h"
@@ -23,9 +24,20 @@ enum ca_code put_open(struct ca *ca, const struct ca_write *write, struct client
         txid_draw(ca->txids, request->result.write.txid, TXID_SIZE);
     put->txid = SPAN(request->result.write.txid, TXID_SIZE);
     put->born = request->result.write.born;
-    put->keep_private = ca->keeps_marks;
     put->unordered = ca->is_unordered;
     return CA_OK;
+}
+
+/* Looking up the marks takes time, which a put without keys need not spend. */
+static bool writes_a_key(struct span body)
+{
+    struct change_walk walk;
+    struct change change;
+    change_walk_begin(&walk, body);
+    while (change_walk_next(&walk, &change))
+        if (change.has_key)
+            return true;
+    return false;
 }
 
 enum ca_code put_set_body(struct ca *ca, struct client_request *request)
@@ -42,6 +54,8 @@ enum ca_code put_set_body(struct ca *ca, struct client_request *request)
         code = put_check(ca, put->body, form);
     if (code != CA_OK)
         requests_close(ca, request);
+    else
+        put->keep_private = !without_changes && !put->import && writes_a_key(put->body);
     return code;
 }
 
@@ -339,8 +353,8 @@ enum ca_code ca_put_begin(struct ca *ca, const struct ca_write *write,
     return ca_put_begin_with(ca, write, NULL, changes, count, token, number);
 }
 
-enum ca_code ca_put_body(struct ca *ca, const struct ca_write *write, struct ca_bytes body,
-                         void *token, uint64_t *number)
+static enum ca_code begin_body(struct ca *ca, const struct ca_write *write, struct ca_bytes body,
+                               bool states_marks, void *token, uint64_t *number)
 {
     struct client_request *request;
     if (ca->outstanding >= ca->options.outstanding)
@@ -352,7 +366,20 @@ enum ca_code ca_put_body(struct ca *ca, const struct ca_write *write, struct ca_
         return code;
     bytes_append(&request->buffer, body.data, body.size);
     code = put_set_body(ca, request);
+    if (code == CA_OK && states_marks)
+        request->message.put.keep_private = false;
     return code == CA_OK ? start_put(ca, request, token, number) : code;
+}
+
+enum ca_code ca_put_body(struct ca *ca, const struct ca_write *write, struct ca_bytes body,
+                         void *token, uint64_t *number)
+{
+    return begin_body(ca, write, body, false, token, number);
+}
+
+enum ca_code put_body_with_marks(struct ca *ca, struct ca_bytes body)
+{
+    return begin_body(ca, NULL, body, true, NULL, NULL);
 }
 
 enum ca_code ca_next(struct ca *ca, struct ca_result *result)

@@ -128,9 +128,9 @@ struct ca {
     bool denied;                         /* by every node */
     char denial[CLIENT_TEXT_MAX + 1];    /* why, in the words of the last one; may be empty */
     struct ca_options options;
-    bool is_timeout_fixed;          /* the program has set it, so progress does not extend it */
-    bool keeps_marks, is_unordered; /* see puts_keep_marks */
-    struct client_request **table;  /* of those in progress, by number */
+    bool is_timeout_fixed;         /* the program has set it, so progress does not extend it */
+    bool is_unordered;             /* see puts_waive_order */
+    struct client_request **table; /* of those in progress, by number */
     uint64_t table_size, last_number;
     uint64_t first_place;   /* where a walk through the table begins */
     uint32_t request_count; /* in the table */

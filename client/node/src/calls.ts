@@ -251,6 +251,7 @@ export function putRequest(engine: Engine, changes: readonly NewChange[], option
   const fields: Fields = { txid: write?.txid ?? newTxid(), born: write?.born ?? 0n,
     body: encodeBody(changes, conditions, deadline !== undefined) };
   if (ack !== "quorum") fields.ack = ack;
+  if (changes.some((change) => change.key != null)) fields.keep_private = true;
   const put = new Request("put", fields), extraMs = ack === "all" ? ALL_MS : 0;
   put.write = write;
   if (conditions.some((condition) => "cursor" in condition)) put.feature = "a condition with a cursor";

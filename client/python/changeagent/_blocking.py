@@ -114,7 +114,7 @@ class Client:
             return
         puts: Deque[Started] = deque()
         try:
-            while group := [Started(plain_put(encode_body((one,))), loop) for one in islice(source, together)]:
+            while group := [Started(plain_put((one,), encode_body((one,))), loop) for one in islice(source, together)]:
                 while puts and (puts[0].ready or len(puts) + len(group) > under_way):
                     yield result_of(puts[0].request, finish(puts.popleft()))
                 puts += group

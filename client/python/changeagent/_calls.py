@@ -109,7 +109,7 @@ class Calls:
             raise UsageError("ack: %r is not one of %s" % (ack, ", ".join(ACKS)))
         if write is not None and (not isinstance(write, Write) or len(write.txid) != 16 or not write.born):
             raise UsageError("write: a Write from new_write() is expected, not %r" % (write,))
-        put = self.plain_put(encode_body(changes, conditions, deadline is not None))
+        put = self.plain_put(changes, encode_body(changes, conditions, deadline is not None))
         if write is None and ack == "quorum" and deadline is None:
             return put
         put.is_plain = False
@@ -125,7 +125,7 @@ class Calls:
             put.deadline_ms, put.reply_ms = check_seconds("deadline", deadline, most / 1000), REPLY_MS + extra_ms
         return put
 
-    def plain_put(self, body: bytes) -> Request:
+    def plain_put(self, changes: Sequence[Change], body: bytes) -> Request:
         try:
             txid = self._txids.pop()
         except IndexError:
@@ -133,6 +133,10 @@ class Calls:
         born = self.engine.born
         put = Request("put", {"verb": "put", "txid": txid, "born": born, "body": body})
         put.is_plain = born != 0
+        for change in changes:
+            if change.key is not None:
+                put.fields["keep_private"] = True
+                break
         return put
 
     def new_write(self, now_ms: int) -> Call[Write]:

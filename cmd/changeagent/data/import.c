@@ -210,7 +210,7 @@ static int send_batch(struct import *import, uint64_t last)
         if (code != EXIT_OK)
             return code;
     }
-    puts_keep_marks(import->ca, false);
+    puts_waive_order(import->ca);
     if (ca_put_named(import->ca, &state->write, import->changes, import->count, &result) != CA_OK) {
         /* A new name that was sent once has no other attempt that could still succeed. */
         if (is_new && result.attempts == 1 &&

@@ -2,7 +2,6 @@
 
 #include "cmd/changeagent/data/line_reader.h"
 #include "cmd/changeagent/print.h"
-#include "client/private.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/write_name.h"
 #include "protocol/log/change.h"
@@ -123,8 +122,6 @@ int put_lines(struct ca *ca, const struct args *args, struct ca_change *change,
                             .output = args->output == OUTPUT_JSON ? OUTPUT_NDJSON : args->output};
     SCOPED(line_reader)
     reader = {.fd = fd, .size_max = change_limits_default.change_bytes_max};
-    if (change->key != NULL)
-        puts_keep_marks(ca, true);
     put_all(&put, &reader, change);
     while (ca_outstanding(ca) > 0)
         serve(&put, 1000);

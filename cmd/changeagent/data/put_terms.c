@@ -239,7 +239,7 @@ int put_terms_write(struct put_terms *terms, struct ca *ca, const struct ca_writ
     const struct ca_error *error = &result->error;
     struct cursor_list cursors;
     uint32_t attempts = 0;
-    puts_keep_marks(ca, false);
+    puts_waive_order(ca);
     while (ca_put_cursors(ca, name, &terms->options, &terms->key_options,
                           list_cursors(terms, &cursors), changes, count, result) != CA_OK) {
         struct ca_expect_prefix *unmet = unmet_prefix(terms, error);

@@ -152,7 +152,7 @@ static enum ca_code begin_write(struct lock *lock, bool removes)
     const struct ca_put_options options = {.expect = &expect, .expect_count = 1};
     const struct ca_key_options key_options = {.ttl_s = removes ? 0 : lock->ttl_s};
     struct ca_change change = lock->template;
-    puts_keep_marks(lock->ca, false);
+    puts_waive_order(lock->ca);
     change.removes = removes;
     change.data = (struct ca_bytes){lock->holder, removes ? 0 : strlen(lock->holder)};
     const struct ca_write *name = lock->lease.is_unknown ? &lock->result.write : NULL;

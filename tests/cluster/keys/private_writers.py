@@ -2,25 +2,32 @@
 import base64
 import http.server
 import json
+import os
 import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from kit.backups import backup, restore_in_place
-from kit.commands import cli
+from kit.commands import cli, execute
 from kit.consul import Consul
 from kit.credentials import Node
 from kit.files import write_files
 from kit.gateway import Gateway, call, new_token, token_flags
 from kit.harness import PATIENCE_S, wait_for
 from kit.keys import trim
+from kit.node_library import NODE_LIBRARY, need_library
 from kit.nodes import cluster_and_leader, kill_process, wait_level
 from kit.outbox import Postgres, Relay
+from kit.python_library import LIBRARY
 from kit.releases import LEVEL7, older_programs
 from kit.shell import Shell, same
 
 MARK = "changeagent-private"
+NODE_PUT = """const client = new (await import(process.argv[1])).Client(process.argv[2]);
+await client.put("new", { key: process.argv[3] });
+await client.close();"""
 
 
 def is_marked(row):
@@ -79,6 +86,21 @@ def test_commands_keep_the_private_mark(sandbox):
     shell.write(*({"key": "one-put", "data": "", "headers": headers}
                   for headers in ({}, {MARK: "true"}, {}, {MARK: "false"}, {})))
     same(marks(shell, "one-put"), [False, True, True, False, False])
+
+
+def test_libraries_keep_the_private_mark(sandbox):
+    need_library()
+    shell = new_shell(sandbox)
+    api = shell.node.places()["api"]
+
+    def python(call):
+        program = "import changeagent, sys\nwith changeagent.Client(sys.argv[1]) as client:\n    " + call
+        return lambda key: execute(sys.executable, "-c", program, api, key, code=0,
+                                   env=dict(os.environ, PYTHONPATH=LIBRARY))
+    check_writers(shell, {
+        "python": python("client.put('new', key=sys.argv[2])"),
+        "python-each": python("list(client.put_each([changeagent.Change('new', key=sys.argv[2])]))"),
+        "node": lambda key: execute("node", "--input-type=module", "-e", NODE_PUT, NODE_LIBRARY, api, key, code=0)})
 
 
 def test_gateway_routes_keep_the_private_mark(sandbox):
