@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 enum { FORMAT = 0x32666d63, LOGGED_MAX = 1000, MANIFEST_PATH_MAX = PATH_MAX + 8 };
@@ -308,4 +309,25 @@ bool version_manifest_describes(const char *version, const char *tree)
         if (!reader.has_record || !is_recorded(&reader, &walk, version))
             return false;
     return reader.is_complete;
+}
+
+void version_manifest_list_private(const char *directory, struct string_table *paths)
+{
+    char version[PATH_MAX], path[2 * PATH_MAX];
+    SCOPED(reader) reader = {0};
+    if (realpath(directory, version) == NULL)
+        return;
+    for (char *at = version; reader.file == NULL && (at = strstr(at, ".sync/versions/")) != NULL;) {
+        at = strchrnul(at + strlen(".sync/versions/"), '/');
+        char end = *at;
+        *at = '\0';
+        reader_open(&reader, version);
+        if (reader.file == NULL)
+            *at = end;
+    }
+    uint64_t readers = reader.record.mode & (S_IRGRP | S_IROTH); /* the root comes first */
+    for (; reader.has_record; read_record(&reader))
+        if (S_ISREG(reader.record.mode) && (readers & ~reader.record.mode) != 0)
+            (void)string_table_add(
+                paths, SPAN_TEXT(path_join(path, sizeof path, version, shown_name(reader.name))));
 }

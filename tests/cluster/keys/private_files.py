@@ -248,6 +248,31 @@ def test_sync_masks_private_text_in_the_output_of_commands(sandbox: Any) -> None
     check("hunter" not in shell.err, shell.err)
 
 
+def test_a_synced_directory_is_published_with_its_private_marks(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    publish(shell, write_files(sandbox.dir + "/source", {"tls/key": "hunter1", "tls/a": ""}), "t/", "--private", "key")
+    shell.run("sync", "t/", sandbox.dir + "/live", "--once")
+    publish(shell, sandbox.dir + "/live", "all/")
+    publish(shell, sandbox.dir + "/live/tls", "part/")
+    publish(shell, sandbox.dir + "/live", "public/", "--public", "key")
+    same(private_keys(shell), ["all/tls/key", "part/key", "t/tls/key"])
+
+
+def test_the_private_group_reads_what_stays_masked(sandbox: Any) -> None:
+    shell, top, group = Shell(sandbox), Path(sandbox.dir), ["--once", "--private-group", os.getegid()]
+    os.umask(0o022)
+    publish(shell, write_files(top / "source", {"env": "PW=hunter1\n", "conf": "all\n"}), "t/", "--private", "env")
+    for name, flags in ("plain", []), ("rendered", ["--render", 'cp "$CHANGEAGENT_SOURCE"/* "$CHANGEAGENT_DIR"']):
+        shell.run("sync", "t/", top / name, *group, *flags, "--check", 'cat "$CHANGEAGENT_DIR"/env')
+        check("*****" in shell.err and "hunter" not in shell.err, shell.err)
+        same([(top / name / file).stat().st_mode & 0o777 for file in ("env", "conf")], [0o640, 0o644])
+        shell.run("sync", "t/", top / name, "--once", *flags)
+        same((top / name / "env").stat().st_mode & 0o777, 0o600)
+    for flags, mode in (group, 0o640), (["--once"], 0o600):
+        shell.run("sync", "t/", "--sqlite", top / "live.sqlite", *flags)
+        same((top / "live.sqlite").stat().st_mode & 0o777, mode)
+
+
 def test_a_validator_does_not_quote_private_values(sandbox: Any) -> None:
     shell = Shell(sandbox)
 
@@ -312,7 +337,7 @@ def test_no_file_that_others_can_read_has_a_private_value(sandbox: Any) -> None:
     shell.run("import", top / "dump")
     shell.run("sync", "t/", top / "live", "--once")
     shell.run("sync", "t/", "--sqlite", top / "live.sqlite", "--once")
-    recipe = Path(ROOT, "docs/sync.md").read_text().split(". /etc/app/host.env\n")[1].split("'")[0]
+    recipe = Path(ROOT, "docs/sync.md").read_text().split('in /etc/app/host.env}"\n')[1].split("'")[0]
     shell.run("sync", "t/", top / "rendered", "--once", "--render", recipe)
     Maker(sandbox, [shell.node], "maker", str(top / "store")).must()
     shell.run("checkpoint", "get", "--file", top / "checkpoint")
