@@ -290,6 +290,20 @@ static struct span find_token(const struct http_request *request, struct bytes *
     return usual != NULL ? read_token(usual, decoded) : (struct span){0};
 }
 
+/* These show no value, and no URL from which values can be fetched. */
+static bool is_for_monitors(const struct route *route)
+{
+    static const enum route_name names[] = {
+        ROUTE_metrics, ROUTE_overview,   ROUTE_machines,    ROUTE_consumers,
+        ROUTE_rollout, ROUTE_rollouts,   ROUTE_release,     ROUTE_releases,
+        ROUTE_token,   ROUTE_cluster,    ROUTE_members,     ROUTE_member,
+        ROUTE_raft,    ROUTE_raft_state, ROUTE_raft_leader, ROUTE_node_id};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (route->name == names[i])
+            return true;
+    return false;
+}
+
 static bool check_token(struct http_request *request)
 {
     const char *given = http_request_header(request, "Authorization");
@@ -308,6 +322,10 @@ static bool check_token(struct http_request *request)
                          given == NULL && token.size == 0
                              ? "a token is needed, in the header Authorization: Bearer TOKEN"
                              : "the token is not known; has it been removed or replaced?");
+    else if (request->rights->is_monitor && !is_for_monitors(request->route))
+        http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
+                         "the token %s was created with --monitor, so it may not use %s",
+                         request->rights->name, request->route->path);
     else if (request->route->right == RIGHT_ALL && !request->rights->read.all)
         http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
                          "%s needs a token that may read everything (READ is *)",

@@ -21,12 +21,14 @@ enum http_next token_info_start(struct http_request *request)
     json_out_flag(&json, "required", request->rights != NULL);
     if (request->rights != NULL)
         json_out_string(&json, "name", rights->name);
-    write_list(&json, "read", rights->read.all, &rights->read.list);
+    write_list(&json, "read", rights->read.all && !rights->is_monitor, &rights->read.list);
     write_list(&json, "write", rights->write.all, &rights->write.list);
     write_list(&json, "readKeys", false, &rights->read_keys.list);
     write_list(&json, "writeKeys", false, &rights->write_keys.list);
     if (rights->report_as.count > 0)
         write_list(&json, "reportAs", false, &rights->report_as);
+    if (rights->is_monitor)
+        json_out_flag(&json, "monitor", true);
     json_out_end_line(&json, '}');
     return HTTP_REPLY;
 }

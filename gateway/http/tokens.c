@@ -10,6 +10,7 @@
 #define READ_KEYS  "read_keys="
 #define WRITE_KEYS "write_keys="
 #define REPORT_AS  "report_as="
+#define MONITOR    "monitor"
 
 enum { REPORT_AS_MAX = 128 };
 
@@ -138,8 +139,10 @@ static bool take_option(struct rights *rights, struct span word, const char **re
         return take_prefix(&rights->write_keys, &rights->keys, WRITE_KEYS, word, reason);
     if (span_starts_with(word, SPAN_TEXT(REPORT_AS)))
         return take_consumer(rights, word, reason);
-    *reason = "only key prefixes, report_as and limits can follow NAME READ WRITE HASH; a limit is "
-              "NAME=N, where N is above 0 and NAME is one of:"
+    if (span_is(word, MONITOR))
+        return rights->is_monitor = true;
+    *reason = "only key prefixes, report_as, monitor and limits can follow NAME READ WRITE HASH; a "
+              "limit is NAME=N, where N is above 0 and NAME is one of:"
 #define HTTP_LIMIT(NAME, name, preset, what) " " #name
 #include "gateway/http/http_limits.def"
         ;
@@ -181,6 +184,10 @@ static const char *read_rights(struct rights *rights, struct span line)
     if (!read_terms(&rights->read, words[1], &reason) ||
         !read_terms(&rights->write, words[2], &reason))
         return reason;
+    if (rights->is_monitor &&
+        (!span_is(words[1], "-") || !span_is(words[2], "-") || rights->keys.size > 0))
+        return "a monitor token can have no other permissions; create a second token for them";
+    rights->read.all = rights->read.all || rights->is_monitor;
     for (uint8_t *at = rights->text.data; at < words[3].data; at++)
         *at = *at == ' ' || *at == '\t' || *at == ',' ? '\0' : *at; /* behind each term */
     return hex_decode(words[3], rights->hash, HASH_SIZE)
@@ -237,7 +244,8 @@ bool tokens_have(const struct tokens *tokens, const struct rights *rights)
 {
     for (uint32_t i = 0; i < tokens->count; i++)
         if (memcmp(tokens->at[i]->hash, rights->hash, HASH_SIZE) == 0)
-            return span_equal(bytes_span(&tokens->at[i]->text), bytes_span(&rights->text)) &&
+            return tokens->at[i]->is_monitor == rights->is_monitor &&
+                   span_equal(bytes_span(&tokens->at[i]->text), bytes_span(&rights->text)) &&
                    span_equal(bytes_span(&tokens->at[i]->keys), bytes_span(&rights->keys));
     return false;
 }
@@ -250,7 +258,7 @@ static int usage(const char *reason)
             "changeagent-gateway: %s\n"
             "usage: changeagent-gateway --new-token NAME [--read TERM]… [--write TERM]… "
             "[--read-keys PREFIX]… [--write-keys PREFIX]… [--report-as CONSUMER]… "
-            "[--limit NAME=N]…\n"
+            "[--monitor] [--limit NAME=N]…\n"
             "A TERM is a tag, 'PATH/*' for all tags below, or '*' for everything.\n"
             "A PREFIX is plain text, such as flags/, and covers all keys that begin with it.\n",
             reason);
@@ -321,6 +329,11 @@ int tokens_print_new(int argc, char **argv)
     const char *name = NULL;
     for (int i = 1; i < argc; i += 2) {
         const char *value = i + 1 < argc ? argv[i + 1] : NULL;
+        if (strcmp(argv[i], "--monitor") == 0) {
+            add_word(&keys, "", MONITOR);
+            i--; /* it has no value */
+            continue;
+        }
         if (value == NULL)
             return usage("the last flag needs a value");
         bool is_term = strcmp(argv[i], "--read") == 0 || strcmp(argv[i], "--write") == 0;
@@ -349,7 +362,7 @@ int tokens_print_new(int argc, char **argv)
             add_word(&limits, "", value);
         else
             return usage("--new-token can be combined only with --read, --write, --read-keys, "
-                         "--write-keys, --report-as and --limit");
+                         "--write-keys, --report-as, --monitor and --limit");
     }
     if (name == NULL || !is_name(SPAN_TEXT(name), TOKEN_NAME_MAX))
         return usage(NAME_RULE);

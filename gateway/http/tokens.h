@@ -7,8 +7,8 @@
  * where the two lists are terms (protocol/log/terms.h) with commas between them, or - for none, and
  * HASH is the BLAKE2b-256 of the token. Limits such as streams=100 may follow (http_limits.def).
  * So may permissions by key, such as read_keys=flags/ and write_keys=flags/, each with one
- * percent-encoded prefix, and names of consumers, such as report_as=web. A gateway that does not
- * know them rejects the file.
+ * percent-encoded prefix, and names of consumers, such as report_as=web, or the word monitor. A
+ * gateway that does not know them rejects the file.
  * Empty lines and lines that begin with # are skipped. */
 #ifndef GATEWAY_HTTP_TOKENS_H
 #define GATEWAY_HTTP_TOKENS_H
@@ -29,6 +29,7 @@ struct rights {
     struct terms read, write;
     struct key_prefixes read_keys, write_keys;
     struct texts report_as; /* names of consumers */
+    bool is_monitor; /* `read.all` is set, but holds only for the routes that show no values */
     struct http_limits limits;
     struct token_cpu cpu;
     uint64_t report_second, reports; /* in that second; only for the thread of libmicrohttpd */

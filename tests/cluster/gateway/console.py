@@ -139,6 +139,21 @@ def test_gateway_rolls_back_only_what_the_preview_showed(sandbox):
     check("one put" in call(gateway, "GET", "/rollback?prefix=big/&to=%d" % old, status=413)["error"], "too large")
 
 
+def test_a_monitor_token_reads_no_value(sandbox):
+    monitor, line = new_token("prometheus", "--monitor")
+    node, gateway = node_and_gateway(sandbox, *token_flags(sandbox, line))
+    write(node, {"key": "web/a", "data": "hunter"})
+    report(node, "edge", prefix="web/", position=1)
+    allowed = {"/metrics", "/overview", "/machines", "/consumers", "/rollout?change=1", "/rollouts", "/token"}
+    for path in sorted(allowed):
+        status, _, text = gateway.ask("GET", path, None, monitor)
+        check(status == 200 and b"hunter" not in text and b"aHVudGVy" not in text, "%s: %d %r" % (path, status, text))
+    for path in ("/keys/web/a", "/changes", "/changes/1/data", "/value?key=web/a", "/status", "/checkpoints", "/hooks",
+                 "/diff?from=0", "/release/diff?prefix=web/", "/watch?prefix=web/", "/v1/kv/web/a"):
+        same((path, gateway.ask("GET", path, None, monitor)[0]), (path, 403))
+    same(call(gateway, "GET", "/token", None, monitor)["read"], [])
+
+
 def test_gateway_shows_each_token_only_its_own(sandbox):
     tokens, lines = zip(new_token("admin", "--read", "*", "--write", "*"),
                         new_token("web", "--read-keys", "web/", "--write-keys", "web/"),
