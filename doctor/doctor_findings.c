@@ -25,6 +25,8 @@ void doctor_write_finding(const struct doctor_finding *finding, struct json_out 
     json_out_string(json, "text", finding->text);
     json_out_string(json, "remedy", finding->remedy);
     json_out_string(json, "kind", kind_names[finding->kind]);
+    if (finding->is_repetition)
+        json_out_flag(json, "repetition", true);
     json_out_end(json, '}');
 }
 

@@ -69,6 +69,25 @@ export async function an_edit_keeps_the_metadata({ world, tab }) {
   assert.equal(String(value), "a\r\nc\r\n");
 }
 
+export async function an_edit_under_a_policy_asks_first({ world, tab }) {
+  const question = tab.page.getByRole("dialog", { name: "Skip the stages" });
+  await world.put(".release/staged//policy", JSON.stringify({ stages: "edge.canary,100%" }));
+  await world.put("staged/conf.d/a", "old");
+  await edit(tab, "staged/conf.d/a", "new");
+  await tab.button("Save").click();
+  await tab.see("edge.canary,100%", question);
+  await tab.assertAccessible();
+  await question.getByRole("button", { name: "Cancel" }).click();
+  assert.equal(await valueOf(world, "staged/conf.d/a"), "old");
+  await tab.button("Save").click();
+  await tab.button("Save without stages").click();
+  await tab.see("Saved as change");
+  await tab.button("Delete").click();
+  await tab.page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+  await tab.button("Delete without stages").click();
+  await tab.see("Deleted in change");
+}
+
 export async function an_edit_changes_no_other_bytes({ world, tab }) {
   for (const bytes of [Buffer.from([0, 255, 13, 10]), Buffer.from("mixed\r\nbreaks\n"), Buffer.from("\ufeff\nmark")]) {
     const id = await world.put("edit/bytes", bytes);

@@ -24,6 +24,7 @@ const QUICK = [
   "a_rollback_writes_only_what_its_preview_showed",
   "a_private_value_is_shown_only_on_request",
   "an_edit_keeps_the_metadata",
+  "an_edit_under_a_policy_asks_first",
   "a_conflict_keeps_both_edits",
   "every_view_shows_markup_as_text_and_is_accessible",
   "every_file_is_served_under_the_strict_policy",

@@ -6,6 +6,7 @@ import { h, replace } from "../dom.js";
 import { shownName } from "../format.js";
 import { load } from "../loading.js";
 import { readsHistory, writes } from "../permissions.js";
+import { confirmWithoutStages } from "../policy.js";
 import { publishedKeyNotice } from "../published.js";
 import { hasSecret, valueViewer } from "../value.js";
 import { bytesOf, metadata } from "../version.js";
@@ -18,6 +19,7 @@ function confirmDeletion(parent, version, { key, signal, written }) {
   const reload = h("button", { type: "button", onclick: () => go("keys", { key }) }, "Show the current version");
   async function remove({ message }) {
     try {
+      if (!await confirmWithoutStages(key, "Delete", signal)) return dialog.close();
       const { _id } = await writeKey("DELETE", version, { key, message }, { signal });
       written(key, notice("good", `Deleted in change ${_id}.`));
     } catch (error) {

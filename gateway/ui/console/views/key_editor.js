@@ -4,6 +4,7 @@ import { get } from "../api.js";
 import { h, replace } from "../dom.js";
 import { shownName, utc } from "../format.js";
 import { formatJson, jsonError } from "../json.js";
+import { confirmWithoutStages } from "../policy.js";
 import { fromHex, toHex, toText, valueViewer } from "../value.js";
 import { bytesOf, messageOf, writerOf } from "../version.js";
 import { actionButton, field, form, input, link, notice, select, whileBusy, writeErrorNotice } from "../widgets.js";
@@ -96,6 +97,7 @@ export function keyEditor({ key, version, signal, written, cancel }) {
     let body;
     try {
       body = value.bytes();
+      if (!await confirmWithoutStages(name, "Save", signal)) return;
       const { _id } = await writeKey("PUT", base, { key: name, message, tag, ctype }, { signal, body });
       delete editor.dataset.unsaved;
       written(name, notice("good", `Saved as change ${_id}.`, h("p", link("rollout", { change: _id, prefix: name }, "Follow its rollout"))));

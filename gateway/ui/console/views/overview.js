@@ -93,7 +93,7 @@ export function showOverview(root, params, signal) {
   onHealth(signal, ({ verdict, overview, samples, isStale }) => {
     line.className = `notice verdict ${toneOf(verdict.level)}`;
     update(line, h("strong", verdict.text));
-    const problems = overview?.findings.filter(({ level }) => level !== "ok") ?? [];
+    const problems = overview?.findings.filter(({ level, repetition }) => level !== "ok" && !repetition) ?? [];
     for (const part of [findings, failed, releases, content]) part.classList.toggle("stale", isStale);
     update(findings, problems.length > 0 && card("Findings", findingList(problems)));
     update(failed, failedReleases(overview?.failedReleases));
