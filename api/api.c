@@ -89,7 +89,13 @@ static struct refusal check_rights(struct api *api, const struct frontend_route 
             return refusal;
     }
     struct requester requester = requesters_find(api, route);
-    return auth_check(&api->state, &requester, message, api->auth_detail);
+    struct refusal refusal = auth_check(&api->state, &requester, message, api->auth_detail);
+    if (message->type == MESSAGE_HELLO && refusal.err == ERR_DENIED &&
+        requester.certificate != NULL &&
+        refused_names_add(&api->refused_names, requester.certificate->name, api->base.loop.now_ms))
+        log_warn("certificate_refused", kv_span("name", requester.certificate->name),
+                 kv_text("reason", refusal.detail));
+    return refusal;
 }
 
 static void on_request(void *owner, const struct frontend_route *route,

@@ -577,6 +577,20 @@ static void judge_certificates(const struct doctor_node *node, struct doctor_fin
             (unsigned long long)count, (unsigned long long)days, days > 1 ? "s" : "");
 }
 
+static void judge_refusals(const struct doctor_node *node, struct doctor_findings *findings)
+{
+    struct status_counters counters = status_counters_begin(&node->status);
+    while (status_counters_next(&counters))
+        if (span_is(counters.process, "refused"))
+            add(findings, FINDING_CERTIFICATE_REFUSED, DOCTOR_WARN, node,
+                "these machines get no changes, and may be in no list; give them, and the image "
+                "that they start from, a valid credentials file",
+                "it has recently refused %llu connection%s with a revoked or expired certificate "
+                "of %.*s",
+                (unsigned long long)counters.value, counters.value == 1 ? "" : "s",
+                (int)counters.name.size, (const char *)counters.name.data);
+}
+
 static void judge_free_space(const struct doctor_facts *facts, const struct doctor_node *node,
                              struct doctor_findings *findings)
 {
@@ -633,6 +647,7 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
     judge_clock(facts, node, findings);
     judge_counters(node, findings);
     judge_certificates(node, findings);
+    judge_refusals(node, findings);
     judge_free_space(facts, node, findings);
     if (node->is_older)
         add(findings, FINDING_NODE_OLDER, DOCTOR_WARN, node,

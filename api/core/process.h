@@ -7,6 +7,7 @@
 #define API_CORE_PROCESS_H
 
 #include "api/core/accepted_keys.h"
+#include "api/core/refused_names.h"
 #include "api/core/answer.h"
 #include "api/core/apply_lag.h"
 #include "api/core/auth.h"
@@ -178,6 +179,7 @@ struct api {
     struct authorities authorities; /* whose certificates are accepted; may be none */
     char *certificate;              /* of this node; NULL: none */
     struct accepted_keys accepted_keys;
+    struct refused_names refused_names;
     struct reply_filter reply_filter;
     struct member_list member_list;
     char auth_detail[AUTH_DETAIL_MAX];

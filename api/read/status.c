@@ -80,8 +80,9 @@ static uint32_t pack_process(struct bytes *out, const char *name, const struct b
     return parts;
 }
 
-/* The names of validators are hidden from tenants. A client that may read everything is not one. */
-static bool may_see_validators(struct api *api, const struct frontend_route *route)
+/* The names of validators and of other clients are hidden from tenants. A client that may read
+ * everything is not one. */
+static bool may_see_names(struct api *api, const struct frontend_route *route)
 {
     struct requester requester = requesters_find(api, route);
     struct message request = {.type = MESSAGE_VALIDATORS};
@@ -150,14 +151,19 @@ void status_reply(struct api *api, struct pending_read *pending)
     SCOPED(bytes) maps = {0};
     SCOPED(bytes) processes = {0};
     SCOPED(bytes) consensus = {0};
-    if (may_see_validators(api, &pending->route))
+    SCOPED(bytes) refused = {0};
+    if (may_see_names(api, &pending->route)) {
         bytes_append_span(&consensus, bytes_span(&api->consensus_counters.map));
-    else
+        refused_names_pack(&api->refused_names, api->base.loop.now_ms, &refused);
+    } else {
         copy_without_validators(bytes_span(&api->consensus_counters.map), &consensus);
+    }
     pack_own_counters(api, &own);
     uint32_t count = pack_process(&maps, "api", &own);
     count += pack_process(&maps, "consensus", &consensus);
     count += pack_process(&maps, "storage", &api->storage_counters.map);
+    if (refused.size > 0)
+        count += pack_process(&maps, "refused", &refused);
     wire_pack_map(&processes, count);
     bytes_append_span(&processes, bytes_span(&maps));
     answer_status(&api->state, api->base.name, &api->texts, &reply);

@@ -318,6 +318,17 @@ groups:
             Find them with `changeagent authority list`, renew them with `changeagent authority sign`, and distribute
             the files.
 
+      - alert: ChangeagentClientCertificateRefused
+        expr: max by (job, counter) (changeagent_process{process="refused"}) > 0
+        for: 5m
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: certificate_refused
+          summary: >-
+            Clients of {{ $labels.job }} connect with a revoked or expired certificate of {{ $labels.counter }}.
+          description: >-
+            Give those machines, and the image that they start from, a valid credentials file.
+
       - alert: ChangeagentCheckpointOld
         expr: |
           min by (job, scope) (changeagent_checkpoint_age_seconds and changeagent_checkpoint_lag_changes > 0) > 3 * 3600

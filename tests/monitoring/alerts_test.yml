@@ -635,6 +635,8 @@ tests:
         values: 0+60x30
       - series: changeagent_clients_expiring{job="changeagent", instance="a", node="n1"}
         values: 3x30
+      - series: changeagent_process{job="changeagent", instance="a", node="n1", process="refused", counter="edge"}
+        values: 1+1x30
     promql_expr_test:
       - expr: *firing
         eval_time: 4m
@@ -647,6 +649,7 @@ tests:
           - {labels: '{alertname="ChangeagentNodesInConflict"}', value: 1}
           - {labels: '{alertname="ChangeagentStorageNotResponding"}', value: 1}
           - {labels: '{alertname="ChangeagentClientCertificateExpiring"}', value: 1}
+          - {labels: '{alertname="ChangeagentClientCertificateRefused"}', value: 1}
 
   - name: a new cluster is empty, which matters only if it had data
     interval: 1m

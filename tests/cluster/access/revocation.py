@@ -69,3 +69,14 @@ def test_others_miss_nothing_while_a_key_is_revoked(sandbox):
     for path in paths:
         check(ids(path) == list(range(1, head + 1)), "%s has gaps" % path)
     sandbox.say("%d followers have all %d changes" % (len(paths), head))
+
+
+def test_doctor_names_a_revoked_certificate_that_is_still_used(sandbox):
+    node = Node(sandbox)
+    for name in ("edge", "tenant"):
+        node.authority.client(name, ["a"])
+    node.run("operator", "authority", "revoke", node.authority.dir, "edge")
+    check("refused" not in node.run("operator", "doctor"), "an unused certificate causes a warning")
+    node.run("edge", "head", code=1)
+    check("revoked or expired certificate of edge" in node.run("operator", "doctor"), "doctor does not warn")
+    check("edge" not in node.run("tenant", "status", "-o", "json"), "a tenant sees the names of others")

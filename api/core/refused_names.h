@@ -1,0 +1,28 @@
+/* refused_names.h - counts the refused connections of clients by the name in their certificate.
+ *
+ * Such a client cannot report anything itself. Only a certificate of the cluster's own authority
+ * has a name that can be trusted. Pure. */
+#ifndef API_CORE_REFUSED_NAMES_H
+#define API_CORE_REFUSED_NAMES_H
+
+#include "common/bytes.h"
+
+enum { REFUSED_NAMES_MAX = 16, REFUSED_NAME_SIZE = 129, REFUSED_NAMES_KEEP_MS = 15 * 60 * 1000 };
+
+struct refused_name {
+    char name[REFUSED_NAME_SIZE];
+    uint64_t count, until_ms;
+};
+
+/* Zeroed is empty. A new name replaces the one that was refused least recently. */
+struct refused_names {
+    struct refused_name at[REFUSED_NAMES_MAX];
+};
+
+/* Returns true if the name is new. */
+bool refused_names_add(struct refused_names *names, struct span name, uint64_t now_ms);
+
+/* Appends a map from the recent names to their counts, or nothing if there are none. */
+void refused_names_pack(const struct refused_names *names, uint64_t now_ms, struct bytes *out);
+
+#endif
