@@ -45,6 +45,17 @@ static enum ca_code read_previous(struct release_log *log, const char *key,
     return CA_OK;
 }
 
+/* A name that is already there is better than the id of a key. */
+static void name_writer(struct release_log *log, const struct ca_row *row,
+                        char name[CA_WRITER_FULL_NAME_SIZE])
+{
+    struct span known = writer_name(&log->writers, row->writer);
+    if (known.size > 0)
+        span_to_string(name, CA_WRITER_FULL_NAME_SIZE, known);
+    else if (name[0] == '\0')
+        writer_key_id(row->writer, name);
+}
+
 static void note_beginning(struct release_log *log, const struct ca_row *row,
                            const struct release_plan *plan, struct release_record *record)
 {
@@ -54,11 +65,7 @@ static void note_beginning(struct release_log *log, const struct ca_row *row,
     /* Any later plan may be the work of someone who has only resumed or aborted the release. */
     if (plan->state != RELEASE_STATE_CALLING || plan->stage > 0 || row->writer.size == 0)
         return;
-    struct span name = writer_name(&log->writers, row->writer);
-    if (name.size > 0)
-        span_to_string(record->writer, sizeof record->writer, name);
-    else if (record->writer[0] == '\0')
-        writer_key_id(row->writer, record->writer);
+    name_writer(log, row, record->writer);
 }
 
 /* A release can have thousands of plans. They all follow its base, so a search from there finds the
@@ -129,6 +136,40 @@ enum ca_code release_log_next(struct release_log *log, struct release_record *re
     code = find_beginning(log, key, record);
     log->before = record->first_change;
     return code;
+}
+
+/* A release can have thousands of plans, so the first one with the approval is found by bisection.
+ */
+void release_log_find_approver(struct release_log *log, const struct release_record *record,
+                               char name[CA_WRITER_FULL_NAME_SIZE])
+{
+    SCOPED(release_plan) plan = {0};
+    char key[RELEASE_KEY_SIZE];
+    uint64_t low = record->first_change, high = record->last_change + 1;
+    bool has_earlier = false;
+    release_plan_key(log->prefix, key);
+    name[0] = '\0';
+    while (record->plan.approved > 0 && low < high) {
+        struct ca_page *page = NULL;
+        uint64_t middle = low + (high - low) / 2;
+        enum ca_code code = ca_get_key_at(log->ca, key, &(struct ca_point){.id = middle}, &page);
+        const struct ca_row *row = code == CA_OK ? ca_page_row(page, 0) : NULL;
+        bool is_plan = row != NULL && release_plan_decode(&plan, SPAN_OF(row->data));
+        if (is_plan && plan.approved < record->plan.approved) {
+            has_earlier = true;
+            low = middle + 1;
+        } else {
+            high = is_plan ? row->id : middle;
+            name[0] = '\0';
+            if (is_plan && row->writer.size > 0)
+                name_writer(log, row, name);
+        }
+        ca_page_close(page);
+        if (code != CA_OK && code != CA_NOT_FOUND)
+            break;
+    }
+    if (!has_earlier)
+        name[0] = '\0';
 }
 
 void release_log_close(struct release_log *log)

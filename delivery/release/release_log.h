@@ -35,6 +35,11 @@ struct release_log {
 enum ca_code release_log_next(struct release_log *log, struct release_record *record);
 void release_log_close(struct release_log *log);
 
+/* Finds who gave the last approval. `name` is empty if there is none, or the log does not show it.
+ */
+void release_log_find_approver(struct release_log *log, const struct release_record *record,
+                               char name[CA_WRITER_FULL_NAME_SIZE]);
+
 /* Replaces `record` by the release `id`, or by the newest one if that is NULL. Returns CA_NOT_FOUND
  * if the log does not have it. */
 enum ca_code release_log_find(struct ca *ca, const char *prefix, const char *id,

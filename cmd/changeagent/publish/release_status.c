@@ -249,7 +249,7 @@ int release_status_show(const struct prefix_command *command)
 
 /* ---- the list -------------------------------------------------------------------------------- */
 
-static void add_row(struct grid *table, const struct release_record *record)
+static void add_row(struct grid *table, const struct release_record *record, const char *approver)
 {
     SCOPED(bytes) message = {0};
     struct span rest = SPAN_TEXT(record->plan.message);
@@ -260,14 +260,17 @@ static void add_row(struct grid *table, const struct release_record *record)
     grid_text(table, record->writer[0] != '\0' ? record->writer : "-");
     grid_span(table, message.size > 0 ? bytes_span(&message) : SPAN_TEXT("-"));
     grid_text(table, record->plan.reason[0] != '\0' ? record->plan.reason : "-");
+    grid_text(table, approver[0] != '\0' ? approver : "-");
     grid_end_row(table);
 }
 
-static void print_record(const struct release_record *record)
+static void print_record(const struct release_record *record, const char *approver)
 {
     struct json_out json = {0};
     json_out_begin(&json, NULL, '{');
     release_record_write(record, &json);
+    if (approver[0] != '\0')
+        json_out_string(&json, "approver", approver);
     json_out_end(&json, '}');
     json_out_print(&json);
 }
@@ -281,12 +284,14 @@ int release_status_list(const struct prefix_command *command)
     uint64_t count = 0, limit = args->release.limit != 0 ? args->release.limit : LIST_DEFAULT;
     enum ca_code code;
     while ((code = release_log_next(&log, &record)) == CA_OK && count < limit) {
+        char approver[CA_WRITER_FULL_NAME_SIZE];
+        release_log_find_approver(&log, &record, approver);
         if (count++ == 0 && args->output == OUTPUT_TABLE)
-            grid_heading(&table, "RELEASE\tBEGAN\tSTATE\tWRITER\tMESSAGE\tREASON");
+            grid_heading(&table, "RELEASE\tBEGAN\tSTATE\tWRITER\tMESSAGE\tREASON\tAPPROVER");
         if (args->output == OUTPUT_TABLE)
-            add_row(&table, &record);
+            add_row(&table, &record, approver);
         else
-            print_record(&record);
+            print_record(&record, approver);
     }
     grid_flush(&table);
     fflush(stdout);

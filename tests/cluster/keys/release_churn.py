@@ -1,6 +1,7 @@
 """Machines with --expire come and go, as in an autoscaling group."""
 import signal
 
+from kit.credentials import Node
 from kit.harness import Sandbox, check, wait_for
 from kit.stages import Fleet, Machine, staged, start_fleet, version
 
@@ -76,3 +77,17 @@ def test_consumer_remove_also_removes_the_name_for_releases(sandbox: Sandbox) ->
         fleet.run("consumer", "remove", name)
     names = [line.split()[0] for line in consumers(fleet).splitlines()[1:]]
     check(names == ["edge.stays", "edge.stays.release"], names)
+
+
+def test_the_list_of_releases_names_the_approver(sandbox: Sandbox) -> None:
+    fleet, node = start_fleet(sandbox, []), Node(sandbox)
+    for name in "ci", "reviewer":
+        node.authority.client(name, ["*"], ["*"])
+    fleet.machine_connection = ["--endpoints", node.api, "--credentials", node.authority.file("operator")]
+    node.run("ci", *fleet.publish_words(version("v1")))
+    fleet.add("edge.canary").start().check_reloads("v1")
+    node.run("ci", *fleet.publish_words(V2), "--stages", "*.canary,approve,100%", "--bake", "0s", "--expect", "1")
+    check("approver" not in node.run("ci", "release", "list", "app/", "-o", "json"), "it is not approved yet")
+    node.run("reviewer", "release", "approve", "app/")
+    words = node.run("ci", "release", "list", "app/").splitlines()[1].split()
+    check("ci" in words and words[-1] == "reviewer", repr(words))
