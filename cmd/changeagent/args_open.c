@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { LEADER_WAIT_MS = 10000, LOOKUP_MS = 2000, LOOKUP_POLL_US = 500 };
@@ -180,7 +181,13 @@ enum ca_code args_open(const struct args *args, const struct ca_options *base, s
     if (!check_config(args, &config) || !check_hosts(args))
         return CA_USAGE;
     enum ca_code code = client_config_open(&config, &options, ca);
-    if (code != CA_OK)
+    struct stat file;
+    if (code != CA_OK && config.credentials != NULL && stat(config.credentials, &file) == 0 &&
+        S_ISFIFO(file.st_mode))
+        print_stderr("%s is a pipe, but credentials are read more than once; write them to a file "
+                     "with mode 0600",
+                     config.credentials);
+    else if (code != CA_OK)
         print_stderr("cannot create a client: %s", ca_code_name(code));
     else if (args->timeout_ms == 0)
         timeout_restart_on_progress(*ca);
