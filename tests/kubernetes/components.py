@@ -7,11 +7,21 @@ import subprocess
 
 import yaml
 from control_plane import HOST_IP, run
+from kit.files import write_files
 from kit.harness import ROOT, check, wait_for
 from release import CHART, PATIENCE_S
 
 S3_URL, S3_REGION = "https://%s:9000" % HOST_IP, "us-east-1"
 S3_KEYS = {"AWS_ACCESS_KEY_ID": "checkpointer", "AWS_SECRET_ACCESS_KEY": "only-for-this-test"}
+DRAINING_SERVER = """import functools, http.server, signal, sys, time
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory="/srv/site")
+try:
+    with http.server.ThreadingHTTPServer(("", 8080), handler) as server:
+        server.serve_forever()
+finally:
+    time.sleep(13)
+"""
 
 
 def make_certificate(directory, name):
@@ -73,16 +83,44 @@ def check_checkpointer(release):
              seconds=PATIENCE_S)
 
 
+def served(pod):
+    return run("sh", "-c", "curl -fsS -m 5 http://%s:8080/index.html || true" % pod.ip)
+
+
 def check_sidecar(release):
-    """The application's image is not available, so its container stays pending."""
-    run("changeagent", "authority", "sign", release.authority, "client", "web", "--read-keys", "site/")
+    """The application stops listening at SIGTERM, and then takes 13 s to exit."""
+    run("changeagent", "authority", "sign", release.authority, "client", "web", "--read-keys", "site/",
+        "--read-keys", ".release/site/")
     release.kubectl("create", "secret", "generic", "web", "--from-file=%s/web.cred" % release.authority)
-    release.kubectl("apply", "-f", os.path.join(CHART, "examples", "sync-sidecar.yaml"))
-    for text in ("second", "third"):
-        written = json.loads(release.command("put", text, "--key", "site/index.html", "-o", "json"))
-        release.command("rollout", written["id"], "--consumers", "web.*", "--expect", 2, "--wait", "%ds" % PATIENCE_S)
-    for pod in release.kubelet.pods_of(release.namespace, "web").values():
-        check((pod.volumes["files"] / "site" / "index.html").read_text() == "third", "%s is behind" % pod.name)
+    example = yaml.safe_load(pathlib.Path(CHART, "examples", "sync-sidecar.yaml").read_text())
+    example["spec"]["replicas"] = 3
+    example["spec"]["template"]["spec"]["containers"][-1]["command"] = ["python3", "-c", DRAINING_SERVER]
+    (release.dir / "web.json").write_text(json.dumps(example))
+    release.kubectl("apply", "-f", release.dir / "web.json")
+
+    def pods():
+        return list(release.kubelet.pods_of(release.namespace, "web").values())
+
+    def wait_served(text):
+        wait_for("three pods to serve " + text, lambda: [served(pod) for pod in pods()] == [text] * 3,
+                 seconds=PATIENCE_S, every=1)
+
+    def publish(name, text, *flags):
+        source = write_files(release.dir / text, {name: text})
+        return subprocess.Popen(["changeagent", "publish", source, "site/", "--delete", *flags, "--expect", "3",
+                                 "--endpoints", release.endpoint, "--credentials", release.operator],
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    wait_served("first")
+    publisher = publish("index.html", "second", "--stages", "100%", "--bake", "20s")
+    wait_served("second")
+    release.kubectl("delete", "pod", pods()[0].name, "--wait=false")
+    said = publisher.communicate(timeout=PATIENCE_S)[0]
+    check(publisher.returncode == 0 and "signed off" in said, said)
+    wait_served("second")
+    publisher = publish("misnamed.html", "third", "--stages", "1,100%", "--bake", "10s")
+    said = publisher.communicate(timeout=PATIENCE_S)[0]
+    check(publisher.returncode == 1 and said.count("failed: health") == 1 and "404" in said, said)
+    wait_served("second")
 
 
 def back_up(release, job):

@@ -18,6 +18,7 @@ import urllib.request
 from control_plane import API_IP, resolv_conf, run
 
 RESTART_DELAY_S = 10
+PYTHON_IMAGE = "python:3-alpine"  # the files of this machine stand in for it
 
 
 class Image:
@@ -86,6 +87,10 @@ class Container:
 
     def create_root(self):
         run("cp", "--archive", "--link", self.pod.kubelet.image.root, self.root)
+        if self.spec["image"] == PYTHON_IMAGE:
+            for name in ("usr", "lib", "lib64"):
+                run("rm", "-rf", self.root / name)
+                (self.root / name).mkdir()
         hosts = "127.0.0.1 localhost\n%s %s\n" % (self.pod.ip, self.pod.name)
         for name, text in (("etc/hosts", hosts), ("etc/resolv.conf", resolv_conf(self.pod.namespace)),
                            ("dev/null", ""), ("dev/urandom", "")):
@@ -101,6 +106,9 @@ class Container:
         yield "hostname", self.pod.name
         yield "mount", "--bind", "-o", "ro", self.root, self.root
         yield "mount", "-t", "proc", "proc", self.root / "proc"
+        for name in ("usr", "lib", "lib64") if self.spec["image"] == PYTHON_IMAGE else ():
+            if os.path.exists("/" + name):
+                yield "mount", "--bind", "-o", "ro", "/" + name, self.root / name
         for device in ("null", "urandom"):
             yield "mount", "--bind", "/dev/" + device, self.root / "dev" / device
         for mount in self.spec.get("volumeMounts", []):
@@ -143,7 +151,7 @@ class Container:
     def step(self, restarts):
         """Starts, probes and restarts the container. One of another image stays pending, as if the pull had failed."""
         if self.process is None:
-            is_wanted = self.spec["image"] == Image.NAME and (restarts or self.starts == 0)
+            is_wanted = self.spec["image"] in (Image.NAME, PYTHON_IMAGE) and (restarts or self.starts == 0)
             if is_wanted and time.monotonic() >= self.start_at:
                 self.start()
         elif self.process.poll() is not None:

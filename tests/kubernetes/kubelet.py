@@ -8,6 +8,7 @@ import re
 import threading
 import time
 import traceback
+from concurrent.futures import ThreadPoolExecutor
 
 from container import Container
 from control_plane import BRIDGE, HOST_IP, run
@@ -138,14 +139,21 @@ class Pod(threading.Thread):
                 self.report("Running", all(container.ready for container in self.containers))
             self.deleted.wait(0.25)
 
+    def stop_containers(self):
+        """All containers get their signal at once, except init containers, which follow one by one."""
+        count = len(self.containers) - len(self.spec["containers"])
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(Container.stop, self.containers[count:]))
+        for container in reversed(self.containers[:count]):
+            container.stop()
+
     def run(self):
         try:
             if self.prepare():
                 self.connect()
                 self.run_init_containers()
                 self.run_containers()
-                for container in reversed(self.containers):
-                    container.stop()
+                self.stop_containers()
                 run("ip", "link", "delete", self.link)
                 run("umount", "--lazy", self.network)
             self.api.request("DELETE", self.path, {"gracePeriodSeconds": 0, "preconditions": {"uid": self.uid}})

@@ -1,4 +1,4 @@
-# A web server whose files are the keys under site/. It needs Kubernetes 1.29 or later, and this Secret:
+# A web server whose files are the keys under site/. It needs this Secret:
 #
 #   changeagent authority sign ca client web --read-keys site/ --read-keys .release/site/ --limit consumers=2000
 #   kubectl create secret generic web --from-file=ca/web.cred
@@ -40,11 +40,12 @@ spec:
           volumeMounts: &mounts
             - {name: files, mountPath: /srv}
             - {name: credentials, mountPath: /etc/changeagent, readOnly: true}
+      containers:
         # Keeps them current, and reports its version to `changeagent rollout` for as long as the pod exists.
         # With --health, it takes part in staged releases. The image has no shell, so that is a URL; so can --reload be.
+        # As an init container it would be stopped last, and would report a pod that drains as unhealthy.
         - name: sync
           image: changeagent
-          restartPolicy: Always
           command: [changeagent, sync, site/, /srv/site, --consumer=web.$(POD_NAME), --expire=1m,
                     "--health=http://127.0.0.1:8080/index.html"]
           env: *environment
@@ -52,12 +53,13 @@ spec:
           volumeMounts: *mounts
           resources:
             requests: {cpu: 10m, memory: 32Mi}
-      containers:
         - name: web
           image: python:3-alpine
           command: [python3, -m, http.server, "8080", --directory, /srv/site]
           ports:
             - {name: http, containerPort: 8080}
+          readinessProbe:
+            httpGet: {path: /index.html, port: http}
           securityContext: *restricted
           volumeMounts:
             # /srv/site is a symbolic link that sync replaces, so mount its parent, and resolve it for each request.

@@ -56,7 +56,7 @@ def test_the_example_sidecar_takes_part_in_releases_without_a_shell(sandbox):
     make_root(root := fleet.home / "root")
     application, log = Application(root / "srv/site"), fleet.home / "sync.log"
     address = "127.0.0.1:%d" % application.server_port
-    command = re.search(r"restartPolicy: Always\s+command: \[(.*?)\]", EXAMPLE.read_text(), re.S)[1]
+    command = re.search(r"name: sync\s+image: \S+\s+command: \[(.*?)\]", EXAMPLE.read_text(), re.S)[1]
     command = command.replace("$(POD_NAME)", "a").replace("127.0.0.1:8080", address).replace(" site/", " app/")
     words = [word.strip(' \n"') for word in command.split(",")]
     fleet.publish(version("v2", "index.html"))
