@@ -2,7 +2,7 @@
 
 Six containers run systemd and the packages of build/packages/: n1 to n3 are the cluster, and n4 to n6 run the services,
 with n4 as the canary. Users on other hosts ask each service on each machine all the time, and the verdicts rest on
-their answers and on systemd's journal. The last line is `N passed, N failed`."""
+their answers and on systemd's journal. Two more are for autoscaling.py. The last line is `N passed, N failed`."""
 import concurrent.futures
 import contextlib
 import glob
@@ -16,6 +16,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "install"))
+from autoscaling import Autoscaling  # noqa: E402
 from containers import ROOT, Failed, Machine, base_system, host, isolate, read, retry, write  # noqa: E402
 from services import SERVICES, TAKEN_PORT, Cron, Nftables, Nginx  # noqa: E402
 from systemd import as_operator, check, manual  # noqa: E402
@@ -203,6 +204,10 @@ class Story:
         if isinstance(self.service, Nginx):
             yield "the pipeline waits for its approval", self.the_pipeline_waits_for_its_approval
 
+    def journal(self):
+        return self.fleet[0].shell("journalctl -n 30 -o short-precise -u changeagent-sync@%s -u %s"
+                                   % (self.name, self.service.unit)).stdout
+
     def play(self):
         """Returns the numbers of steps that passed and failed. The first failure ends the story."""
         passed = 0
@@ -213,9 +218,7 @@ class Story:
                 report("%s: %s: %.0f s ok" % (self.name, sentence, time.monotonic() - start))
                 passed += 1
         except Failed as error:
-            journal = self.fleet[0].shell("journalctl -n 30 -o short-precise -u changeagent-sync@%s -u %s"
-                                          % (self.name, self.service.unit)).stdout
-            report("%s: %s: FAILED\n%s\n%s" % (self.name, sentence, error, journal))
+            report("%s: %s: FAILED\n%s\n%s" % (self.name, sentence, error, self.journal()))
             return passed, 1
         finally:
             for user in self.users:
@@ -252,6 +255,14 @@ class CronStory(Story):
             yield "a change with %s reaches no machine" % what, self.a_bad_change_stops, "rejected", fault
 
 
+class AutoscalingStory(Story):
+    def __init__(self, client, fleet):
+        self.name, self.fleet, self.users, self.steps = Autoscaling.name, fleet, [], Autoscaling(client, fleet).steps
+
+    def journal(self):
+        return self.fleet[0].journal()
+
+
 def start_cluster(servers):
     client = servers[0]
     client.run(manual("authority new") + "ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
@@ -279,22 +290,26 @@ def prepare(machine, services):
 def main(words):
     if os.geteuid() != 0 or not shutil.which("systemd-nspawn") or not shutil.which("mmdebstrap"):
         sys.exit("services: this needs root, systemd-nspawn and mmdebstrap: apt install systemd-container mmdebstrap")
-    chosen = [kind for kind in SERVICES if not words or any(word.lower() in kind.name for word in words)]
+    kinds = [*SERVICES, Autoscaling]
+    chosen = [kind for kind in kinds if not words or any(word.lower() in kind.name for word in words)]
     if not chosen:
-        sys.exit("services: choose among " + ", ".join(kind.name for kind in SERVICES))
+        sys.exit("services: choose among " + ", ".join(kind.name for kind in kinds))
     base = base_system("services", TOOLS)
     isolate()
     host("ip", "address", "add", "10.0.0.100/24", "dev", "bridge0")
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack, \
-            concurrent.futures.ThreadPoolExecutor(len(SERVICES)) as pool:
-        machines = [stack.enter_context(QuietMachine(number, base, folder)) for number in range(1, 7)]
+            concurrent.futures.ThreadPoolExecutor(len(kinds)) as pool:
+        count = 8 if Autoscaling in chosen else 6
+        machines = [stack.enter_context(QuietMachine(number, base, folder)) for number in range(1, count + 1)]
         list(pool.map(lambda machine: machine.run(manual("apt install ./changeagent_")), machines))
         start_cluster(machines[:3])
-        services, fleet = [kind(machines[0]) for kind in chosen], machines[3:]
-        list(pool.map(lambda machine: prepare(machine, services), fleet))
+        services, fleet = [kind(machines[0]) for kind in chosen if kind in SERVICES], machines[3:6]
+        list(pool.map(lambda machine: prepare(machine, services), fleet if services else []))
+        stories = [(CronStory if isinstance(s, Cron) else Story)(s, fleet)
+                   for s in services if not isinstance(s, Nftables)]
+        stories += [AutoscalingStory(machines[0], machines[6:])] if Autoscaling in chosen else []
         # The firewall comes last, because it would cut the others off.
-        results = list(pool.map(Story.play, [(CronStory if isinstance(s, Cron) else Story)(s, fleet)
-                                             for s in services if not isinstance(s, Nftables)]))
+        results = list(pool.map(Story.play, stories))
         results += [Story(s, fleet).play() for s in services if isinstance(s, Nftables)]
     passed, failed = map(sum, zip(*results))
     print("%d passed, %d failed" % (passed, failed))

@@ -144,3 +144,8 @@ def test_what_systemd_drops_from_an_environment_file_is_reported(sandbox):
                           (plain + "--check a\n" + plain + "--check b", "b")]:
         said = start(text, 0)
         check(commands(said) == [("check", command)] and "warning: " in said, "%r: %s" % (text, said))
+
+
+def test_the_unit_is_started_again_until_its_credentials_exist(sandbox):
+    write_file(sandbox.dir + "/edge.zpl", HEAD + "    credentials = %s/late.cred\n" % sandbox.dir)
+    check("late.cred" in start_unit(sandbox, 8), "the missing file is not named")
