@@ -25,7 +25,8 @@ static uint64_t report_age_ms(const struct machine_facts *facts)
 
 static bool is_unheard(const struct machine_facts *facts)
 {
-    return !has_flag(facts, CA_REPORT_ONCE) && machine_seen_ms(facts) >= PRESENCE_SILENT_MS;
+    return machine_seen_ms(facts) >=
+           (has_flag(facts, CA_REPORT_ONCE) ? MACHINE_ONCE_SILENT_MS : PRESENCE_SILENT_MS);
 }
 
 /* The report of a mirror that is starting has no flags, but a heartbeat accompanies it. */
@@ -97,6 +98,22 @@ enum machine_state machine_state_of(const struct machine_facts *facts)
 uint64_t machine_seen_ms(const struct machine_facts *facts)
 {
     return min_u64(facts->contact.age_ms, report_age_ms(facts));
+}
+
+/* If no member remembers the machine, it may have run until its next hourly report was due. */
+bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns,
+                     bool is_trial_promoted)
+{
+    uint64_t seen_ms = machine_seen_ms(facts);
+    uint64_t written_ms = sub_or_zero(facts->now_ns, written_ns) / NS_PER_MS;
+    if (has_flag(facts, CA_REPORT_TRYING | CA_REPORT_REVERTING) && !is_trial_promoted)
+        return false;
+    if (!sends_heartbeats(facts) || has_flag(facts, CA_REPORT_ONCE))
+        return report_age_ms(facts) >= MACHINE_REPORT_SILENT_MS;
+    if (facts->contact.age_ms == UINT64_MAX)
+        seen_ms = sub_or_zero(seen_ms, MACHINE_REPORT_SILENT_MS / 2);
+    return is_silent(facts) && seen_ms / 1000 >= within_s &&
+           seen_ms >= written_ms + PRESENCE_SILENT_MS;
 }
 
 void machine_state_explain(const struct machine_facts *facts, struct bytes *detail)

@@ -19,8 +19,10 @@ enum machine_state {
     MACHINE_STATES
 };
 
-/* A running watcher repeats its report every hour. */
-enum { MACHINE_REPORT_SILENT_MS = 2 * 3600 * 1000 };
+enum {
+    MACHINE_REPORT_SILENT_MS = 2 * 3600 * 1000,    /* a running watcher reports every hour */
+    MACHINE_ONCE_SILENT_MS = 8 * 24 * 3600 * 1000, /* cron may run it only once a week */
+};
 
 struct machine_facts {
     const struct ca_consumer_info *report;
@@ -38,6 +40,11 @@ enum machine_state machine_state_of(const struct machine_facts *facts);
 
 /* Returns the time since its last request or report. */
 uint64_t machine_seen_ms(const struct machine_facts *facts);
+
+/* Decides for a `--seen-within` below two hours. `written_ns` is the log time of the change that
+ * may have cut the machine off. A trial counts as unpromoted unless `is_trial_promoted`. */
+bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns,
+                     bool is_trial_promoted);
 
 /* Appends why it has its state, which may be nothing. The machine has chosen parts of this text. */
 void machine_state_explain(const struct machine_facts *facts, struct bytes *detail);

@@ -36,7 +36,8 @@ enum rollout_state consumer_states_of(const struct consumer_states *states,
         return state;
     if ((info->flags & CA_REPORT_REVERTING) != 0)
         return ROLLOUT_BEHIND;
-    return (info->flags & CA_REPORT_REGRESSED) != 0 ? ROLLOUT_FAILED : ROLLOUT_HAS;
+    return (info->flags & CA_REPORT_REGRESSED) != 0 && !states->is_superseded ? ROLLOUT_FAILED
+                                                                              : ROLLOUT_HAS;
 }
 
 const char *consumer_states_cause(const struct consumer_states *states,
@@ -67,6 +68,12 @@ const struct ca_consumer_info *consumer_states_other(const struct consumer_state
     return consumer_at(&states->others, slot);
 }
 
+const struct ca_consumer_info *consumer_states_gone(const struct consumer_states *states,
+                                                    size_t slot)
+{
+    return consumer_at(&states->gone, slot);
+}
+
 /* A machine with a mistyped prefix, such as web/$ROLE/, has every change under web/. */
 static bool has_missed_keys(struct consumer_states *states, struct ca *ca,
                             const struct ca_consumer_info *info, enum rollout_state state)
@@ -83,9 +90,17 @@ static bool has_missed_keys(struct consumer_states *states, struct ca *ca,
     return states->has_keys;
 }
 
-static void count(struct consumer_states *states, struct ca *ca)
+/* `is_gone` may be NULL. */
+static void count(struct consumer_states *states, struct ca *ca, consumer_filter *is_gone,
+                  const void *owner)
 {
     const struct ca_consumer_page *all = &states->list.all;
+    states->rejected = 0;
+    states->rollout = (struct rollout){.expected = states->rollout.expected,
+                                       .seen_within_s = states->rollout.seen_within_s};
+    bytes_clear(&states->consumers);
+    bytes_clear(&states->others);
+    bytes_clear(&states->gone);
     /* Log time stands still while nothing is written. */
     states->now_ns = max_u64(all->now, ca_log_time(ca));
     for (uint32_t i = 0; i < all->count; i++) {
@@ -94,10 +109,15 @@ static void count(struct consumer_states *states, struct ca *ca)
             (states->includes != NULL && !states->includes(states->owner, info)))
             continue;
         enum rollout_state state = consumer_states_of(states, info);
+        bool needs_heartbeats = info->prefix != NULL && rollout_needs_heartbeats(&states->rollout);
         if ((states->prefix != NULL && !follows(info, states->prefix)) ||
             has_missed_keys(states, ca, info, state)) {
             bytes_append(&states->others, info, sizeof *info);
-        } else if (rollout_add(&states->rollout, state, info->acked, states->now_ns)) {
+        } else if (needs_heartbeats && is_gone != NULL && is_gone(owner, info)) {
+            bytes_append(&states->gone, info, sizeof *info);
+            states->rollout.ignored++;
+        } else if (rollout_add(&states->rollout, state,
+                               needs_heartbeats ? states->now_ns : info->acked, states->now_ns)) {
             bytes_append(&states->consumers, info, sizeof *info);
             states->rejected += info->is_rejected && state == ROLLOUT_BEHIND;
             states->rollout.unhealthy += states->needs_one_healthy && state == ROLLOUT_HAS &&
@@ -122,6 +142,14 @@ static struct span find_unmatched(const struct consumer_states *states, struct s
     return SPAN("", 0);
 }
 
+void consumer_states_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
+                            consumer_filter *is_gone, const void *owner)
+{
+    count(states, ca, is_gone, owner);
+    if (pattern != NULL && strchr(pattern, ',') != NULL)
+        states->rollout.unmatched = find_unmatched(states, SPAN_TEXT(pattern));
+}
+
 enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
                                   const char *pattern)
 {
@@ -129,9 +157,7 @@ enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
     if (code == CA_OK)
         code = ended_trials_mark(&states->list.all, ca, states->prefix);
     if (code == CA_OK)
-        count(states, ca);
-    if (code == CA_OK && pattern != NULL && strchr(pattern, ',') != NULL)
-        states->rollout.unmatched = find_unmatched(states, SPAN_TEXT(pattern));
+        consumer_states_ignore(states, ca, pattern, NULL, NULL);
     return code;
 }
 
@@ -152,7 +178,7 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
     if (code == CA_OK)
         code = ended_trials_mark(&states->list.all, ca, states->prefix);
     if (code == CA_OK)
-        count(states, ca);
+        count(states, ca, NULL, NULL);
     return code;
 }
 
@@ -183,12 +209,7 @@ enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *c
         requests += may_lack(&all->at[i], prefix);
     states->change = change;
     states->prefix = prefix;
-    states->rejected = 0;
     states->has_scanned = false;
-    states->rollout = (struct rollout){.expected = states->rollout.expected,
-                                       .seen_within_s = states->rollout.seen_within_s};
-    bytes_clear(&states->consumers);
-    bytes_clear(&states->others);
     if (requests * ROWS_PER_REQUEST > all->count) {
         consumer_list_close(&states->list);
         return consumer_states_open(states, ca, NULL);
@@ -198,7 +219,7 @@ enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *c
         if (may_lack(&all->at[i], prefix))
             code = read_state(&all->at[i], ca, change);
     if (code == CA_OK)
-        count(states, ca);
+        count(states, ca, NULL, NULL);
     return code;
 }
 
@@ -217,4 +238,5 @@ void consumer_states_close(struct consumer_states *states)
     consumer_list_close(&states->list);
     bytes_close(&states->consumers);
     bytes_close(&states->others);
+    bytes_close(&states->gone);
 }

@@ -15,12 +15,14 @@ struct consumer_states {
     const void *owner;
     const char *prefix;     /* only consumers that can receive keys under it count; NULL: all */
     bool needs_one_healthy; /* the rollout fails if all have the change, and are unhealthy */
+    bool is_superseded;     /* a later change is to blame for machines that are unhealthy */
     bool is_at_head;
     bool has_scanned, has_keys; /* about `prefix` */
     uint64_t now_ns;            /* log time, to compare with `acked` */
     struct consumer_list list;
     struct bytes consumers; /* those that are counted; they borrow from the list */
     struct bytes others;    /* those that `prefix` leaves out, or that have none of its files */
+    struct bytes gone;      /* those that consumer_states_ignore has taken out */
     uint64_t rejected;      /* of those that are behind */
 };
 
@@ -42,11 +44,18 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
 enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *ca, uint64_t change,
                                     const char *prefix);
 
+/* Counts again, without the watchers for which `is_gone` returns true. */
+typedef bool consumer_filter(const void *owner, const struct ca_consumer_info *info);
+void consumer_states_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
+                            consumer_filter *is_gone, const void *owner);
+
 /* Returns a consumer that is counted, in the order of the names, or NULL after the last one. */
 const struct ca_consumer_info *consumer_states_counted(const struct consumer_states *states,
                                                        size_t slot);
 const struct ca_consumer_info *consumer_states_other(const struct consumer_states *states,
                                                      size_t slot);
+const struct ca_consumer_info *consumer_states_gone(const struct consumer_states *states,
+                                                    size_t slot);
 
 /* A machine that has the change is behind while it reverts a release, and has failed while it is
  * unhealthy since a change. */

@@ -1,6 +1,6 @@
 #include "delivery/rollout/rollout.h"
 
-enum { NS_PER_S = 1000000000 };
+enum { NS_PER_S = 1000000000, REPORTS_WITHIN_S = 2 * 3600 };
 enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000, ROW_PAUSE_US = 10, FEW_ROWS = 10000 };
 
 bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t acked_ns,
@@ -13,6 +13,11 @@ bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t ack
     }
     rollout->counts[state]++;
     return true;
+}
+
+bool rollout_needs_heartbeats(const struct rollout *rollout)
+{
+    return rollout->seen_within_s > 0 && rollout->seen_within_s < REPORTS_WITHIN_S;
 }
 
 uint64_t rollout_total(const struct rollout *rollout)

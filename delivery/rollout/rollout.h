@@ -32,6 +32,9 @@ struct rollout {
 bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t acked_ns,
                  uint64_t now_ns);
 
+/* Returns true if `seen_within_s` is too short to judge a watcher by its hourly reports. */
+bool rollout_needs_heartbeats(const struct rollout *rollout);
+
 /* Returns the number of consumers, without those that are ignored. */
 uint64_t rollout_total(const struct rollout *rollout);
 enum rollout_result rollout_result(const struct rollout *rollout);

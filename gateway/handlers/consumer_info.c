@@ -3,6 +3,7 @@
 #include "common/json_out.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/key_params.h"
+#include "delivery/machines/gone_machines.h"
 #include "delivery/rollout/consumer_states.h"
 
 /* The gateway does not know what a follower reads, so only a watcher can belong to a limited token.
@@ -92,6 +93,7 @@ static bool read_states(struct http_request *request, struct reader *reader)
     if (ca == NULL || (states.change > 0 ? consumer_states_open : consumer_states_open_at_head)(
                           &states, ca, pattern) != CA_OK)
         return read_job_fail(request, reader, ca);
+    gone_machines_ignore(&states, ca, pattern, 0);
     json_out_begin(&json, NULL, '{');
     json_out_number(&json, "change", states.change);
     json_out_number(&json, "now", states.now_ns);

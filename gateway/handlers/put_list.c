@@ -222,8 +222,12 @@ static enum ca_code read_latest(struct kept_rollouts *kept, struct http_request 
     if (code == CA_OK)
         code = find_latest(&latest, ca, &consumers.all);
     json_out_begin(&json, NULL, '[');
-    for (size_t i = 0; code == CA_OK && i < ROLLOUTS_MAX && latest.at[i].last_id > 0; i++)
+    for (size_t i = 0; code == CA_OK && i < ROLLOUTS_MAX && latest.at[i].last_id > 0; i++) {
+        states.is_superseded = false;
+        for (size_t later = 0; later < i; later++)
+            states.is_superseded |= strcmp(latest.at[later].prefix, latest.at[i].prefix) == 0;
         code = write_rollout(&json, &latest.at[i], &states, &names, &request->gateway->machines);
+    }
     json_out_end(&json, ']');
     kept->is_complete = latest.is_complete;
     uint64_t now_ms = clock_now_ms(),

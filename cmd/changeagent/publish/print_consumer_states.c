@@ -114,6 +114,13 @@ static void print_others(const struct consumer_states *states, FILE *file)
                 count - ROWS_MAX);
 }
 
+static void print_gone(const struct consumer_states *states, FILE *file)
+{
+    const struct ca_consumer_info *info;
+    for (size_t slot = 0; (info = consumer_states_gone(states, slot)) != NULL; slot++)
+        fprintf(file, "ignored: %s is silent, at %" PRIu64 "\n", info->name, info->position);
+}
+
 static void print_table(const struct consumer_states *states, const struct presence_map *presence,
                         FILE *file)
 {
@@ -122,6 +129,7 @@ static void print_table(const struct consumer_states *states, const struct prese
     print_consumers(states, ROLLOUT_BEHIND, file);
     rollout_conditions_print(states, presence, file);
     print_others(states, file);
+    print_gone(states, file);
     rollout_causes_print(states, file);
 }
 
@@ -162,6 +170,10 @@ static void print_json(const struct consumer_states *states, const struct presen
         json_out_string(&json, "prefix", info->prefix);
         json_out_end(&json, '}');
     }
+    json_out_end(&json, ']');
+    json_out_begin(&json, "gone", '[');
+    for (size_t slot = 0; (info = consumer_states_gone(states, slot)) != NULL; slot++)
+        json_out_string(&json, NULL, info->name);
     json_out_end(&json, ']');
     json_out_begin(&json, "consumers", '[');
     for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)

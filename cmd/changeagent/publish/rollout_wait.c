@@ -7,6 +7,7 @@
 #include "common/err.h"
 #include "common/time_parse.h"
 #include "delivery/diff/put_history.h"
+#include "delivery/machines/gone_machines.h"
 #include "delivery/machines/machine_list.h"
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_rejections.h"
@@ -194,6 +195,8 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
                   .rollout = {.expected = wait->expected, .seen_within_s = wait->seen_within_s}};
         uint64_t asked_ms = clock_now_ms();
         enum ca_code code = consumer_states_open(&states, ca, wait->pattern);
+        if (code == CA_OK)
+            gone_machines_ignore(&states, ca, wait->pattern, wait->undone_ns);
         uint64_t now_ms = clock_now_ms();
         bool is_over = now_ms >= end_ms;
         if (code == CA_OK && (is_over || !rollout_is_pending(&states.rollout)))

@@ -14,6 +14,7 @@ struct rollout_wait {
     const char *ignored_clients; /* a pattern for those whose rejections do not count, or NULL */
     uint64_t wait_s;             /* 0: ask once */
     uint64_t expected, seen_within_s;
+    uint64_t undone_ns; /* with rollback --undo: the log time of that publish */
 };
 
 /* Sets the members for which flags are given. Returns false after reporting an invalid flag. */

@@ -94,8 +94,8 @@ def test_previous_undoes_a_staged_release_and_nothing_before_it(sandbox: Sandbox
     fleet.publish(version("v2", is_large=True), "--large", "--message", "v2", *staged(1))
     same(len(fleet.run("history", "app/", "-o", "ndjson").stdout.splitlines()), 2)
     fleet.publish(version("v3"), "--large", "--no-promote", *staged(1))
-    for prefix in "app", "app/":  # the release is open, and then aborted
-        check("was not promoted" in fleet.run("rollback", prefix, *previous[2:]).stderr, "the release is not named")
+    for prefix, code in ("app", 0), ("app/", 3):  # the release is open, and then aborted
+        check("was not promoted" in fleet.run("rollback", prefix, *previous[2:], code=code).stderr, "it is not named")
         same((fleet.value("app/0-first"), fleet.document(fleet.plan_key)["state"]), (b"v2\n", "aborted"))
     fleet.publish(version("v4"), "--large", *staged(1))
     fleet.run(*previous)

@@ -237,3 +237,25 @@ def test_members_of_an_earlier_release_make_no_machine_silent(sandbox):
     says(fleet.run(*rollback, "1s", code=4), "1 of 2 has")
     canary.process.send_signal(signal.SIGCONT)
     fleet.run(*rollback, "60s")
+
+
+def test_a_machine_is_ignored_only_if_it_was_silent_before_the_change(sandbox):
+    """Silence takes 30 s, so this is one scenario."""
+    fleet, flags = start_fleet(sandbox, ["edge.a", "edge.dead"]), ["--wait-for", "edge.*", "--seen-within", "30s"]
+    fleet.machines[1].end(signal.SIGKILL)
+    early = fleet.publish(version("v2")).stdout.split()[-1]
+    wait_state(fleet, "edge.dead", "silent")
+    fleet.run("put", "x", "--key", "elsewhere")
+    says(fleet.publish(version("v2"), *flags, "--wait", "1s", code=4), "edge.dead  behind")
+    says(fleet.run("rollback", fleet.prefix, "--undo", early, "--yes", *flags, "--wait", "1s", code=4), "edge.dead")
+    done = fleet.publish(version("v3"), *flags)
+    says(done, "1 of 1 has", "ignored: edge.dead is silent")
+    says(fleet.run("rollback", fleet.prefix, "--undo", done.stdout.split()[-1], "--yes", *flags), "ignored: edge.dead")
+
+
+def test_doctor_reports_a_problem_if_all_machines_are_unhealthy(sandbox):
+    fleet = start_fleet(sandbox, ["edge.a", "edge.b"])
+    for each, code in zip(fleet.machines, (0, 1)):
+        (each.home / "fails-health-v1").touch()
+        wait_state(fleet, each.name, "unhealthy")
+        says(fleet.run("doctor", code=code), "unhealthy: edge.a")

@@ -49,7 +49,7 @@ def test_a_name_with_dots_gives_no_rights_over_its_neighbors(sandbox):
 
     def run(name, *words, code):
         return execute(CHANGEAGENT, *words, "--credentials", node.authority.file(name), "-e", node.api, code=code)
-    run("edge.ab", "sync", "db/", sandbox.dir + "/db", "--once", "--consumer", "edge.ab", code=0)
+    run("edge.ab", "sync", "db/", sandbox.dir + "/db", "--once", "--allow-empty", "--consumer", "edge.ab", code=0)
     check("edge.ab" not in run("edge.a", "machines", code=0).stdout, "it sees its neighbor")
     run("edge.a", "consumer", "remove", "edge.ab", code=1)
     said = run("edge.a", "consumer", "remove", "edge.a.absent", code=3).stderr

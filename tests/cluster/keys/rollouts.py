@@ -44,14 +44,10 @@ def test_rollout_exit_codes(sandbox):
     check([result[name] for name in ("result", "total", "has", "behind", "failed")] == ["failed", 4, 2, 1, 1], result)
     check([one["state"] for one in result["consumers"]] == ["has", "behind", "failed", "has"], result)
 
-    def ignores_the_silent():
-        report(shell.node, "edge.a", prefix="t/", position=change)
-        argv = shell.argv + [str(word) for word in rollout] + ["--seen-within", "2s"]
-        done = execute(*argv)
-        return done.returncode == 0 and done.stdout == "1 of 1 has change 2; 3 ignored by --seen-within\n"
-    wait_for("the other consumers to be ignored", ignores_the_silent, every=0.2)
-    argv = shell.argv + ["rollout", "2", "--seen-within", "1s"]
+    report(shell.node, "follower", position=old)
+    argv = shell.argv + ["rollout", "2", "--seen-within", "1s", "--consumers", "follower"]
     wait_for("time to pass without a new entry", every=0.2, ask=lambda: execute(*argv).returncode == 3)
+    check("ignored" not in shell.run(*rollout, "--seen-within", "1s", code=1), "a watcher reports only once an hour")
 
     waiting = sandbox.run(shell.argv + ["rollout", "2", "--consumers", "new.*", "--expect", "2", "--wait", "1h"],
                           stdout=subprocess.PIPE)
@@ -77,7 +73,7 @@ def test_rollout_of_a_prefix_follows_its_last_change(sandbox):
     report(shell.node, "edge.a.certs", prefix="certs/", position=old)
     check("certs" not in shell.run("rollout", "t/"), "another watcher of a machine that is counted is named")
     report(shell.node, "edge.b", prefix="t/", position=old, failure="check: bad", failed_at=change)
-    shell.fails(1, "changeagent rollback t/ --to %s\n" % old, "rollout", "t/")
+    shell.fails(1, "changeagent rollback t/ --undo %s\n" % (old + 1), "rollout", "t/")
     shell.fails(3, "no change under v/", "rollout", "v/")
     shell.fails(2, "not both", "rollout", "t/", "--prefix", "t/")
 

@@ -16,12 +16,12 @@ def hold(fleet: Fleet, name: str) -> str:
 
 def test_wrong_flags_of_a_staged_release_and_a_call_without_machines(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, [])
-    for flags in (["--stages", "1,"], ["--stages", "0"], ["--stages", "101%"], ["--stages", "a, b"], ["--bake", "1s"],
+    for flags in (["--stages", "1,"], ["--stages", "0"], ["--stages", "101%"], ["--stages", "a b"], ["--bake", "1s"],
                   ["--no-promote"], ["--stages", "1", "--in-parts"], ["--stages", "1", "--tolerate", "100%"],
                   ["--stages", "1", "--bake", "soon"], ["--stages", "1", "--no-promote", "--wait-for", "*"]):
         fleet.publish(version("v2"), *flags, code=2)
     fleet.run("release", "status", "app", code=2)
-    fleet.publish(version("v2"), "--stages", "1", "--dry-run")
+    fleet.publish(version("v2"), "--stages", "a, 10%", "--dry-run")
     check("nothing to write" in fleet.publish(version("v1"), "--stages", "1").stderr, "an empty release")
     full = version("v2") | {str(number): b"" for number in range(1022)}
     check("--large" in fleet.publish(full, "--stages", "1", code=1).stderr, "the plan does not fit into the put")

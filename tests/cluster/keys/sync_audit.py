@@ -94,7 +94,7 @@ def test_a_machine_that_was_unhealthy_has_not_regressed(sandbox):
     machine = Machine(sandbox, *WITH_HEALTH, "--reload", "true")
     write_file(machine.home / "sick", "")
     machine.wait_status(UNHEALTHY, "health: error 500")
-    machine.deliver(FILES | {"a": "2"})
+    check("no machine is healthy" in machine.deliver(FILES | {"a": "2"}, code=1), "the rollout is confirmed")
     check(machine.status()[0] == UNHEALTHY, "%r" % machine.row())
 
 

@@ -34,17 +34,45 @@ TEST(a_machine_is_silent_after_30_s_without_a_request_or_a_report)
     CHECK(is(facts_of(CA_REPORT_PRESENCE, 0, 9ULL * HOUR_MS), MACHINE_OK, ""));
 }
 
-TEST(an_earlier_watcher_is_silent_after_two_hours_and_a_single_sync_never)
+TEST(an_earlier_watcher_is_silent_after_two_hours_and_a_single_sync_after_eight_days)
 {
     struct machine_facts facts = facts_of(0, NEVER, 2ULL * HOUR_MS - 1);
     CHECK(is(facts, MACHINE_OK, ""));
     facts.gap = &gap;
     CHECK(is(facts, MACHINE_OK, ""));
     CHECK(is(facts_of(0, NEVER, 2ULL * HOUR_MS), MACHINE_SILENT, ""));
-    facts = facts_of(CA_REPORT_PRESENCE | CA_REPORT_ONCE, NEVER, 900ULL * HOUR_MS);
+    facts = facts_of(CA_REPORT_PRESENCE | CA_REPORT_ONCE, NEVER, 192ULL * HOUR_MS - 1);
     CHECK(is(facts, MACHINE_OK, ""));
     facts.gap = &gap;
     CHECK(is(facts, MACHINE_OK, ""));
+    facts = facts_of(CA_REPORT_PRESENCE | CA_REPORT_ONCE, NEVER, 192ULL * HOUR_MS);
+    CHECK(is(facts, MACHINE_SILENT, ""));
+}
+
+static bool is_gone(struct machine_facts facts, uint64_t written_ms)
+{
+    return machine_is_gone(&facts, 60, NOW_NS - written_ms * 1000000, false);
+}
+
+TEST(a_machine_is_gone_only_if_it_was_silent_before_the_change)
+{
+    CHECK(is_gone(facts_of(CA_REPORT_PRESENCE, 60000, HOUR_MS), 30000));
+    CHECK(!is_gone(facts_of(CA_REPORT_PRESENCE, 60000, HOUR_MS), 30001));
+    CHECK(!is_gone(facts_of(CA_REPORT_PRESENCE, 59999, HOUR_MS), 0));
+    CHECK(!is_gone(facts_of(CA_REPORT_PRESENCE, NEVER, HOUR_MS), 0));
+    CHECK(is_gone(facts_of(CA_REPORT_PRESENCE, NEVER, 2ULL * HOUR_MS), 0));
+    struct machine_facts facts = facts_of(CA_REPORT_PRESENCE, 60000, HOUR_MS);
+    facts.gap = &gap;
+    CHECK(!is_gone(facts, 0));
+}
+
+TEST(a_machine_in_a_trial_or_without_heartbeats_is_not_gone_early)
+{
+    struct machine_facts facts = facts_of(CA_REPORT_PRESENCE | CA_REPORT_TRYING, HOUR_MS, HOUR_MS);
+    CHECK(!is_gone(facts, 0) && machine_is_gone(&facts, 60, NOW_NS, true));
+    CHECK(!is_gone(facts_of(0, NEVER, 2ULL * HOUR_MS - 1), 0));
+    CHECK(is_gone(facts_of(0, NEVER, 2ULL * HOUR_MS), 0));
+    CHECK(!is_gone(facts_of(CA_REPORT_PRESENCE | CA_REPORT_ONCE, HOUR_MS, HOUR_MS), 0));
 }
 
 TEST(a_mirror_that_dies_while_it_starts_is_silent)

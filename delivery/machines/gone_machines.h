@@ -1,0 +1,13 @@
+/* gone_machines.h - applies a `--seen-within` below two hours, which needs heartbeats. */
+#ifndef DELIVERY_MACHINES_GONE_MACHINES_H
+#define DELIVERY_MACHINES_GONE_MACHINES_H
+
+#include "delivery/rollout/consumer_states.h"
+
+/* Call it after consumer_states_open, with the same pattern. It moves the machines for which
+ * machine_is_gone holds from the counted consumers to `gone`. `undone_ns` is the log time of the
+ * publish that the change takes back, or 0. A machine stays counted if a fact cannot be read. */
+void gone_machines_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
+                          uint64_t undone_ns);
+
+#endif
