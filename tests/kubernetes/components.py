@@ -1,6 +1,5 @@
 """The gateway, the checkpointer, backups and their restore, and the example with sync, each in its pod."""
 import json
-import os
 import pathlib
 import re
 import subprocess
