@@ -1,5 +1,6 @@
 /* refused_names_test.c - the table of refused names is bounded, and forgets. */
 #include "api/core/refused_names.h"
+#include "common/err.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>
