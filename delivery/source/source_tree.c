@@ -1,7 +1,9 @@
 #include "delivery/source/source_tree.h"
 
 #include "client/program/print_text.h"
+#include "delivery/source/manifest_reader.h"
 #include "delivery/source/path_pattern.h"
+#include "common/clock.h"
 #include "common/digest.h"
 #include "common/text.h"
 #include "common/utf8.h"
@@ -32,6 +34,7 @@ struct walk {
     char key[CHANGE_KEY_MAX + NAME_MAX + 2]; /* of the current entry; a directory's ends in / */
     struct cause causes[CAUSES_MAX];         /* the last one also counts all further causes */
     bool has_matched[SOURCE_LIST_MAX];       /* for each pattern of --private */
+    struct string_table synced_private;      /* real paths that `sync` has written as private */
     size_t rejected_count;
 };
 
@@ -125,14 +128,17 @@ static void add_file(struct walk *walk, const char *path, const struct stat *sta
         tree->capacity = 2 * tree->capacity + 64;
         tree->files = bytes_resize(tree->files, tree->capacity, sizeof *tree->files);
     }
+    bool is_public =
+        path_pattern_any_matches(&walk->options->public_files, walk->key + walk->prefix_size);
+    bool was_private =
+        string_table_find(&walk->synced_private, SPAN_TEXT(path)) != STRING_TABLE_NONE;
     tree->files[tree->count++] =
         (struct source_file){.key = string_copy(walk->key),
                              .path = string_copy(path),
                              .target_key = copy_target_key(walk, path),
                              .is_executable = (status->st_mode & S_IXUSR) != 0,
-                             .is_private = match_private(walk, path),
-                             .is_public = path_pattern_any_matches(&walk->options->public_files,
-                                                                   walk->key + walk->prefix_size),
+                             .is_private = match_private(walk, path) || (was_private && !is_public),
+                             .is_public = is_public,
                              .status = *status};
 }
 
@@ -298,10 +304,14 @@ bool source_tree_open(struct source_tree *tree, const char *directory, const cha
         .options = options, .tree = tree, .directory = directory, .prefix_size = strlen(prefix)};
     span_to_string(walk.key, CHANGE_KEY_MAX + 1, SPAN_TEXT(prefix));
     walk.root = resolve(directory, ".");
-    if (walk.root == NULL)
+    if (walk.root == NULL) {
         reject(&walk, strerror(errno));
-    else
+    } else {
+        random_fill(walk.synced_private.key, sizeof walk.synced_private.key);
+        manifest_reader_list_private(walk.root, &walk.synced_private);
         list_directory(&walk, &(struct level){NULL, walk.root});
+    }
+    string_table_close(&walk.synced_private);
     bytes_free(walk.root);
     if (tree->count > 0)
         qsort(tree->files, tree->count, sizeof *tree->files, compare_files);

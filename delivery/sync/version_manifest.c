@@ -9,33 +9,14 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-enum { FORMAT = 0x32666d63, LOGGED_MAX = 1000, MANIFEST_PATH_MAX = PATH_MAX + 8 };
+enum { LOGGED_MAX = 1000 };
 
 static const char was_added[] = "was added";
 
-/* In the byte order of this machine, and followed by the name. The last record has no name. */
-struct record {
-    uint32_t format, name_size;
-    uint64_t mode, size;
-    /* Of the file as it was last read, and whether it had another hash then. */
-    uint64_t inode, modified_ns, changed_ns, is_edited;
-    uint8_t hash[HASH_SIZE];
-};
-
-/* Zeroed is closed. */
-struct reader {
-    FILE *file;
-    struct record record;
-    char name[PATH_MAX];
-    uint64_t offset, next_offset;
-    bool has_record, is_complete;
-};
-
 struct comparison {
-    struct reader *reader;
+    struct manifest_reader *reader;
     struct sorted_walk *walk;
     const struct source_list *ignored;
     struct edits *edits;
@@ -45,45 +26,12 @@ struct comparison {
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-static const char *manifest_path(const char *version, char path[MANIFEST_PATH_MAX])
-{
-    snprintf(path, MANIFEST_PATH_MAX, "%s" MANIFEST_SUFFIX, version);
-    return path;
-}
-
-static void read_record(struct reader *reader)
-{
-    struct record *record = &reader->record;
-    bool is_valid = reader->file != NULL && fread(record, sizeof *record, 1, reader->file) == 1 &&
-                    record->format == FORMAT && record->name_size < sizeof reader->name &&
-                    fread(reader->name, 1, record->name_size, reader->file) == record->name_size;
-    reader->has_record = is_valid && record->name_size > 0;
-    reader->is_complete = is_valid && record->name_size == 0;
-    reader->name[is_valid ? record->name_size : 0] = '\0';
-    reader->offset = reader->next_offset;
-    reader->next_offset += sizeof *record + record->name_size;
-}
-
-static void reader_open(struct reader *reader, const char *version)
-{
-    char path[MANIFEST_PATH_MAX];
-    if (version[0] != '\0' && (reader->file = fopen(manifest_path(version, path), "r+e")) == NULL)
-        reader->file = fopen(path, "re");
-    read_record(reader);
-}
-
-static void reader_close(struct reader *reader)
-{
-    if (reader->file != NULL)
-        fclose(reader->file);
-}
-
 static uint64_t to_ns(struct timespec time)
 {
     return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
 }
 
-static void note_read(struct record *record, const struct stat *info)
+static void note_read(struct manifest_record *record, const struct stat *info)
 {
     record->inode = info->st_ino;
     record->modified_ns = to_ns(info->st_mtim);
@@ -98,7 +46,8 @@ static uint64_t last_linked_ns(const struct sorted_walk *walk)
     return fstatat(walk->root_fd, "..", &info, 0) == 0 ? to_ns(info.st_mtim) : 0;
 }
 
-static bool is_untouched(const struct record *record, const struct stat *info, uint64_t linked_ns)
+static bool is_untouched(const struct manifest_record *record, const struct stat *info,
+                         uint64_t linked_ns)
 {
     uint64_t changed_ns = to_ns(info->st_ctim);
     return record->inode == info->st_ino && record->modified_ns == to_ns(info->st_mtim) &&
@@ -127,16 +76,17 @@ static void hash_content(const struct sorted_walk *walk, uint8_t hash[HASH_SIZE]
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void write_record(FILE *file, const struct sorted_walk *walk, struct reader *earlier)
+static void write_record(FILE *file, const struct sorted_walk *walk,
+                         struct manifest_reader *earlier)
 {
-    const struct record *known = &earlier->record;
-    struct record record = {.format = FORMAT,
-                            .name_size = (uint32_t)strlen(walk->name),
-                            .mode = walk->info.st_mode,
-                            .size = (uint64_t)walk->info.st_size};
+    const struct manifest_record *known = &earlier->record;
+    struct manifest_record record = {.format = MANIFEST_FORMAT,
+                                     .name_size = (uint32_t)strlen(walk->name),
+                                     .mode = walk->info.st_mode,
+                                     .size = (uint64_t)walk->info.st_size};
     note_read(&record, &walk->info);
     while (earlier->has_record && sorted_walk_compare(earlier->name, walk->name) < 0)
-        read_record(earlier);
+        manifest_reader_next(earlier);
     if (earlier->has_record && known->size == record.size && !known->is_edited &&
         is_untouched(known, &walk->info, UINT64_MAX))
         memcpy(record.hash, known->hash, sizeof record.hash);
@@ -190,8 +140,8 @@ static void note_edit(const struct comparison *comparison, const char *name, con
 static bool has_recorded_content(const struct comparison *comparison)
 {
     const struct sorted_walk *walk = comparison->walk;
-    struct reader *reader = comparison->reader;
-    struct record *record = &reader->record;
+    struct manifest_reader *reader = comparison->reader;
+    struct manifest_record *record = &reader->record;
     uint8_t hash[HASH_SIZE];
     if (record->size != (uint64_t)walk->info.st_size)
         return false;
@@ -221,7 +171,7 @@ static void compare_entry(const struct comparison *comparison)
 /* A directory that was added or deleted is represented by its files. */
 static void compare_all(const struct comparison *comparison)
 {
-    struct reader *reader = comparison->reader;
+    struct manifest_reader *reader = comparison->reader;
     struct sorted_walk *walk = comparison->walk;
     bool has_entry = sorted_walk_next(walk);
     while (reader->has_record || (has_entry && reader->is_complete)) {
@@ -238,17 +188,17 @@ static void compare_all(const struct comparison *comparison)
         else if (order > 0 && !walk->enters)
             note_edit(comparison, walk->name, was_added);
         if (order <= 0)
-            read_record(reader);
+            manifest_reader_next(reader);
         if (order >= 0)
             has_entry = sorted_walk_next(walk);
     }
 }
 
 /* The manifest has no owners, so that of the file in `version` stands in, unless it is edited. */
-static bool is_recorded(const struct reader *reader, const struct sorted_walk *walk,
+static bool is_recorded(const struct manifest_reader *reader, const struct sorted_walk *walk,
                         const char *version)
 {
-    const struct record *record = &reader->record;
+    const struct manifest_record *record = &reader->record;
     char path[2 * PATH_MAX];
     uint8_t hash[HASH_SIZE];
     struct stat own;
@@ -265,10 +215,10 @@ static bool is_recorded(const struct reader *reader, const struct sorted_walk *w
 
 bool version_manifest_write(const char *version, const char *earlier)
 {
-    SCOPED(reader) reader = {0};
+    SCOPED(manifest_reader) reader = {0};
     SCOPED(sorted_walk) walk = {0};
     char path[MANIFEST_PATH_MAX];
-    reader_open(&reader, earlier);
+    manifest_reader_open(&reader, earlier);
     FILE *file =
         sorted_walk_open(&walk, version) ? create_file(manifest_path(version, path)) : NULL;
     if (file == NULL)
@@ -276,7 +226,8 @@ bool version_manifest_write(const char *version, const char *earlier)
     while (sorted_walk_next(&walk))
         write_record(file, &walk, &reader);
     if (ferror(file) == 0)
-        (void)fwrite(&(struct record){.format = FORMAT}, sizeof(struct record), 1, file);
+        (void)fwrite(&(struct manifest_record){.format = MANIFEST_FORMAT},
+                     sizeof(struct manifest_record), 1, file);
     bool has_failed = ferror(file) != 0;
     return fclose(file) == 0 && !has_failed;
 }
@@ -284,10 +235,10 @@ bool version_manifest_write(const char *version, const char *earlier)
 bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
                               struct edits *edits)
 {
-    SCOPED(reader) reader = {0};
+    SCOPED(manifest_reader) reader = {0};
     SCOPED(sorted_walk) walk = {0};
     *edits = (struct edits){0};
-    reader_open(&reader, version);
+    manifest_reader_open(&reader, version);
     if (!sorted_walk_open(&walk, version))
         return false;
     compare_all(&(struct comparison){&reader, &walk, ignored, edits, logs, last_linked_ns(&walk)});
@@ -300,34 +251,13 @@ bool version_manifest_compare(const char *version, const struct source_list *ign
 
 bool version_manifest_describes(const char *version, const char *tree)
 {
-    SCOPED(reader) reader = {0};
+    SCOPED(manifest_reader) reader = {0};
     SCOPED(sorted_walk) walk = {0};
-    reader_open(&reader, version);
+    manifest_reader_open(&reader, version);
     if (!sorted_walk_open(&walk, tree))
         return false;
-    for (; sorted_walk_next(&walk); read_record(&reader))
+    for (; sorted_walk_next(&walk); manifest_reader_next(&reader))
         if (!reader.has_record || !is_recorded(&reader, &walk, version))
             return false;
     return reader.is_complete;
-}
-
-void version_manifest_list_private(const char *directory, struct string_table *paths)
-{
-    char version[PATH_MAX], path[2 * PATH_MAX];
-    SCOPED(reader) reader = {0};
-    if (realpath(directory, version) == NULL)
-        return;
-    for (char *at = version; reader.file == NULL && (at = strstr(at, ".sync/versions/")) != NULL;) {
-        at = strchrnul(at + strlen(".sync/versions/"), '/');
-        char end = *at;
-        *at = '\0';
-        reader_open(&reader, version);
-        if (reader.file == NULL)
-            *at = end;
-    }
-    uint64_t readers = reader.record.mode & (S_IRGRP | S_IROTH); /* the root comes first */
-    for (; reader.has_record; read_record(&reader))
-        if (S_ISREG(reader.record.mode) && (readers & ~reader.record.mode) != 0)
-            (void)string_table_add(
-                paths, SPAN_TEXT(path_join(path, sizeof path, version, shown_name(reader.name))));
 }

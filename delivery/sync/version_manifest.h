@@ -5,11 +5,9 @@
 #ifndef DELIVERY_SYNC_VERSION_MANIFEST_H
 #define DELIVERY_SYNC_VERSION_MANIFEST_H
 
-#include "common/string_table.h"
+#include "delivery/source/manifest_reader.h"
 #include "delivery/source/source_options.h"
 #include "delivery/sync/edits.h"
-
-#define MANIFEST_SUFFIX ".files"
 
 /* Records the tree `version`. Files that it shares with the version `earlier`, which may be the
  * same one or empty, are not read again. Returns false with errno set. */
@@ -24,9 +22,5 @@ bool version_manifest_compare(const char *version, const struct source_list *ign
 /* Returns true if `tree` has the names, modes, owners and contents that `version` was written with.
  */
 bool version_manifest_describes(const char *version, const char *tree);
-
-/* If `directory` is a version or lies in one, adds the real paths of the files that the version has
- * withheld from users who may read its other files. */
-void version_manifest_list_private(const char *directory, struct string_table *paths);
 
 #endif

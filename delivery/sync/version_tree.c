@@ -39,7 +39,8 @@ struct pass {
     size_t prefix_size;
     sqlite3_stmt *keys, *content;
     uint64_t verified_ns;
-    const char *root; /* of `new_fd` */
+    const char *root;  /* of `new_fd` */
+    bool is_temporary; /* not for the private group: cp would copy the mode, but not the group */
     int live_fd, new_fd;
     struct flush_list written;
     /* The current key. `name` is its file, and is valid only if there is no `problem`. */
@@ -268,7 +269,7 @@ static enum err write_file(struct pass *pass, const struct content *content)
     if (close(fd) != 0 && err == ERR_NONE)
         return failure_set_errno(pass->failure, "write", pass->name);
     TRY(err);
-    if (content->is_private &&
+    if (content->is_private && !pass->is_temporary &&
         !private_group_share(path_join(path, sizeof path, pass->root, pass->name)))
         return failure_set_errno(pass->failure, "give --private-group the file", pass->name);
     flush_list_add(&pass->written, pass->name);
@@ -361,7 +362,7 @@ enum err version_tree_differs(struct local_copy *copy, const struct file_modes *
 enum err version_tree_write(struct local_copy *copy, const struct file_modes *modes,
                             const char *path)
 {
-    SCOPED(pass) pass = {0};
+    SCOPED(pass) pass = {.is_temporary = true};
     TRY(pass_open(&pass, copy, modes, NULL, all_keys_sql));
     return add_files(&pass, path);
 }

@@ -13,7 +13,6 @@
 #include "cmd/changeagent/publish/release_start.h"
 #include "delivery/source/renewal_check.h"
 #include "cmd/changeagent/verbs.h"
-#include "common/clock.h"
 #include "common/time_parse.h"
 #include "common/json_out.h"
 #include "common/progress.h"
@@ -23,7 +22,6 @@
 #include "delivery/format/row_header.h"
 #include "delivery/format/row_lock.h"
 #include "delivery/format/split_file.h"
-#include "delivery/sync/version_manifest.h"
 #include "protocol/log/conditions.h"
 #include "protocol/tables/settings.h"
 
@@ -588,24 +586,11 @@ static struct source_options read_options(const struct publish_args *flags)
         .follows_links = flags->follows_links};
 }
 
-/* A directory of `sync` is a copy of another prefix, whose marks must not get lost. */
-static void mark_synced_files(struct source_tree *tree, const char *directory)
-{
-    SCOPED(string_table) paths = {0};
-    random_fill(paths.key, sizeof paths.key);
-    version_manifest_list_private(directory, &paths);
-    for (size_t i = 0; paths.count > 0 && i < tree->count; i++)
-        if (!tree->files[i].is_public &&
-            string_table_find(&paths, SPAN_TEXT(tree->files[i].path)) != STRING_TABLE_NONE)
-            tree->files[i].is_private = true;
-}
-
 static bool read_tree(struct publish *publish)
 {
     const struct args *args = publish->args;
     if (!source_tree_open(&publish->tree, args->words[0], publish->prefix, &publish->options))
         return false;
-    mark_synced_files(&publish->tree, args->words[0]);
     if (publish->tree.count > 0 || publish->flags->allow_empty)
         return true;
     print_stderr("publish: nothing was written, because %s has no files; to delete all keys under "

@@ -6,6 +6,7 @@ import re
 import stat
 import subprocess
 import sys
+import tempfile
 import threading
 from pathlib import Path
 from typing import Any
@@ -248,6 +249,16 @@ def test_sync_masks_private_text_in_the_output_of_commands(sandbox: Any) -> None
     check("hunter" not in shell.err, shell.err)
 
 
+def other_group() -> int:
+    """A group that this process can give to a file, and if possible not the one that new files get."""
+    try:
+        with tempfile.TemporaryFile() as file:
+            os.fchown(file.fileno(), -1, 1)
+        return 1
+    except OSError:
+        return os.getegid()
+
+
 def test_a_synced_directory_is_published_with_its_private_marks(sandbox: Any) -> None:
     shell = Shell(sandbox)
     publish(shell, write_files(sandbox.dir + "/source", {"tls/key": "hunter1", "tls/a": ""}), "t/", "--private", "key")
@@ -256,16 +267,21 @@ def test_a_synced_directory_is_published_with_its_private_marks(sandbox: Any) ->
     publish(shell, sandbox.dir + "/live/tls", "part/")
     publish(shell, sandbox.dir + "/live", "public/", "--public", "key")
     same(private_keys(shell), ["all/tls/key", "part/key", "t/tls/key"])
+    if other_group() != os.getegid():
+        shell.run("sync", "t/", sandbox.dir + "/live", "--once", "--mode", "0640", "--private-group", other_group())
+        publish(shell, sandbox.dir + "/live", "group/")
+        same([key for key in private_keys(shell) if key.startswith("group/")], ["group/tls/key"])
 
 
 def test_the_private_group_reads_what_stays_masked(sandbox: Any) -> None:
-    shell, top, group = Shell(sandbox), Path(sandbox.dir), ["--once", "--private-group", os.getegid()]
+    shell, top, group = Shell(sandbox), Path(sandbox.dir), ["--once", "--private-group", other_group()]
     os.umask(0o022)
     publish(shell, write_files(top / "source", {"env": "PW=hunter1\n", "conf": "all\n"}), "t/", "--private", "env")
     for name, flags in ("plain", []), ("rendered", ["--render", 'cp "$CHANGEAGENT_SOURCE"/* "$CHANGEAGENT_DIR"']):
         shell.run("sync", "t/", top / name, *group, *flags, "--check", 'cat "$CHANGEAGENT_DIR"/env')
         check("*****" in shell.err and "hunter" not in shell.err, shell.err)
         same([(top / name / file).stat().st_mode & 0o777 for file in ("env", "conf")], [0o640, 0o644])
+        same((top / name / "env").stat().st_gid, group[-1])
         shell.run("sync", "t/", top / name, "--once", *flags)
         same((top / name / "env").stat().st_mode & 0o777, 0o600)
     for flags, mode in (group, 0o640), (["--once"], 0o600):
