@@ -189,6 +189,9 @@ class Story:
             for user, version in zip(self.users, ("v4", old, old)):
                 user.expect(version)
             job("release approve")
+            job("release approve")
+            job("--supersede")
+            job("release approve")
         with self.changing_to(old):
             job("--undo")
             job("--undo")

@@ -108,7 +108,7 @@ static int print_end(const struct prefix_command *command, const struct release_
         print_json_result(target, plan, findings);
     else if (plan->state == RELEASE_STATE_PROMOTED)
         printf("%" PRIu64 "\n", target->id);
-    else if (plan->state != RELEASE_STATE_ABORTED)
+    else if (plan->state != RELEASE_STATE_ABORTED && !findings->has_printed_id)
         printf("%s\n", plan->id);
     return plan->state == RELEASE_STATE_ABORTED ? cause_exit_codes[plan->cause] : EXIT_OK;
 }

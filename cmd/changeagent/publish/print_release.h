@@ -10,6 +10,7 @@ enum { RELEASE_DURATION_SIZE = 64 };
 
 /* What this publisher has seen of the machines. Zeroed is nothing. */
 struct release_findings {
+    bool has_printed_id;           /* of the release, on stdout */
     struct release_notes machines; /* that have not passed */
     struct release_notes reverts;  /* after the abort of its own release */
     uint64_t tried, untried;       /* known machines, at its promotion */

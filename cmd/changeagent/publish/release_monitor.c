@@ -18,6 +18,7 @@ struct monitor {
     struct progress step, changes;
     struct release_findings findings;
     uint64_t tenths_shown; /* of the current stage, by the last line about a round */
+    bool prints_id; /* early, so that the output of a job that fails or is killed ends with it */
     bool has_explained_call, has_explained_revert;
 };
 
@@ -277,10 +278,16 @@ static void show_new_plan(struct monitor *monitor)
              "changeagent release resume %s or changeagent release abort %s\n",
              plan->id, prefix, prefix);
     stop_signal_set_message(release_plan_is_open(plan, plan->history) ? text : "");
-    if (driver->action.step == RELEASE_STEP_SUPERSEDE)
+    if (driver->action.step == RELEASE_STEP_SUPERSEDE) {
         print_stderr("publish: the open release %s is aborted", plan->id);
-    else
-        print_step(monitor, driver->run->change != 0 ? &driver->run->plan : NULL, plan);
+        return;
+    }
+    if (monitor->prints_id && !monitor->findings.has_printed_id) {
+        printf("%s\n", plan->id);
+        fflush(stdout);
+        monitor->findings.has_printed_id = true;
+    }
+    print_step(monitor, driver->run->change != 0 ? &driver->run->plan : NULL, plan);
 }
 
 static void show_event(void *owner, const struct release_event *event)
@@ -366,6 +373,7 @@ int release_monitor_run(struct prefix_command *command, struct release_run *run,
 {
     SCOPED(monitor)
     monitor = {
+        .prints_id = run->intent == RELEASE_INTENT_START && command->args->output == OUTPUT_TABLE,
         .driver = {
             .run = run,
             .promotion = {.target = command->target, .on_event = show_event, .owner = &monitor}}};
