@@ -168,6 +168,8 @@ class Machine:
             (self.live / name).unlink(missing_ok=True)
         (self.live / name).write_text(content + "\n")
         (self.live / name).chmod(0o640 if self.has("mode") and not self.has("render-constant") else 0o644)
+        if content == self.original().get(name):  # or the other group would be an edit that is_edited does not see
+            os.chown(self.live / name, -1, self.live.stat().st_gid)
         os.utime(self.live / name)  # or it would have the real time
         time.sleep(0.1)
 
