@@ -2,15 +2,15 @@
 
 #include "common/text.h"
 #include "delivery/diff/put_history.h"
+#include "delivery/format/release_answer.h"
 #include "delivery/machines/machine_list.h"
 #include "delivery/release/release_log.h"
-
-#include <stdio.h>
 
 struct search {
     const struct consumer_states *states;
     struct ca *ca;
     struct presence_map presence;
+    struct consumer_list answers; /* NAME.release */
     uint64_t written_ns;
 };
 
@@ -27,30 +27,38 @@ static uint64_t find_written_ns(const struct consumer_states *states, struct ca 
 }
 
 /* The last answer of a machine names the release whose trial it was in. */
-static bool is_trial_promoted(struct ca *ca, const struct ca_consumer_info *info)
+static bool is_trial_promoted(struct ca *ca, const struct ca_consumer_info *info,
+                              const struct ca_consumer_info *answer)
 {
-    SCOPED(consumer_list) answers = {0};
     SCOPED(release_record) record = {0};
-    char name[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX], id[sizeof record.plan.id];
-    snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, info->name);
-    if (strlen(info->prefix) > RELEASE_PREFIX_MAX ||
-        consumer_list_read(&answers, ca, name, 0) != CA_OK || answers.all.count != 1 ||
-        answers.all.at[0].detail == NULL || answers.all.at[0].failure != NULL)
+    char id[sizeof record.plan.id];
+    if (answer == NULL || answer->detail == NULL || answer->failure != NULL ||
+        strlen(info->prefix) > RELEASE_PREFIX_MAX)
         return false;
-    struct span detail = SPAN_TEXT(answers.all.at[0].detail);
+    struct span detail = SPAN_TEXT(answer->detail);
     span_to_string(id, sizeof id, span_take_until(&detail, ' '));
     return release_log_find(ca, info->prefix, id, &record) == CA_OK &&
            record.plan.state == RELEASE_STATE_PROMOTED;
+}
+
+/* A change can end a machine before it has reported its trial. It has answered first. */
+static bool has_died_switching(const struct ca_consumer_info *info,
+                               const struct ca_consumer_info *answer)
+{
+    return answer != NULL && answer->acked >= info->acked &&
+           (answer->flags & (RELEASE_ANSWER_SWITCHING | RELEASE_ANSWER_BACK)) ==
+               RELEASE_ANSWER_SWITCHING;
 }
 
 static bool is_gone(const void *owner, const struct ca_consumer_info *info)
 {
     const struct search *search = owner;
     const struct machine_facts facts = machine_facts_of(search->states, &search->presence, info);
-    uint64_t within_s = search->states->rollout.seen_within_s;
-    return machine_is_gone(&facts, within_s, search->written_ns, false) ||
-           (machine_is_gone(&facts, within_s, search->written_ns, true) &&
-            is_trial_promoted(search->ca, info));
+    const struct ca_consumer_info *answer = consumer_list_find_answer(&search->answers, info->name);
+    bool was_in_trial = (info->flags & (CA_REPORT_TRYING | CA_REPORT_REVERTING)) != 0 ||
+                        has_died_switching(info, answer);
+    return machine_is_gone(&facts, search->states->rollout.seen_within_s, search->written_ns) &&
+           (!was_in_trial || is_trial_promoted(search->ca, info, answer));
 }
 
 void gone_machines_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
@@ -61,6 +69,8 @@ void gone_machines_ignore(struct consumer_states *states, struct ca *ca, const c
     struct search search = {.states = states, .ca = ca};
     search.written_ns = undone_ns != 0 ? undone_ns : find_written_ns(states, ca);
     machine_list_survey(&search.presence, states, ca, NULL, pattern);
-    consumer_states_ignore(states, ca, pattern, is_gone, &search);
+    if (consumer_list_read(&search.answers, ca, "*" RELEASE_CONSUMER_SUFFIX, 0) == CA_OK)
+        consumer_states_ignore(states, ca, pattern, is_gone, &search);
+    consumer_list_close(&search.answers);
     presence_map_close(&search.presence);
 }

@@ -5,7 +5,8 @@
 #include "delivery/rollout/consumer_states.h"
 
 /* Call it after consumer_states_open, with the same pattern. It moves the machines for which
- * machine_is_gone holds from the counted consumers to `gone`. `undone_ns` is the log time of the
+ * machine_is_gone holds from the counted consumers to `gone`, except those that may run a release
+ * that was not promoted. `undone_ns` is the log time of the
  * publish that the change takes back, or 0. A machine stays counted if a fact cannot be read. */
 void gone_machines_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
                           uint64_t undone_ns);

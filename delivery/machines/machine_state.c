@@ -101,13 +101,10 @@ uint64_t machine_seen_ms(const struct machine_facts *facts)
 }
 
 /* If no member remembers the machine, it may have run until its next hourly report was due. */
-bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns,
-                     bool is_trial_promoted)
+bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns)
 {
     uint64_t seen_ms = machine_seen_ms(facts);
     uint64_t written_ms = sub_or_zero(facts->now_ns, written_ns) / NS_PER_MS;
-    if (has_flag(facts, CA_REPORT_TRYING | CA_REPORT_REVERTING) && !is_trial_promoted)
-        return false;
     if (!sends_heartbeats(facts) || has_flag(facts, CA_REPORT_ONCE))
         return report_age_ms(facts) >= MACHINE_REPORT_SILENT_MS;
     if (facts->contact.age_ms == UINT64_MAX)

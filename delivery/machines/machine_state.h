@@ -42,9 +42,8 @@ enum machine_state machine_state_of(const struct machine_facts *facts);
 uint64_t machine_seen_ms(const struct machine_facts *facts);
 
 /* Decides for a `--seen-within` below two hours. `written_ns` is the log time of the change that
- * may have cut the machine off. A trial counts as unpromoted unless `is_trial_promoted`. */
-bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns,
-                     bool is_trial_promoted);
+ * may have cut the machine off. */
+bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns);
 
 /* Appends why it has its state, which may be nothing. The machine has chosen parts of this text. */
 void machine_state_explain(const struct machine_facts *facts, struct bytes *detail);

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "delivery/diff/put_history.h"
+#include "delivery/format/release_answer.h"
 #include "delivery/format/row_header.h"
 #include "delivery/release/release.h"
 #include "protocol/log/key_filter.h"
@@ -23,6 +24,8 @@ struct search {
     struct machine_list *list;
     struct ca *ca;
     uint64_t until_ms;
+    struct consumer_list answers; /* NAME.release */
+    bool has_answers;
     struct {
         const char *text;
         uint64_t newest; /* UINT64_MAX: not known */
@@ -87,10 +90,19 @@ static void find_version(struct search *search, uint64_t position)
                                                           : NULL;
 }
 
-static const char *find_release(struct search *search)
+/* A dead machine may run an earlier release than that of the plan. Below feature level 9, its
+ * answer does not say which. */
+static const char *find_release(struct search *search, const char *name)
 {
     SCOPED(release) release = {0};
     const char *prefix = search->prefix.text;
+    if (!search->has_answers &&
+        consumer_list_read(&search->answers, search->ca, "*" RELEASE_CONSUMER_SUFFIX, 0) != CA_OK)
+        search->answers.all.count = 0;
+    search->has_answers = true;
+    const struct ca_consumer_info *answer = consumer_list_find_answer(&search->answers, name);
+    if (answer != NULL && answer->detail != NULL && (answer->flags & RELEASE_ANSWER_SWITCHING) != 0)
+        return keep(search->list, SPAN(answer->detail, strcspn(answer->detail, " ")));
     if (!search->prefix.has_read_plan && strlen(prefix) <= RELEASE_PREFIX_MAX &&
         release_read(&release, search->ca, prefix) == CA_OK && release.has_plan)
         search->prefix.release = keep(search->list, SPAN_TEXT(release.plan.id));
@@ -102,7 +114,7 @@ static void take_turn(struct search *search, const struct turn *turn)
 {
     struct machine *machine = turn->machine;
     if ((machine->facts.report->flags & (CA_REPORT_TRYING | CA_REPORT_REVERTING)) != 0)
-        machine->release = find_release(search);
+        machine->release = find_release(search, machine->facts.report->name);
     bool is_older = search->prefix.version == 0 || turn->position < search->prefix.version;
     if (turn->position == 0 || (is_older && search->prefix.is_exhausted))
         return;
@@ -157,6 +169,7 @@ size_t machine_versions_read(struct machine_list *list, struct ca *ca,
         take_turn(&search, &turns[done]);
     }
     node_reach_swap_timeout(ca, timeout_ms);
+    consumer_list_close(&search.answers);
     bytes_free(turns);
     return count - done;
 }

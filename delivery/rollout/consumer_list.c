@@ -1,6 +1,9 @@
 #include "delivery/rollout/consumer_list.h"
 
+#include "delivery/format/release_plan.h"
+
 #include <stdlib.h>
+#include <stdio.h>
 
 static void add_page(struct consumer_list *list, const struct ca_consumer_page *page)
 {
@@ -87,4 +90,19 @@ void consumer_list_write_details(struct json_out *json, const struct ca_consumer
         json_out_number(json, "flags", info->flags);
     if (info->detail != NULL)
         json_out_string(json, "detail", info->detail);
+}
+
+static int compare_with_name(const void *name, const void *row)
+{
+    return strcmp(name, ((const struct ca_consumer_info *)row)->name);
+}
+
+const struct ca_consumer_info *consumer_list_find_answer(const struct consumer_list *list,
+                                                         const char *name)
+{
+    char full[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX];
+    snprintf(full, sizeof full, "%s" RELEASE_CONSUMER_SUFFIX, name);
+    return list->all.count > 0 ? bsearch(full, list->all.at, list->all.count, sizeof *list->all.at,
+                                         compare_with_name)
+                               : NULL;
 }

@@ -27,4 +27,8 @@ void consumer_list_close(struct consumer_list *list);
 /* Writes those of live, expire_s, starting and rejected that are set, into an open object. */
 void consumer_list_write_details(struct json_out *json, const struct ca_consumer_info *info);
 
+/* Returns the row NAME.release of a machine in a list that is sorted by name, or NULL. */
+const struct ca_consumer_info *consumer_list_find_answer(const struct consumer_list *list,
+                                                         const char *name);
+
 #endif

@@ -7,9 +7,6 @@
 #include "delivery/format/release_plan.h"
 #include "delivery/rollout/consumer_list.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 struct stored_plan {
     struct release_plan plan; /* empty if there is none */
     uint64_t change, written_ns;
@@ -64,11 +61,6 @@ static enum ca_code find_plan(struct search *search, const char *prefix,
     return number == count ? read_plan(search->ca, prefix, *stored) : CA_OK;
 }
 
-static int compare_name(const void *name, const void *row)
-{
-    return strcmp(name, ((const struct ca_consumer_info *)row)->name);
-}
-
 /* The flags stay until the machine is back, however many releases follow. The lists of a large
  * release are not needed, because all its machines store a flag before they switch. */
 static bool may_run_candidate(const struct stored_plan *stored, const char *name,
@@ -88,17 +80,13 @@ static bool may_run_candidate(const struct stored_plan *stored, const char *name
 static enum ca_code mark_unanswered(struct search *search, const struct stored_plan *stored,
                                     struct ca_consumer_info *info)
 {
-    const struct ca_consumer_page *all = &search->answers.all;
-    char name[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX];
     enum ca_code code = search->has_answers ? CA_OK
                                             : consumer_list_read(&search->answers, search->ca,
                                                                  "*" RELEASE_CONSUMER_SUFFIX, 0);
     search->has_answers = true;
     if (code != CA_OK)
         return code;
-    snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, info->name);
-    const struct ca_consumer_info *answer =
-        bsearch(name, all->at, all->count, sizeof *all->at, compare_name);
+    const struct ca_consumer_info *answer = consumer_list_find_answer(&search->answers, info->name);
     if (answer != NULL && may_run_candidate(stored, info->name, answer))
         info->flags |= CA_REPORT_REVERTING;
     return CA_OK;

@@ -8,8 +8,8 @@ import zmq
 from kit.backups import backup, restore_in_place
 from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.consumers import report, report_many
-from kit.files import write_files
-from kit.harness import PATIENCE_MS, check, context, status, wait_for, wait_leader
+from kit.files import text_of, write_files
+from kit.harness import PATIENCE_MS, PATIENCE_S, check, context, status, wait_for, wait_leader
 from kit.keys import expect
 from kit.members import make_node
 from kit.nodes import cluster_and_leader, wait_level
@@ -251,6 +251,31 @@ def test_a_machine_is_ignored_only_if_it_was_silent_before_the_change(sandbox):
     done = fleet.publish(version("v3"), *flags)
     says(done, "1 of 1 has", "ignored: edge.dead is silent")
     says(fleet.run("rollback", fleet.prefix, "--undo", done.stdout.split()[-1], "--yes", *flags), "ignored: edge.dead")
+
+
+def test_a_machine_that_a_release_has_ended_is_never_ignored(sandbox):
+    fleet, flags = start_fleet(sandbox, ["edge.a", "edge.tried"]), ["--bake", "0s", "--seen-within", "30s"]
+    tried, victim = fleet.machines[1], fleet.add("edge.victim")
+    victim.after_reload = '! grep -q v3 "$CHANGEAGENT_DIR/0-first" || kill -KILL $PPID'
+    victim.start().check_reloads("v1")
+    promoted = fleet.publish(version("v2"), "--stages", "100%", "--bake", "0s", "--expect", "3", "--no-promote",
+                             "--tolerate", "50%")
+    wait_state(fleet, tried.name, "trying")
+    tried.end(signal.SIGKILL)
+    fleet.shorten_wait(10)
+    fleet.release("promote")
+    fleet.run("rollout", fleet.prefix, "--consumers", "edge.a,edge.victim", "--wait", "1m")
+    publisher = fleet.start_publisher(version("v3"), "--stages", "edge.victim,100%", "--bake", "1h")
+    victim.process.wait(PATIENCE_S)
+    publisher.kill()
+    publisher.wait(PATIENCE_S)
+    killed = text_of(fleet.home / "publisher.log")
+    check(fleet.document(fleet.plan_key)["id"] in killed.splitlines(), "the id is not printed early: " + killed)
+    fleet.release("abort", code=None)
+    wait_state(fleet, victim.name, "silent")
+    done = fleet.publish(version("v4"), "--stages", "100%", *flags, "--wait-for", "edge.*", "--wait", "15s", code=4)
+    says(done, "edge.victim  behind", "ignored: edge.tried")
+    check(machine(fleet, tried.name)["release"] == promoted.stdout.split()[-1], repr(machine(fleet, tried.name)))
 
 
 def test_doctor_reports_a_problem_if_all_machines_are_unhealthy(sandbox):

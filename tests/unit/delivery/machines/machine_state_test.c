@@ -51,7 +51,7 @@ TEST(an_earlier_watcher_is_silent_after_two_hours_and_a_single_sync_after_eight_
 
 static bool is_gone(struct machine_facts facts, uint64_t written_ms)
 {
-    return machine_is_gone(&facts, 60, NOW_NS - written_ms * 1000000, false);
+    return machine_is_gone(&facts, 60, NOW_NS - written_ms * 1000000);
 }
 
 TEST(a_machine_is_gone_only_if_it_was_silent_before_the_change)
@@ -66,10 +66,8 @@ TEST(a_machine_is_gone_only_if_it_was_silent_before_the_change)
     CHECK(!is_gone(facts, 0));
 }
 
-TEST(a_machine_in_a_trial_or_without_heartbeats_is_not_gone_early)
+TEST(a_machine_without_heartbeats_is_not_gone_early)
 {
-    struct machine_facts facts = facts_of(CA_REPORT_PRESENCE | CA_REPORT_TRYING, HOUR_MS, HOUR_MS);
-    CHECK(!is_gone(facts, 0) && machine_is_gone(&facts, 60, NOW_NS, true));
     CHECK(!is_gone(facts_of(0, NEVER, 2ULL * HOUR_MS - 1), 0));
     CHECK(is_gone(facts_of(0, NEVER, 2ULL * HOUR_MS), 0));
     CHECK(!is_gone(facts_of(CA_REPORT_PRESENCE | CA_REPORT_ONCE, HOUR_MS, HOUR_MS), 0));
