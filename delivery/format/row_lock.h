@@ -7,6 +7,7 @@
 
 #include "client/changeagent.h"
 
+#define ROW_LOCK_HEADER         "changeagent-lock" /* set by `lock` */
 #define ROW_LOCK_SESSION_HEADER "consul-session"
 
 enum row_lock {
@@ -25,7 +26,7 @@ static inline bool row_is_lock(const struct ca_row *row)
     return row_lock_of(row) != ROW_LOCK_NONE;
 }
 
-/* Like row_is_lock, but a key with a TTL counts only if its value is HOST:PID, as `lock` writes it.
+/* Like row_is_lock, but a key with a TTL counts only if it has ROW_LOCK_HEADER.
  * This is for writers that were asked to replace or delete the key. */
 bool row_has_lock_holder(const struct ca_row *row);
 

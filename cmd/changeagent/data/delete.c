@@ -29,7 +29,7 @@ struct deletion {
     struct put_terms terms;
     struct ca_change template;
     struct bytes keys; /* each ends with a NUL */
-    size_t count, count_per_put;
+    size_t count, count_per_put, ttl_count;
     struct string_table locks; /* that are kept */
     struct prefix_needs needs;
 };
@@ -139,6 +139,9 @@ static int read_keys(struct deletion *deletion)
                          row->id);
             return EXIT_REFUSED;
         }
+        if (row_is_lock(row) && ++deletion->ttl_count <= LOCKS_SHOWN)
+            print_stderr("delete: including %.*s, which has a TTL, but is not marked as a lock",
+                         (int)row->key.size, (const char *)row->key.data);
         add_key(deletion, SPAN_OF(row->key));
     }
     return args_fail(ca_last_error(deletion->ca));

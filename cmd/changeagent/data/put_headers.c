@@ -53,6 +53,18 @@ int put_headers_read(const struct args *args, struct put_headers *headers, struc
     return put_headers_check_message(args, args->message) ? EXIT_OK : EXIT_USAGE;
 }
 
+void put_headers_add(struct put_headers *headers, struct ca_change *change, const char *name,
+                     const char *value)
+{
+    size_t count = change->headers.count;
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(headers->pairs[2 * i], name) == 0)
+            return;
+    headers->pairs[2 * count] = name;
+    headers->pairs[2 * count + 1] = value;
+    change->headers.count++;
+}
+
 void put_headers_close(struct put_headers *headers)
 {
     for (int i = 0; i < ARGS_LIST_MAX; i++)

@@ -7,7 +7,7 @@
 
 struct put_headers {
     char *texts[ARGS_LIST_MAX]; /* copies, split at '=' */
-    const char *pairs[2 * (ARGS_LIST_MAX + 2)];
+    const char *pairs[2 * (ARGS_LIST_MAX + 3)];
 };
 
 /* Checks the value of --message, which may be NULL. Returns false after reporting an error. */
@@ -17,6 +17,10 @@ bool put_headers_check_message(const struct args *args, const char *message);
  * error that is reported. Close them in any case. */
 int put_headers_read(const struct args *args, struct put_headers *headers,
                      struct ca_change *change);
+
+/* Adds one more header after put_headers_read, unless the user has given it. It is borrowed. */
+void put_headers_add(struct put_headers *headers, struct ca_change *change, const char *name,
+                     const char *value);
 void put_headers_close(struct put_headers *headers);
 
 #endif

@@ -10,6 +10,7 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/err.h"
+#include "delivery/format/row_lock.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -326,6 +327,7 @@ static int read_arguments(const struct args *args, struct lock *lock)
         (struct ca_change){.key = lock->key, .tags = args->tags.at, .tag_count = args->tags.count};
     if (put_headers_read(args, &lock->headers, &lock->template) != EXIT_OK)
         return EXIT_USAGE;
+    put_headers_add(&lock->headers, &lock->template, ROW_LOCK_HEADER, "true");
     (void)gethostname(host, sizeof host - 1);
     snprintf(lock->holder, sizeof lock->holder, "%s:%d", host, (int)getpid());
     return put_terms_read_ttl(args, &lock->ttl_s);

@@ -51,6 +51,7 @@ struct publish {
     uint64_t key_count;    /* that have a file, or exist without one */
     uint64_t kept_count;   /* keys without a file that are not deleted */
     uint64_t bad_count, unmarked_count;
+    size_t ttl_count; /* of the keys with a TTL that files replace */
     struct renewal_check renewals;
     bool writes_private;
     struct progress progress;
@@ -244,11 +245,21 @@ static void report_lock(struct publish *publish, const struct source_file *file,
                      file->path, row_lock_reason(current));
 }
 
+/* `lock` 0.5.0 and earlier does not mark its key. */
+static void report_ttl(struct publish *publish, const struct source_file *file,
+                       const struct ca_row *current)
+{
+    if (row_is_lock(current) && !row_has_lock_holder(current) && ++publish->ttl_count <= KEYS_SHOWN)
+        print_stderr("publish: %s replaces a key that has a TTL, but is not marked as a lock",
+                     file->path);
+}
+
 static enum ca_code plan_file(struct publish *publish, const struct source_file *file,
                               const struct ca_row *current)
 {
     SCOPED(file_row) row = {0};
     bool is_private;
+    report_ttl(publish, file, current);
     if (large_files_take_file(&publish->large, file, current)) {
         if (row_has_lock_holder(current))
             report_lock(publish, file, current);

@@ -3,13 +3,14 @@ import functools
 import subprocess
 from typing import Any
 
-from kit.commands import CHANGEAGENT
+from kit.commands import CHANGEAGENT, execute
 from kit.consul import Consul
 from kit.gateway import call, node_and_gateway
 from kit.harness import PATIENCE_S, Sandbox, check
 from kit.shell import Shell, same
 from kit.stages import Fleet, staged, version
 
+AS_LOCK = "--ttl", "1h", "--header", "changeagent-lock=true"
 SEMAPHORE = "app/jobs/.lock?flags=%d" % 0xe0f69a2baa414de0
 
 
@@ -35,7 +36,7 @@ def test_writers_of_a_prefix_keep_its_locks_and_name_them(sandbox: Sandbox) -> N
     scene = Scene(sandbox)
     scene.acquire("app/leader")
     scene.consul.put(SEMAPHORE, "holders")
-    scene.run("put", "app/job", "host:1", "--ttl", "1h")
+    scene.run("put", "app/job", "host:1", *AS_LOCK)
     scene.add("edge.canary").start().wait_event("reload", "v1")
 
     def check_kept(said: Any) -> None:
@@ -58,7 +59,7 @@ def test_writers_of_a_prefix_keep_its_locks_and_name_them(sandbox: Sandbox) -> N
 def test_publish_overwrites_no_lock(sandbox: Sandbox) -> None:
     scene = Scene(sandbox)
     scene.acquire("app/leader")
-    scene.run("put", "app/job", "host:1", "--ttl", "1h")
+    scene.run("put", "app/job", "host:1", *AS_LOCK)
     for name, reason in ("leader", "Consul session"), ("job", "TTL"):
         for data, flags in (b"file", []), (b"file", staged(1)), (b"x" * (2 << 20), ["--large"]):
             said = scene.publish(version("v2") | {name: data}, *flags, code=1).stderr
@@ -71,11 +72,13 @@ def test_publish_overwrites_no_lock(sandbox: Sandbox) -> None:
 
 def test_other_keys_with_a_ttl_are_overwritten_and_deleted(sandbox: Sandbox) -> None:
     scene = Scene(sandbox)
-    for key, value in ("app/override", "level: 3"), ("app/cached", "level: 3"), ("app/web1", "192.0.2.1:8080"):
+    for key, value in ("app/override", "02:30"), ("app/cached", "user:1042"), ("app/web1", "web1:8080"):
         scene.run("put", key, value, "--ttl", "1h")
-    scene.publish(version("v2") | {"override": b"file"})
+    check("override replaces a key" in scene.publish(version("v2") | {"override": b"file"}).stderr, "it is not named")
     same(scene.value("app/override"), b"file")
-    scene.run("delete", "--prefix", "app/", "--yes")
+    delete = CHANGEAGENT, "delete", "--prefix", "app/", "--yes", "--endpoints", scene.endpoint
+    said = execute(CHANGEAGENT, "lock", "app/job", "--endpoints", scene.endpoint, "--", *delete, code=0).stderr
+    check("keeping app/job" in said and "including app/web1" in said, said)
     same((scene.value("app/cached"), scene.value("app/web1")), (None, None))
 
 
@@ -126,9 +129,9 @@ def test_a_resumed_promotion_keeps_a_lock_that_was_taken_meanwhile(sandbox: Sand
 def test_delete_of_a_prefix_goes_on_while_its_locks_are_renewed(sandbox: Sandbox) -> None:
     shell = Shell(sandbox)
     for key, code in ("app/job", 0), ("app/free", 10):
-        shell.put("app/job", "host:1", "--ttl", "1h")
+        shell.put("app/job", "host:1", *AS_LOCK)
         shell.put("app/free", "", "--ttl", "1h")
-        lock = functools.partial(shell.put, key, "host:1", "--ttl", "1h")
+        lock = functools.partial(shell.put, key, "host:1", *AS_LOCK)
         same(shell.ask_on_terminal(["delete", "--prefix", "app/"], b"y\n", lock)[0], code)
         same(shell.run("get", key, "--raw"), "host:1")
     shell.put("app/free", "")
