@@ -25,14 +25,19 @@
 /* A backup has this name while it is written or removed. */
 #define INCOMPLETE ".changeagent-incomplete"
 
-enum { NAME_BYTES = sizeof "20000101T000000Z", CLUSTER_BYTES = 33, HEAD_BYTES = 128 };
+enum { NAME_BYTES = sizeof "20000101T000000Z", HEAD_BYTES = 192 };
+
+/* From the manifest of a backup. */
+struct origin {
+    char cluster[33], history[17], index[21];
+};
 
 struct series {
     const char *path;
     DIR *entries; /* holds the lock */
     char incomplete[PATH_MAX];
-    char added[NAME_BYTES];      /* the name of the new backup */
-    char cluster[CLUSTER_BYTES]; /* of the new backup, in hex */
+    char added[NAME_BYTES]; /* the name of the new backup */
+    struct origin origin;   /* of the new backup */
 };
 
 static bool failed(const char *path)
@@ -60,23 +65,33 @@ static bool open_locked(struct series *series)
 }
 
 /* Returns false unless the entry has the manifest of a backup. */
-static bool read_cluster(const struct series *series, const char *name, char cluster[CLUSTER_BYTES])
+static bool read_origin(const struct series *series, const char *name, struct origin *origin)
 {
     char path[PATH_MAX], head[HEAD_BYTES];
     snprintf(path, sizeof path, "%s/%s/MANIFEST", series->path, name);
     return file_read_start(path, head, sizeof head) > 0 &&
-           sscanf(head, "changeagent snapshot %*u cluster %32s", cluster) == 1;
+           sscanf(head, "changeagent snapshot %*u cluster %32s history %16s index %20s",
+                  origin->cluster, origin->history, origin->index) == 3;
 }
 
-/* Other programs name their directories after the time too, and clusters may share a volume. */
-static bool is_backup(struct series *series, const char *name)
+static bool ends_later(const struct origin *one, const struct origin *other)
+{
+    uint64_t index, other_index;
+    return strcmp(one->history, other->history) == 0 && parse_u64(SPAN_TEXT(one->index), &index) &&
+           parse_u64(SPAN_TEXT(other->index), &other_index) && index > other_index;
+}
+
+/* Other programs name their directories after the time too, and clusters may share a volume. A node
+ * that lags has less to save than an earlier backup has. */
+static bool is_replaceable(struct series *series, const char *name)
 {
     struct stat info;
-    char cluster[CLUSTER_BYTES];
+    struct origin origin;
     return fnmatch(NAME_PATTERN, name, 0) == 0 &&
            fstatat(dirfd(series->entries), name, &info, AT_SYMLINK_NOFOLLOW) == 0 &&
-           S_ISDIR(info.st_mode) && read_cluster(series, name, cluster) &&
-           strcmp(cluster, series->cluster) == 0;
+           S_ISDIR(info.st_mode) && read_origin(series, name, &origin) &&
+           strcmp(origin.cluster, series->origin.cluster) == 0 &&
+           !ends_later(&origin, &series->origin);
 }
 
 /* Returns the name of the next earlier backup, or NULL. */
@@ -84,7 +99,7 @@ static const char *next_name(struct series *series)
 {
     const struct dirent *entry;
     while ((entry = readdir(series->entries)) != NULL)
-        if (is_backup(series, entry->d_name) && strcmp(entry->d_name, series->added) != 0)
+        if (is_replaceable(series, entry->d_name) && strcmp(entry->d_name, series->added) != 0)
             return entry->d_name;
     return NULL;
 }
@@ -122,7 +137,7 @@ static bool remove_oldest(struct series *series, uint64_t keep)
     char oldest[NAME_BYTES], path[PATH_MAX];
     if (!file_sync(series->path))
         return failed(series->path);
-    if (!read_cluster(series, series->added, series->cluster)) {
+    if (!read_origin(series, series->added, &series->origin)) {
         print_stderr("backup: %s/%s: the manifest cannot be read, so no backup is deleted",
                      series->path, series->added);
         return false;
@@ -138,7 +153,8 @@ static bool remove_oldest(struct series *series, uint64_t keep)
     return true;
 }
 
-int backup_series_add(struct ca *ca, const struct args *args, int slot, const char *directory)
+int backup_series_add(struct ca *ca, const struct args *args, int slot, const char *directory,
+                      bool is_current)
 {
     struct series series = {.path = directory};
     char path[PATH_MAX];
@@ -148,7 +164,7 @@ int backup_series_add(struct ca *ca, const struct args *args, int slot, const ch
         choose_name(&series, path);
         code = node_backup(ca, args, slot, path, series.incomplete);
     }
-    if (code == EXIT_OK && !remove_oldest(&series, args->keep_count))
+    if (code == EXIT_OK && !remove_oldest(&series, is_current ? args->keep_count : UINT64_MAX))
         code = EXIT_SYSTEM;
     if (series.entries != NULL)
         closedir(series.entries);

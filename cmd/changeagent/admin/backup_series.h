@@ -9,8 +9,9 @@
 #include "cmd/changeagent/args.h"
 
 /* Removes an incomplete backup from the directory, and adds one of the node of endpoint `slot`.
- * Only if that succeeds, it removes the oldest until args->keep_count remain. Returns the exit
- * code; errors are reported on stderr. */
-int backup_series_add(struct ca *ca, const struct args *args, int slot, const char *directory);
+ * Only if that succeeds and the node `is_current`, it removes the oldest until args->keep_count
+ * remain. Returns the exit code; errors are reported on stderr. */
+int backup_series_add(struct ca *ca, const struct args *args, int slot, const char *directory,
+                      bool is_current);
 
 #endif

@@ -266,6 +266,11 @@ static int run_action(struct ca *ca, const struct args *args, int slot)
 
 enum node_health { NODE_DOWN, NODE_WITHOUT_LEADER, NODE_WITH_LEADER };
 
+static bool has_leader(const struct ca_status *status)
+{
+    return status->leader[0] != '\0' && strcmp(status->role, "removed") != 0;
+}
+
 static enum node_health ask_health(const struct args *args, int slot)
 {
     struct ca_status status;
@@ -274,7 +279,7 @@ static enum node_health ask_health(const struct args *args, int slot)
     if (open_for_search(args, &ca) != CA_OK)
         return health;
     if (ca_status(ca, slot, &status) == CA_OK)
-        health = status.leader[0] != '\0' ? NODE_WITH_LEADER : NODE_WITHOUT_LEADER;
+        health = has_leader(&status) ? NODE_WITH_LEADER : NODE_WITHOUT_LEADER;
     ca_status_close(&status);
     ca_close(ca);
     return health;
@@ -286,8 +291,21 @@ static int replace_leaderless(const struct args *args)
     for (int slot = 1; slot < (int)args->endpoints.count; slot++)
         if (ask_health(args, slot) == NODE_WITH_LEADER)
             return slot;
-    print_stderr("backup: warning: no node has a leader, so the backup may lack recent changes");
     return 0;
+}
+
+/* Returns true if the node is known to follow a leader. Otherwise, it warns. */
+static bool check_current(struct ca *ca, const struct args *args, int slot)
+{
+    struct ca_status status;
+    bool has_status = ca_status(ca, slot, &status) == CA_OK;
+    bool is_current = has_status && has_leader(&status);
+    if (has_status && !is_current)
+        print_stderr(
+            "backup: warning: no node has a leader, so the backup may lack recent changes%s",
+            args->keep_count > 0 ? "; no earlier backup is deleted" : "");
+    ca_status_close(&status);
+    return is_current;
 }
 
 /* Backs up the node of the first endpoint. If that is down or has no leader, or with srv://,
@@ -309,8 +327,9 @@ static int back_up(const struct args *args)
         print_stderr("backup: %s %s; using %s", args->endpoints.at[0],
                      uses_any ? "does not reply" : "has no leader",
                      node_list_endpoint(ca, (uint32_t)slot));
+    bool is_current = code == EXIT_OK && check_current(ca, args, slot);
     if (code == EXIT_OK)
-        code = args->keep_count > 0 ? backup_series_add(ca, args, slot, args->words[1])
+        code = args->keep_count > 0 ? backup_series_add(ca, args, slot, args->words[1], is_current)
                                     : node_backup(ca, args, slot, args->words[1], NULL);
     bool is_retired;
     if (code == EXIT_OK && ask_retired(ca, slot, &is_retired) && is_retired)

@@ -4,7 +4,7 @@ import os
 import pathlib
 import re
 
-from kit.harness import check, put_until_done, run_tool
+from kit.harness import check, put_until_done, run_tool, status, wait_for, wait_leader
 
 
 def test_a_series_of_backups_keeps_the_newest(sandbox):
@@ -67,3 +67,25 @@ def test_a_series_of_backups_deletes_only_backups_of_its_cluster(sandbox):
     last = back_up()
     check(all((series / name).exists() for name in foreign), "only these are left: %r" % os.listdir(series))
     check(set(os.listdir(series)) == {last.name, *(name[:16] for name in foreign)}, "%r" % os.listdir(series))
+
+
+def test_a_node_that_is_behind_or_without_a_leader_deletes_no_better_backup(sandbox):
+    cluster, series = sandbox.cluster(3), pathlib.Path(sandbox.dir, "backups")
+    node = wait_leader(cluster.nodes)
+    put_until_done(node.places()["api"], "first")
+
+    def back_up():
+        result = run_tool(node, "node", "backup", str(series), "--keep", "1")
+        check(result[0] == 0, "backup: %r" % (result,))
+        return series / os.path.basename(result[1].split(":")[0]), result[2]
+
+    ahead = back_up()[0] / "MANIFEST"
+    ahead.write_text(re.sub(r"(?m)^index \d+", "index 1000000", ahead.read_text()))
+    good = back_up()[0]
+    for other in cluster.nodes:
+        if other is not node:
+            other.kill()
+    wait_for("the loss of the leader", lambda: status(node)["leader"] == "")
+    last, said = back_up()
+    check("no earlier backup is deleted" in said, said)
+    check(set(series.iterdir()) == {ahead.parent, good, last}, "%r" % os.listdir(series))
