@@ -14,17 +14,18 @@
 _Static_assert((int)APPLY_LAG_EXACT_MS > (int)REQUEST_BEHIND_MS, "the limit can be measured");
 
 /* A retired node is like a replica that was started without a leader: it serves only the reads that
- * allow stale data, so clients of every release try their other nodes first. */
-static void update_retired(struct api *api)
+ * allow stale data, so clients of every release try their other nodes first. A removed node serves
+ * none, because the cluster lives on, and may revoke keys. */
+static void update_excluded(struct api *api)
 {
     struct node_state *state = &api->state;
     bool was_cut_off = state->is_cut_off;
     api->synced_at = 0;
     state->synced = false;
     state->is_stale = state->is_cut_off = true;
-    state->serves_stale = state->founded;
+    state->serves_stale = state->founded && !state->removed;
     if (!was_cut_off)
-        writes_give_up_all(api, REQUEST_RETIRED);
+        writes_give_up_all(api, request_exclusion(state));
 }
 
 /* A replica waits before it gives up, so that an election or a restart goes unnoticed. */
@@ -32,21 +33,19 @@ static void update_replica(struct api *api, uint64_t now)
 {
     struct node_state *state = &api->state;
     bool was_cut_off = state->is_cut_off;
-    if (state->is_retired) {
-        update_retired(api);
+    if (request_exclusion(state) != NULL) {
+        update_excluded(api);
         return;
     }
-    state->is_stale =
-        state->is_replica &&
-        (!state->synced || state->leader == 0 || state->removed ||
-         state->applied_index < api->regained_commit || state->behind_ms > REQUEST_BEHIND_MS);
+    state->is_stale = state->is_replica && (!state->synced || state->leader == 0 ||
+                                            state->applied_index < api->regained_commit ||
+                                            state->behind_ms > REQUEST_BEHIND_MS);
     if (!state->is_stale)
         api->stale_since_ms = 0;
     else if (api->stale_since_ms == 0)
         api->stale_since_ms = now;
     state->serves_stale = state->is_stale && now >= api->stale_since_ms + REQUEST_BEHIND_MS &&
-                          state->founded && !state->removed &&
-                          state->applied_index >= api->stale_commit;
+                          state->founded && state->applied_index >= api->stale_commit;
     state->is_cut_off =
         state->is_replica && state->leader == 0 && now >= api->contact_ms + REQUEST_BEHIND_MS;
     if (state->is_cut_off && !was_cut_off)
@@ -127,7 +126,7 @@ enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct mess
     api->heard_age_ms = is->contact_ms;
     span_to_string(state->waits_for, sizeof state->waits_for, is->waits_for);
     span_to_string(state->self, sizeof state->self, is->self);
-    if (is->leader != 0)
+    if (is->leader != 0 && !state->removed)
         api->contact_ms = api->base.loop.now_ms;
     node_state_update(api);
     if (state->removed)

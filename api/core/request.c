@@ -80,14 +80,19 @@ static struct refusal check_changes(const struct node_state *state, enum entry_k
     return REFUSED(err, detail);
 }
 
+const char *request_exclusion(const struct node_state *state)
+{
+    return state->removed ? REQUEST_REMOVED : state->is_retired ? REQUEST_RETIRED : NULL;
+}
+
 /* Can this node propose a write, and learn what became of it? */
 static struct refusal check_node(const struct node_state *state)
 {
     if (!state->storage_up || !state->consensus_up)
         return REFUSED(ERR_NOT_READY,
                        state->storage_up ? "consensus is starting" : "storage is starting");
-    if (state->removed || state->is_retired)
-        return REFUSED(ERR_NO_LEADER, state->removed ? REQUEST_REMOVED : REQUEST_RETIRED);
+    if (request_exclusion(state) != NULL)
+        return REFUSED(ERR_NO_LEADER, request_exclusion(state));
     if (state->ts == 0)
         return REFUSED(ERR_NOT_READY, "the cluster is not bootstrapped yet");
     return ALLOWED;
@@ -156,8 +161,8 @@ struct refusal request_readable_stale(const struct node_state *state, bool allow
 {
     if (!state->storage_up)
         return REFUSED(ERR_NOT_READY, "storage is starting");
-    if (state->is_retired && !allow_stale)
-        return REFUSED(ERR_NO_LEADER, REQUEST_RETIRED);
+    if (state->removed || (state->is_retired && !allow_stale))
+        return REFUSED(ERR_NO_LEADER, request_exclusion(state));
     if (!state->synced && !(allow_stale && state->serves_stale))
         return REFUSED(ERR_NOT_READY, "this node has not yet caught up with a leader");
     if (!node_state_knows_history(state))
@@ -369,8 +374,9 @@ struct refusal request_head(const struct node_state *state, const struct message
     *out = (struct read_query){.wait_for_id = head->min_id};
     if (!state->storage_up)
         return REFUSED(ERR_NOT_READY, "storage is starting");
-    if (state->is_retired && !head->allow_stale) /* later reads would wait for its id elsewhere */
-        return REFUSED(ERR_NO_LEADER, REQUEST_RETIRED);
+    /* Later reads would wait for its id elsewhere. */
+    if (state->removed || (state->is_retired && !head->allow_stale))
+        return REFUSED(ERR_NO_LEADER, request_exclusion(state));
     struct refusal refusal = request_consistency(head->consistency, head->max_lag_ms, out);
     if (refusal.err != ERR_NONE || !message_head_searches(head))
         return refusal;

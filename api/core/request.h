@@ -38,6 +38,9 @@ struct refusal {
 #define ALLOWED              ((struct refusal){ERR_NONE, NULL})
 #define REFUSED(err, detail) ((struct refusal){err, detail})
 
+/* Returns REQUEST_REMOVED or REQUEST_RETIRED if the node gets no more entries, or else NULL. */
+const char *request_exclusion(const struct node_state *state);
+
 /* Makes a log entry of a put. The entry lends its body from the put. */
 struct refusal request_put(const struct node_state *state, const struct message_put *put,
                            struct entry *entry);

@@ -177,7 +177,8 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
     api->counters.reads++;
     if (needs_barrier && api->state.is_cut_off) {
         reply_error(api, route, request, ERR_NO_QUORUM,
-                    api->state.is_retired ? REQUEST_RETIRED : REQUEST_CUT_OFF);
+                    request_exclusion(&api->state) != NULL ? request_exclusion(&api->state)
+                                                           : REQUEST_CUT_OFF);
         return;
     }
     struct pending_read *pending = limits_add_read(api, route, request, verb, query);

@@ -4,7 +4,8 @@ import json
 import os
 import subprocess
 
-from kit.commands import run_cli
+from kit.commands import CHANGEAGENT, execute, run_cli
+from kit.files import text_of
 from kit.harness import (PATIENCE_S, Failed, ask, check, has_long_form, leads, log_of, long_only, longest_gap,
                          must_stay, now_us, put, put_until_done, status, tool, wait_for, wait_leader)
 from kit.members import add_node, id_of, member, rows_of, without_failures, words_to_add
@@ -69,6 +70,27 @@ def test_removal_of_a_follower(sandbox):
     check(terms_of(stay) == terms, "the term went from %s to %s" % (terms, terms_of(stay)))
     check(rows_of(stay)[id_of(follower)]["state"] == "removed", "the list does not say removed")
     judge(sandbox, cluster, stay, load)
+
+
+def test_readers_leave_a_removed_node_that_keeps_running(sandbox):
+    cluster = sandbox.cluster()
+    leader = wait_leader(cluster.nodes)
+    follower = [node for node in cluster.nodes if node is not leader][0]
+    own, other = follower.places()["api"], leader.places()["api"]
+    readers = {"stream": ["follow"], "poll": ["follow", "--prefix", "k/"], "watch": ["watch", "k/"]}
+    for name, words in readers.items():
+        sandbox.run([CHANGEAGENT, *words, "-e", own + "," + other], stdout=os.path.join(sandbox.dir, name))
+
+    def deliver(text):
+        execute(CHANGEAGENT, "put", "k/a", text, "-e", other, code=0)
+        for name in readers:
+            wait_for("the %s to get %r" % (name, text), lambda name=name: text in text_of(sandbox.dir + "/" + name))
+    deliver("before")
+    member(cluster.nodes, "remove", id_of(follower))
+    wait_role(follower, "removed")
+    deliver("afterwards")
+    said = execute(CHANGEAGENT, "get", "k/a", "-e", own, "--timeout", "2s")
+    check(said.returncode != 0 and "was removed" in said.stderr, repr(said))
 
 
 @has_long_form
