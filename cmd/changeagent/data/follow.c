@@ -1,5 +1,6 @@
 /* follow.c - the verb follow: prints changes as they are committed. */
 #include "client/checkpoint.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/data/follow_command.h"
 #include "cmd/changeagent/data/follow_error.h"
 #include "cmd/changeagent/point.h"
@@ -12,6 +13,8 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 /* By SIGTERM, SIGINT or SIGHUP: a consumer then sends its place, and ends. */
 static volatile sig_atomic_t is_stopped;
@@ -63,6 +66,15 @@ static bool wait_for_changes(struct ca *ca, struct ca_follow *follow, enum outpu
     return print_flush_and_wait(ca);
 }
 
+static void warn_of_pipe(void)
+{
+    struct stat output;
+    if (fstat(STDOUT_FILENO, &output) == 0 && S_ISFIFO(output.st_mode))
+        print_stderr(
+            "follow: warning: a change counts as done once it is written to the pipe, even "
+            "if the reader never processes it; use -- COMMAND to lose none");
+}
+
 /* Flushes before each wait, so that a reader of a pipe sees every change at once. */
 static int print_changes(struct ca *ca, struct ca_follow *follow, const struct args *args)
 {
@@ -70,8 +82,10 @@ static int print_changes(struct ca *ca, struct ca_follow *follow, const struct a
     const struct ca_row *row;
     bool is_announced = !args->from_checkpoint; /* that it is live */
     uint64_t printed = 0;
-    if (args->consumer != NULL)
+    if (args->consumer != NULL) {
         catch_signals();
+        warn_of_pipe();
+    }
     while (!is_stopped && (!args->has_count || printed < args->count)) {
         /* Then the changes before count as done, which they are when they are written. */
         if (args->consumer != NULL && !print_flush())
