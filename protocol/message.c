@@ -474,6 +474,56 @@ static void note_unknown(struct message_notes *notes, struct span name)
         notes->unknown[notes->unknown_count++] = name;
 }
 
+/* JavaScript rounds a log time to the nearest double, which may lie in the future. */
+static bool decode_float_time(struct span whole, uint64_t *time)
+{
+    enum { ROUNDING_NS = 1024 };
+    uint64_t bits = 0;
+    double number;
+    for (size_t i = 1; i < whole.size; i++)
+        bits = bits << 8 | whole.data[i];
+    memcpy(&number, &bits, sizeof number);
+    if (whole.size != 1 + sizeof number || !(number >= 0x1p53 && number < 0x1p63))
+        return false;
+    *time = (uint64_t)number - ROUNDING_NS;
+    return true;
+}
+
+/* Takes the forms that some languages give to a field of a request: a string for a bin, a map for
+ * `body`, and a float for `born`. */
+static bool decode_other_form(const struct message_field *field, struct span *rest, void *at,
+                              struct message_notes *notes)
+{
+    struct span whole, inside;
+    struct wire_value value;
+    if (!wire_take(rest, &whole))
+        return false;
+    inside = whole;
+    if (!wire_next(&inside, &value))
+        return false;
+    if (value.kind == WIRE_FLOAT && strcmp(field->name, "born") == 0)
+        return decode_float_time(whole, at);
+    bool is_map_body = value.kind == WIRE_MAP && strcmp(field->name, "body") == 0;
+    struct span content = is_map_body ? whole : value.bytes;
+    if (field->kind != FIELD_BIN || (value.kind != WIRE_TEXT && !is_map_body) ||
+        content.size > field->max)
+        return false;
+    *(struct span *)at = content;
+    notes->has_map_body |= is_map_body;
+    return true;
+}
+
+static bool decode_pair(const struct message_info *info, const struct message_field *field,
+                        struct span *rest, struct message *out, struct message_notes *notes)
+{
+    struct span before = *rest;
+    void *at = (uint8_t *)out + field->offset;
+    if (message_field_decode(field, rest, at))
+        return true;
+    *rest = before;
+    return info->is_request && decode_other_form(field, rest, at, notes);
+}
+
 static enum err decode_pairs(const struct message_info *info, struct span rest, uint64_t pairs,
                              struct message *out, struct message_notes *notes)
 {
@@ -491,7 +541,7 @@ static enum err decode_pairs(const struct message_info *info, struct span rest, 
             note_unknown(notes, key.bytes);
             if (!wire_take(&rest, &skipped))
                 return ERR_BAD_MESSAGE;
-        } else if (!message_field_decode(field, &rest, (uint8_t *)out + field->offset)) {
+        } else if (!decode_pair(info, field, &rest, out, notes)) {
             notes->field = field->name;
             notes->expected = field;
             return ERR_BAD_REQUEST;
@@ -511,6 +561,7 @@ enum err message_decode_request(struct span frame, struct message *out, struct m
     notes->field = NULL;
     notes->expected = NULL;
     notes->unknown_count = 0;
+    notes->has_map_body = false;
     /* The reply to a bad message names its request, if that much can be read. */
     bool readable = wire_next(&rest, &map) && map.kind == WIRE_MAP &&
                     find_verb(rest, map.number, &verb, &out->request);

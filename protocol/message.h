@@ -131,6 +131,7 @@ struct message_notes {
     const struct message_field *expected;     /* its definition; NULL: it belongs in the body */
     struct span unknown[MESSAGE_UNKNOWN_MAX]; /* the first keys that were skipped */
     uint32_t unknown_count;
+    bool has_map_body; /* the `body` of a put is a map as it was sent; see canonical_body.h */
 };
 
 /* As message_decode_map. The names in the notes are borrowed from the frame. */

@@ -2,6 +2,7 @@
 #include "protocol/net/frontend.h"
 
 #include "common/log.h"
+#include "protocol/net/canonical_body.h"
 #include "protocol/net/request_advice.h"
 #include "protocol/zmtp/zmtp_frame.h"
 #include "protocol/zmtp/zmtp_gaps.h"
@@ -130,11 +131,16 @@ static void note_hello(struct frontend *frontend, const struct frontend_route *r
     conn_set_quiet(conn, hello->quiet);
 }
 
-/* `err` and `notes` are those of decoding the message. */
-static void handle(struct frontend *frontend, struct frontend_route *route,
-                   const struct message *message, enum err err, const struct message_notes *notes)
+/* `err` and `notes` are those of decoding the message, which is not valid afterwards. */
+static void handle(struct frontend *frontend, struct frontend_route *route, struct message *message,
+                   enum err err, const struct message_notes *notes)
 {
     char advice[REQUEST_ADVICE_MAX];
+    SCOPED(bytes) body = {0};
+    if (err == ERR_NONE && message->type == MESSAGE_PUT && notes->has_map_body) {
+        canonical_body_encode(message->put.body, &body);
+        message->put.body = bytes_span(&body);
+    }
     keep_ignored(route, notes);
     if (err == ERR_NONE && !message_info(message->type)->is_request)
         err = ERR_UNKNOWN_VERB;

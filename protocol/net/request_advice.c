@@ -20,11 +20,10 @@ static void explain_field(const struct message_field *field, char text[REQUEST_A
         snprintf(text, REQUEST_ADVICE_MAX, "%s: must have at most %zu bytes", name, field->max);
     else if (strcmp(name, "body") == 0)
         snprintf(text, REQUEST_ADVICE_MAX,
-                 "body: must be a msgpack bin of at most 4 MiB; encode the map with `changes` "
-                 "separately, and send the resulting bytes");
+                 "body: must be a map with `changes`, or a bin with such a map, of at most 4 MiB");
     else
         snprintf(text, REQUEST_ADVICE_MAX,
-                 "%s: must be a msgpack bin, not a string, of at most %zu bytes", name, field->max);
+                 "%s: must be a msgpack bin or a string of at most %zu bytes", name, field->max);
 }
 
 const char *request_advice(enum err err, const struct message_notes *notes,

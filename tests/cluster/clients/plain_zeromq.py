@@ -2,15 +2,29 @@
 import contextlib
 import os
 import re
+import shutil
 import socket
 from typing import Any
 
 import msgpack
 import zmq
 from kit.changes import write
+from kit.commands import execute
 from kit.credentials import Client, Node, sign
 from kit.files import read_text
-from kit.harness import PATIENCE_MS, Sandbox, ask, check, context, log_of, long_only, wait_for, wait_leader
+from kit.harness import PATIENCE_MS, Sandbox, Skipped, ask, check, context, log_of, long_only, wait_for, wait_leader
+from kit.nodes import wait_level
+
+PERL_WRITER = """use ZMQ::FFI qw(ZMQ_REQ); use Data::MessagePack;
+my ($endpoint, $born, $attempt) = @ARGV;
+my ($context, $msgpack) = (ZMQ::FFI->new, Data::MessagePack->new->utf8);
+my $socket = $context->socket(ZMQ_REQ);
+$socket->connect($endpoint);
+$socket->send($msgpack->pack({verb => "put", txid => "0123456789abcdef", born => 0 + $born, attempt => 0 + $attempt,
+    body => {changes => [{key => "lamp", data => "on", tags => ["t"], headers => {map { $_ => "x" } "a" .. "f"}}]}}));
+my $reply = $msgpack->unpack($socket->recv);
+print $reply->{id} // $reply->{detail};
+"""
 
 
 def subscribe(node: Any, *topics: bytes) -> zmq.Socket:
@@ -65,10 +79,39 @@ def test_a_wrong_topic_is_explained_only_to_its_subscriber(sandbox: Sandbox) -> 
         check(topic in (b"a", b"h", b"tred\0") and verb != "failed", "a valid subscriber got %r" % topic)
 
 
+def test_a_retry_may_order_the_keys_of_its_body_differently(sandbox: Sandbox) -> None:
+    node = wait_level(wait_leader(sandbox.cluster(1).nodes), 2)
+    api, write_id = node.places()["api"], {"txid": "0123456789abcdef"}
+    write(node, {})
+    born = ask(api, "head")["born"]
+    write_id["born"], deadline = float(born), born + 50 * 10 ** 9
+    change = {"key": "k", "data": "v", "headers": {"b": "2", "a": "1"}}
+    turned = {"headers": {"a": "1", "b": "2"}, "data": "v", "key": "k"}
+    for attempt, body in enumerate(({"changes": [change], "deadline": deadline},
+                                    {"deadline": deadline + 1, "changes": [turned]}), 1):
+        reply = ask(api, "put", attempt=attempt, body=body, **write_id)
+        check(reply.get("id") == 2, repr(reply))
+    reply = ask(api, "put", attempt=3, body={"changes": [change | {"data": "w"}]}, **write_id)
+    check(reply.get("error") == "E_TXID_REUSED" and ask(api, "head")["id"] == 2, repr(reply))
+
+
+def test_perl_writes_once_however_often_it_retries(sandbox: Sandbox) -> None:
+    """Each process of Perl orders its hashes differently."""
+    if not shutil.which("perl") or execute("perl", "-MZMQ::FFI", "-MData::MessagePack", "-e1").returncode != 0:
+        raise Skipped("this needs libzmq-ffi-perl and libdata-messagepack-perl")
+    node = wait_leader(sandbox.cluster(1).nodes)
+    api = node.places()["api"]
+    write(node, {})
+    born = str(ask(api, "head")["born"])
+    said = [execute("perl", "-e", PERL_WRITER, api, born, str(attempt), code=0).stdout for attempt in range(1, 6)]
+    check(said == ["2"] * 5 and ask(api, "get", key="lamp")["change"]["data"] == b"on", repr(said))
+
+
 def test_a_wrong_field_is_named_with_its_remedy(sandbox: Sandbox) -> None:
     api = wait_leader(sandbox.cluster(1).nodes).places()["api"]
-    for verb, fields, advice in (("put", {"body": {"changes": []}}, "body: must be a msgpack bin"),
-                                 ("put", {"txid": "0123456789abcdef"}, "txid: must be a msgpack bin"),
+    for verb, fields, advice in (("put", {"body": [{"key": "k"}]}, "body: must be a map"),
+                                 ("put", {"txid": 5}, "txid: must be a msgpack bin"),
+                                 ("put", {"born": 1.5}, "born: must be an integer"),
                                  ("put", {"expect": []}, "expect: belongs inside `body`"),
                                  ("list", {"tags": "red"}, "tags: must be an array"),
                                  ("list", {"since": "1"}, "since: must be an integer"),

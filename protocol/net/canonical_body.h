@@ -1,0 +1,14 @@
+/* canonical_body.h - PURE: encodes the body of a put that a client has sent as a map.
+ *
+ * A retry is recognized by the bytes of its body, and languages such as Perl and Go reorder maps.
+ * Every version must give the same bytes, because a retry may reach another node. */
+#ifndef PROTOCOL_NET_CANONICAL_BODY_H
+#define PROTOCOL_NET_CANONICAL_BODY_H
+
+#include "common/bytes.h"
+
+/* Appends a value that wire_check_request has accepted, with the shortest heads. The keys of every
+ * map are sorted by their bytes, except that `deadline` is the first key of the outermost one. */
+void canonical_body_encode(struct span body, struct bytes *out);
+
+#endif
