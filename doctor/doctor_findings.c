@@ -44,7 +44,7 @@ void doctor_findings_add(struct doctor_findings *findings, enum finding_kind kin
     finding->kind = kind;
     finding->level = level;
     finding->headline[0] = '\0';
-    finding->is_repetition = false;
+    finding->is_repetition = finding->is_outage = false;
     snprintf(finding->remedy, sizeof finding->remedy, "%s", remedy);
     snprintf(finding->subject, sizeof finding->subject, "%s", subject);
     va_start(list, format);

@@ -24,6 +24,7 @@ struct doctor_finding {
     char text[600];
     char headline[160];             /* a shorter form for the verdict, or empty */
     char remedy[DOCTOR_REMEDY_MAX]; /* empty with DOCTOR_OK */
+    bool is_outage; /* every machine of a prefix is unhealthy, although the cluster may be fine */
     bool is_repetition; /* another finding says the same, so only programs need this one */
 };
 

@@ -4,6 +4,8 @@
 #include "gateway/handlers/release_view.h"
 #include "doctor/status_counter.h"
 
+#include <stdio.h>
+
 struct examination {
     struct doctor_node nodes[WATCH_NODES_MAX];
     struct doctor_findings findings;
@@ -58,9 +60,16 @@ static void write_findings(struct json_out *json, const struct doctor_findings *
 {
     static const enum doctor_level order[] = {DOCTOR_BAD, DOCTOR_WARN, DOCTOR_OK};
     char verdict[DOCTOR_VERDICT_MAX];
+    enum doctor_level worst = findings->worst;
     doctor_verdict(findings, verdict);
+    for (const struct doctor_finding *at = findings->at;
+         worst != DOCTOR_BAD && at < findings->at + findings->count; at++)
+        if (at->is_outage) {
+            snprintf(verdict, sizeof verdict, "All machines of %.100s are unhealthy.", at->subject);
+            worst = DOCTOR_BAD;
+        }
     json_out_begin(json, "verdict", '{');
-    json_out_string(json, "level", doctor_level_name(findings->worst));
+    json_out_string(json, "level", doctor_level_name(worst));
     json_out_string(json, "text", verdict);
     json_out_end(json, '}');
     json_out_begin(json, "findings", '[');

@@ -9,6 +9,7 @@ from kit.backups import backup, restore_in_place
 from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.consumers import report, report_many
 from kit.files import text_of, write_files
+from kit.gateway import Gateway, call
 from kit.harness import PATIENCE_MS, PATIENCE_S, check, context, status, wait_for, wait_leader
 from kit.keys import expect
 from kit.members import make_node
@@ -278,9 +279,10 @@ def test_a_machine_that_a_release_has_ended_is_never_ignored(sandbox):
     check(machine(fleet, tried.name)["release"] == promoted.stdout.split()[-1], repr(machine(fleet, tried.name)))
 
 
-def test_doctor_reports_a_problem_if_all_machines_are_unhealthy(sandbox):
+def test_the_verdict_of_the_console_names_a_prefix_whose_machines_are_all_unhealthy(sandbox):
     fleet = start_fleet(sandbox, ["edge.a", "edge.b"])
-    for each, code in zip(fleet.machines, (0, 1)):
+    for each in fleet.machines:
         (each.home / "fails-health-v1").touch()
-        wait_state(fleet, each.name, "unhealthy")
-        says(fleet.run("doctor", code=code), "unhealthy: edge.a")
+    gateway, wanted = Gateway(sandbox, [fleet.node]), {"level": "bad", "text": "All machines of app/ are unhealthy."}
+    wait_for("the verdict", lambda: call(gateway, "GET", "/overview")["verdict"] == wanted, every=0.5)
+    says(fleet.run("doctor"), "2 of 2 machines are unhealthy")
