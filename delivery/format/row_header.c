@@ -30,11 +30,6 @@ struct span row_header(const struct ca_row *row, const char *name)
     return SPAN("", 0);
 }
 
-bool row_header_is_of_rollback(struct span name)
-{
-    return span_is(name, ROLLBACK_HEADER) || span_is(name, UNDO_HEADER);
-}
-
 bool row_has_ttl(const struct ca_row *row)
 {
     return row != NULL &&

@@ -18,7 +18,10 @@
 struct span row_header(const struct ca_row *row, const char *name);
 
 /* Returns true for the headers that describe a rollback, and not the value that it has restored. */
-bool row_header_is_of_rollback(struct span name);
+static inline bool row_header_is_of_rollback(struct span name)
+{
+    return span_is(name, ROLLBACK_HEADER) || span_is(name, UNDO_HEADER);
+}
 
 /* Returns false if the row is NULL or does not expire. */
 bool row_has_ttl(const struct ca_row *row);
