@@ -2,6 +2,7 @@
  * second trip. */
 #include "protocol/message.h"
 
+#include "protocol/net/canonical_body.h"
 #include "protocol/wire.h"
 
 #include <assert.h>
@@ -31,6 +32,18 @@ static void again_as_map(struct span frame)
     assert(err == ERR_NONE && back.type == message.type && back.request == message.request);
 }
 
+static void again_as_body(struct span frame)
+{
+    SCOPED(bytes) once = {0}, twice = {0};
+    if (wire_check_request(frame) != ERR_NONE)
+        return;
+    canonical_body_encode(frame, &once);
+    struct span rest = bytes_span(&once), whole;
+    assert(once.size <= frame.size && wire_take(&rest, &whole) && rest.size == 0);
+    canonical_body_encode(bytes_span(&once), &twice);
+    assert(twice.size == once.size);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct span frame = SPAN(data, size), rest = frame, whole;
@@ -38,5 +51,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(!sound || (wire_take(&rest, &whole) && whole.size == size));
     again_as_array(frame);
     again_as_map(frame);
+    again_as_body(frame);
     return 0;
 }
