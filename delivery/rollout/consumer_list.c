@@ -1,5 +1,6 @@
 #include "delivery/rollout/consumer_list.h"
 
+#include "common/text.h"
 #include "delivery/format/release_plan.h"
 
 #include <stdlib.h>
@@ -30,6 +31,23 @@ enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const
             return CA_OK;
         query.after = page.at[page.count - 1].name;
     }
+}
+
+enum ca_code consumer_list_read_at_head(struct consumer_list *list, struct ca *ca,
+                                        const char *pattern, uint64_t *head)
+{
+    struct ca_head newest;
+    enum ca_code code = ca_head(ca, &newest);
+    if (code != CA_OK)
+        return code;
+    *head = newest.id;
+    code = consumer_list_read(list, ca, pattern, newest.id);
+    if (code == CA_REFUSED && strcmp(ca_last_error(ca)->name, err_name(ERR_UNSUPPORTED)) == 0) {
+        consumer_list_close(list);
+        code = consumer_list_read(list, ca, pattern, 0);
+    }
+    list->is_all_at_head = pattern == NULL;
+    return code;
 }
 
 static int compare_names(const void *one, const void *other)
@@ -90,6 +108,12 @@ void consumer_list_write_details(struct json_out *json, const struct ca_consumer
         json_out_number(json, "flags", info->flags);
     if (info->detail != NULL)
         json_out_string(json, "detail", info->detail);
+}
+
+bool consumer_list_follows(const struct ca_consumer_info *info, const char *prefix)
+{
+    return info->prefix == NULL || string_starts_with(prefix, info->prefix) ||
+           string_starts_with(info->prefix, prefix);
 }
 
 static int compare_with_name(const void *name, const void *row)

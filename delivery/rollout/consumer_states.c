@@ -5,13 +5,6 @@
 #include "protocol/tables/consumer_listing.h"
 #include "delivery/rollout/ended_trials.h"
 
-/* Returns true if the consumer can receive keys that begin with `prefix`. */
-static bool follows(const struct ca_consumer_info *info, const char *prefix)
-{
-    return info->prefix == NULL || string_starts_with(prefix, info->prefix) ||
-           string_starts_with(info->prefix, prefix);
-}
-
 /* Every consumer has the state before the first change. */
 static enum rollout_state state_of_position(const struct consumer_states *states,
                                             const struct ca_consumer_info *info)
@@ -110,7 +103,7 @@ static void count(struct consumer_states *states, struct ca *ca, consumer_filter
             continue;
         enum rollout_state state = consumer_states_of(states, info);
         bool needs_heartbeats = info->prefix != NULL && rollout_needs_heartbeats(&states->rollout);
-        if ((states->prefix != NULL && !follows(info, states->prefix)) ||
+        if ((states->prefix != NULL && !consumer_list_follows(info, states->prefix)) ||
             has_missed_keys(states, ca, info, state)) {
             bytes_append(&states->others, info, sizeof *info);
         } else if (needs_heartbeats && is_gone != NULL && is_gone(owner, info)) {
@@ -155,7 +148,7 @@ enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
 {
     enum ca_code code = consumer_list_read_any(&states->list, ca, pattern, states->change);
     if (code == CA_OK)
-        code = ended_trials_mark(&states->list.all, ca, states->prefix);
+        code = ended_trials_mark(&states->list, ca, states->prefix);
     if (code == CA_OK)
         consumer_states_ignore(states, ca, pattern, NULL, NULL);
     return code;
@@ -164,19 +157,10 @@ enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
 enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct ca *ca,
                                           const char *pattern)
 {
-    struct ca_head head;
-    enum ca_code code = ca_head(ca, &head);
-    if (code != CA_OK)
-        return code;
-    states->change = head.id;
     states->is_at_head = true;
-    code = consumer_list_read(&states->list, ca, pattern, head.id);
-    if (code == CA_REFUSED && strcmp(ca_last_error(ca)->name, err_name(ERR_UNSUPPORTED)) == 0) {
-        consumer_list_close(&states->list);
-        code = consumer_list_read(&states->list, ca, pattern, 0);
-    }
+    enum ca_code code = consumer_list_read_at_head(&states->list, ca, pattern, &states->change);
     if (code == CA_OK)
-        code = ended_trials_mark(&states->list.all, ca, states->prefix);
+        code = ended_trials_mark(&states->list, ca, states->prefix);
     if (code == CA_OK)
         count(states, ca, NULL, NULL);
     return code;
@@ -184,7 +168,7 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
 
 static bool may_lack(const struct ca_consumer_info *info, const char *prefix)
 {
-    return info->state != CA_CONSUMER_HAS && follows(info, prefix) &&
+    return info->state != CA_CONSUMER_HAS && consumer_list_follows(info, prefix) &&
            !release_plan_is_watched(info->prefix);
 }
 
@@ -214,7 +198,7 @@ enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *c
         consumer_list_close(&states->list);
         return consumer_states_open(states, ca, NULL);
     }
-    enum ca_code code = ended_trials_mark(all, ca, prefix);
+    enum ca_code code = ended_trials_mark(&states->list, ca, prefix);
     for (uint32_t i = 0; code == CA_OK && i < all->count; i++)
         if (may_lack(&all->at[i], prefix))
             code = read_state(&all->at[i], ca, change);

@@ -5,7 +5,6 @@
 #include "common/text.h"
 #include "delivery/format/release_answer.h"
 #include "delivery/format/release_plan.h"
-#include "delivery/rollout/consumer_list.h"
 
 struct stored_plan {
     struct release_plan plan; /* empty if there is none */
@@ -16,9 +15,9 @@ struct stored_plan {
 struct search {
     struct ca *ca;
     struct string_table prefixes;
-    struct bytes plans;           /* struct stored_plan, by the number of the prefix */
-    struct consumer_list answers; /* NAME.release */
-    bool has_answers;
+    struct bytes plans;                  /* struct stored_plan, by the number of the prefix */
+    const struct consumer_list *answers; /* has each NAME.release with its state; NULL: not read */
+    struct consumer_list own_answers;
 };
 
 static void search_close(struct search *search)
@@ -27,7 +26,7 @@ static void search_close(struct search *search)
         release_plan_close(&((struct stored_plan *)search->plans.data)[i].plan);
     string_table_close(&search->prefixes);
     bytes_close(&search->plans);
-    consumer_list_close(&search->answers);
+    consumer_list_close(&search->own_answers);
 }
 
 static enum ca_code read_plan(struct ca *ca, const char *prefix, struct stored_plan *stored)
@@ -76,20 +75,29 @@ static bool may_run_candidate(const struct stored_plan *stored, const char *name
            (!stored->is_open && release_plan_is_admitted(&stored->plan, name));
 }
 
+static enum ca_code find_answer(struct search *search, const char *name,
+                                const struct ca_consumer_info **answer)
+{
+    enum ca_code code = CA_OK;
+    uint64_t head;
+    if (search->answers == NULL) {
+        search->answers = &search->own_answers;
+        code = consumer_list_read_at_head(&search->own_answers, search->ca,
+                                          "*" RELEASE_CONSUMER_SUFFIX, &head);
+    }
+    *answer = consumer_list_find_answer(search->answers, name);
+    return code;
+}
+
 /* This also finds a canary whose report of the trial has not arrived, or that sends none. */
 static enum ca_code mark_unanswered(struct search *search, const struct stored_plan *stored,
                                     struct ca_consumer_info *info)
 {
-    enum ca_code code = search->has_answers ? CA_OK
-                                            : consumer_list_read(&search->answers, search->ca,
-                                                                 "*" RELEASE_CONSUMER_SUFFIX, 0);
-    search->has_answers = true;
-    if (code != CA_OK)
-        return code;
-    const struct ca_consumer_info *answer = consumer_list_find_answer(&search->answers, info->name);
+    const struct ca_consumer_info *answer;
+    enum ca_code code = find_answer(search, info->name, &answer);
     if (answer != NULL && may_run_candidate(stored, info->name, answer))
         info->flags |= CA_REPORT_REVERTING;
-    return CA_OK;
+    return code;
 }
 
 static enum ca_code examine(struct search *search, struct ca_consumer_info *info)
@@ -105,25 +113,30 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
     return CA_OK;
 }
 
-/* `wanted` may lack its last slash. */
-static bool may_be_in_trial(const struct ca_consumer_info *info, const char *wanted)
+/* A fleet can have thousands of prefixes, so the plan of another one than `wanted` is read only for
+ * a machine that has not answered it. */
+static enum ca_code examine_if_needed(struct search *search, struct ca_consumer_info *info,
+                                      const char *wanted)
 {
+    const struct ca_consumer_info *answer;
     struct span prefix = SPAN_TEXT(info->prefix != NULL ? info->prefix : "");
-    if (!span_ends_with(prefix, SPAN_TEXT("/")) || prefix.size > RELEASE_PREFIX_MAX)
-        return false;
-    return (info->flags & CA_REPORT_TRYING) != 0 ||
-           (wanted != NULL &&
-            (span_is(prefix, wanted) || span_is(SPAN(prefix.data, prefix.size - 1), wanted)));
+    if (!span_ends_with(prefix, SPAN_TEXT("/")) || prefix.size > RELEASE_PREFIX_MAX ||
+        !consumer_list_follows(info, wanted))
+        return CA_OK;
+    if ((info->flags & CA_REPORT_TRYING) != 0 || span_is(prefix, wanted))
+        return examine(search, info);
+    enum ca_code code = find_answer(search, info->name, &answer);
+    return code == CA_OK && answer != NULL && answer->state != CA_CONSUMER_HAS
+               ? examine(search, info)
+               : code;
 }
 
-enum ca_code ended_trials_mark(struct ca_consumer_page *consumers, struct ca *ca,
-                               const char *prefix)
+enum ca_code ended_trials_mark(struct consumer_list *consumers, struct ca *ca, const char *prefix)
 {
-    SCOPED(search) search = {.ca = ca};
+    SCOPED(search) search = {.ca = ca, .answers = consumers->is_all_at_head ? consumers : NULL};
     enum ca_code code = CA_OK;
     random_fill(search.prefixes.key, sizeof search.prefixes.key);
-    for (uint32_t i = 0; code == CA_OK && i < consumers->count; i++)
-        if (may_be_in_trial(&consumers->at[i], prefix))
-            code = examine(&search, &consumers->at[i]);
+    for (uint32_t i = 0; code == CA_OK && i < consumers->all.count; i++)
+        code = examine_if_needed(&search, &consumers->all.at[i], prefix != NULL ? prefix : "");
     return code;
 }

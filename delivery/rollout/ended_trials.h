@@ -5,13 +5,11 @@
 #ifndef DELIVERY_ROLLOUT_ENDED_TRIALS_H
 #define DELIVERY_ROLLOUT_ENDED_TRIALS_H
 
-#include "client/operate.h"
+#include "delivery/rollout/consumer_list.h"
 
-/* Sets CA_REPORT_REVERTING in their rows, which were read before this call. It reads the plans of
- * the machines that report a trial, and that of `prefix`, which may be NULL. A plan that this
- * client may not read changes nothing. Returns the other errors of ca_get_key and ca_consumer_page.
- */
-enum ca_code ended_trials_mark(struct ca_consumer_page *consumers, struct ca *ca,
-                               const char *prefix);
+/* Sets CA_REPORT_REVERTING in their rows, which were read before this call. Unless `prefix` is
+ * NULL, it considers only the machines that can receive keys under it. A plan that this client may
+ * not read changes nothing. Returns the other errors of ca_get_key and ca_consumer_page. */
+enum ca_code ended_trials_mark(struct consumer_list *consumers, struct ca *ca, const char *prefix);
 
 #endif

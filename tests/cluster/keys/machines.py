@@ -286,3 +286,21 @@ def test_the_verdict_of_the_console_names_a_prefix_whose_machines_are_all_unheal
     gateway, wanted = Gateway(sandbox, [fleet.node]), {"level": "bad", "text": "All machines of app/ are unhealthy."}
     wait_for("the verdict", lambda: call(gateway, "GET", "/overview")["verdict"] == wanted, every=0.5)
     says(fleet.run("doctor"), "2 of 2 machines are unhealthy")
+
+
+def test_all_views_know_a_canary_that_died_before_it_reported_its_trial(sandbox):
+    fleet = start_fleet(sandbox, [])
+    victim = fleet.add("edge.victim")
+    victim.after_reload = '! grep -q v2 "$CHANGEAGENT_DIR/0-first" || kill -KILL $PPID'
+    victim.start().check_reloads("v1")
+    before = wait_state(fleet, victim.name, "ok")
+    fleet.start_publisher(version("v2"), "--stages", "100%", "--bake", "1h", "--expect", "1")
+    victim.process.wait(PATIENCE_S)
+    report(fleet.node, victim.name, prefix=fleet.prefix, position=before["position"])  # in case it was quick enough
+    release = fleet.document(fleet.plan_key)["id"]
+    fleet.shorten_wait(1)
+    fleet.release("abort", code=None)
+    says(fleet.run("rollout", fleet.prefix, code=4), "still runs a release that has ended")
+    for words in [], ["edge.victim"], ["--prefix", fleet.prefix], ["--prefix", "a"]:
+        row, = listing(fleet, *words)["machines"]
+        check(row["state"] != "ok" and row.get("release") == release, "%r: %r" % (words, row))
