@@ -1,5 +1,6 @@
 """What `rollback --undo` refuses. The simulated fleet covers the jobs that are killed and repeated."""
 from kit.files import write_files
+from kit.gate import Gate
 from kit.keys import trim
 from kit.shell import Shell, head, publish, same
 from kit.stages import start_fleet, version
@@ -35,3 +36,21 @@ def test_an_undo_of_a_failed_release_says_what_is_live(sandbox):
     said = fleet.run("rollback", fleet.prefix, "--yes", "--undo", failed.stdout.split()[-1], code=3).stderr
     same("is live" in said, True)
     fleet.check_published("v1", "v2")
+
+
+def test_a_large_undo_that_is_killed_between_its_parts_is_continued(sandbox):
+    fleet, good = start_fleet(sandbox, ["edge.a"]), version("good", is_large=True)
+    fleet.publish(good, "--large", "--wait-for", "edge.*")
+    bad = fleet.publish(version("bad", is_large=True), "--large", "--wait-for", "edge.*").stdout.split()[-1]
+    undo = ["rollback", fleet.prefix, "--yes", "--undo", bad, "--wait-for", "edge.*"]
+    for is_due in (lambda: fleet.value(fleet.marker_key), lambda: fleet.value(fleet.prefix + "0-first") == b"good\n"):
+        gate = Gate(fleet.endpoint, is_due)
+        job = sandbox.run([fleet.program, *undo, "--endpoints", gate.endpoint], stdout=fleet.home / "undo.log")
+        same(gate.wait_held(job), True)
+        job.kill()
+        gate.close()
+        same(fleet.value(fleet.prefix + "z-last"), b"bad\n")
+    for _ in range(2):
+        fleet.run(*undo)
+        same(fleet.machines[0].files(), good)
+    fleet.machines[0].check_reloads("v1", "good", "bad", "good")
