@@ -53,21 +53,34 @@ uint32_t inherited_body_list_keys(struct span body, bool keeps_marks, struct byt
     return count;
 }
 
-bool inherited_body_encode(struct span body, bool keeps_marks, struct inheritance *mark,
-                           struct key_tags *known, struct bytes *out)
+static bool encode_body(struct span body, struct inheritance *mark, struct span changes,
+                        uint32_t count, struct bytes *out)
 {
-    SCOPED(bytes) changes = {0}, encoded_mark = {0};
+    SCOPED(bytes) encoded_mark = {0};
     struct change_terms terms = change_body_terms(body);
-    uint32_t count;
-    if (!encode_changes(body, keeps_marks, mark, known, &changes, &count))
-        return false;
-    mark->body_hash = change_body_hash(body, true);
     mark->body_size = (uint32_t)body.size;
     inheritance_encode(mark, count, &encoded_mark);
     terms.inherit = bytes_span(&encoded_mark);
     change_body_begin_on(out, &terms, count);
-    bytes_append_span(out, bytes_span(&changes));
+    bytes_append_span(out, changes);
     return out->size <= ENTRY_BODY_MAX;
+}
+
+bool inherited_body_encode(struct span body, bool keeps_marks, struct inheritance *mark,
+                           struct key_tags *known, struct bytes *out)
+{
+    SCOPED(bytes) changes = {0};
+    uint32_t count;
+    mark->body_hash = change_body_hash(body, true);
+    return encode_changes(body, keeps_marks, mark, known, &changes, &count) &&
+           encode_body(body, mark, bytes_span(&changes), count, out);
+}
+
+bool inherited_body_add_mark(struct span body, struct inheritance *mark, struct bytes *out)
+{
+    struct change_walk walk;
+    change_walk_begin(&walk, body);
+    return encode_body(body, mark, walk.rest, walk.left, out);
 }
 
 void inherited_body_encode_heirs(struct span body, const struct inheritance *mark,

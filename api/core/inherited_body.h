@@ -20,4 +20,8 @@ bool inherited_body_encode(struct span body, bool keeps_marks, struct inheritanc
 void inherited_body_encode_heirs(struct span body, const struct inheritance *mark,
                                  struct bytes *out);
 
+/* Appends the body with its changes as they are, and with the mark, in which the caller has set
+ * `body_hash`. Returns false if the result is too large for an entry. */
+bool inherited_body_add_mark(struct span body, struct inheritance *mark, struct bytes *out);
+
 #endif

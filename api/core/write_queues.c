@@ -180,7 +180,7 @@ void write_queues_set_waiting(struct write_queues *queues, struct queued_write *
         queued->queue->in_flight--;
         queues->proposal_bytes -= queued->proposal.size;
     }
-    queued->in_flight = false;
+    queued->in_flight = queued->is_optimistic = false;
     bytes_close(&queued->proposal);
     write_queues_set_ready(queues, queued->queue);
 }
@@ -205,6 +205,7 @@ void write_queues_set_stale(struct write_queues *queues, struct pending_write *w
     if (write->keeps_marks)
         set_inheriting(write->queued);
     write->copies -= write->copies > 0;
+    write->queued->queue->was_stale = true;
     write->queued->queue->window = 1; /* every write after a stale one is logged in vain */
     write_queues_set_waiting(queues, write->queued);
 }

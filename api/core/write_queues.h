@@ -20,6 +20,7 @@ struct queued_write {
     bool inherits;          /* it needs a lookup, as a deletion without tags does */
     bool needs_no_order;    /* it is unordered, and inherits only private marks */
     bool is_retry;          /* the client has sent it before */
+    bool is_optimistic;     /* its last proposal was sent without a lookup */
     bool is_validated;      /* its last proposal, with the inherited tags, concerns a validator */
     bool in_flight;         /* it is proposed and has not come back as stale */
     struct bytes proposal;  /* the record in flight; empty: the one that the client sent */
@@ -43,6 +44,7 @@ struct write_queue {
     uint64_t refused; /* ticket of the first write that its client has to send again; 0: none */
     struct write_queue *side, *main; /* a main queue and its side queue point to each other */
     bool is_solo;                    /* it has one write, and no connection */
+    bool was_stale;                  /* one of its writes has come back as stale */
     bool is_ready;
     struct write_queue *next_ready;
 };

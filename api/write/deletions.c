@@ -6,6 +6,9 @@
  * into the bodies, and proposes the writes together. Each names the one before it, so that when
  * apply finds one of them stale, all later ones are stale too and go into the next round.
  *
+ * Few keys are private, so a write that inherits no tags is *optimistic*: it joins the writes in
+ * flight without a lookup. After a stale write, the queue uses only rounds until it is empty.
+ *
  * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
  * one connection. So an unordered write that is held moves to a side queue, followed by the later
  * ones that concern a validator or have a key of that queue. The others pass them.
@@ -299,7 +302,40 @@ static void advance(struct api *api, struct write_queue *queue)
         send_all_unchanged(api, queue);
 }
 
+/* ---- optimistic writes ----------------------------------------------------------------------- */
+
+/* A write without a rewritten proposal names no earlier one, so it cannot be part of a chain. */
+static bool may_extend_chain(const struct queued_write *queued)
+{
+    const struct write_queue *queue = queued->queue;
+    if (queue->was_stale || queue->refused != 0 || queue->lookup != 0 || queue->side != NULL)
+        return false;
+    const struct queued_write *previous = queued->previous;
+    return previous == NULL || (previous->proposal.size > 0 && !previous->is_validated);
+}
+
+static bool may_skip_lookup(const struct api *api, const struct entry *entry)
+{
+    return entry->kind == ENTRY_DATA && entry->index != 0 && api->state.synced &&
+           api->state.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS &&
+           api->write_queues.proposal_bytes <= PENDING_WRITES_BYTES_MAX &&
+           writes_may_propose(api) && !writes_matches_validator(api, entry);
+}
+
 /* ---- public, in header order ----------------------------------------------------------------- */
+
+void deletions_try_optimistic(struct api *api, struct queued_write *queued, struct entry entry)
+{
+    SCOPED(bytes) body = {0};
+    struct inheritance mark = {.ticket = queued->ticket, .body_hash = queued->write->body_hash};
+    if (queued->is_retry || !may_skip_lookup(api, &entry) || !may_extend_chain(queued) ||
+        !set_after(queued, &mark) || !inherited_body_add_mark(entry.body, &mark, &body))
+        return;
+    entry.body = bytes_span(&body);
+    entry_encode(&entry, &queued->proposal);
+    queued->is_optimistic = true;
+    send_write(api, queued);
+}
 
 void deletions_flush(struct api *api)
 {

@@ -227,7 +227,8 @@ void writes_on_effect(struct api *api, const struct effect *effect)
             write_queues_require_lookup(&api->write_queues, stale);
             return;
         }
-        limits_count_failure(api, stale);
+        if (stale->queued == NULL || !stale->queued->is_optimistic)
+            limits_count_failure(api, stale);
         write_queues_set_stale(&api->write_queues, stale, effect->first_id);
         return;
     }

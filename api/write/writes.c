@@ -263,14 +263,12 @@ static void join(struct api *api, const struct entry *entry, const struct write_
         answer_sent(api, write);
 }
 
-/* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
- * passed. */
-bool writes_concerns_validator(const struct api *api, const struct entry *entry)
+bool writes_matches_validator(const struct api *api, const struct entry *entry)
 {
     const struct validators *validators = &api->state.validators;
     struct change_walk walk;
     struct change change;
-    if (entry->kind != ENTRY_DATA || entry->index != 0 || validators->count == 0)
+    if (entry->kind != ENTRY_DATA || validators->count == 0)
         return false;
     change_walk_begin(&walk, entry->body);
     while (change_walk_next(&walk, &change))
@@ -280,7 +278,14 @@ bool writes_concerns_validator(const struct api *api, const struct entry *entry)
     return false;
 }
 
-/* A put that keeps private marks is proposed without a lookup, and is stale if a key is private.
+/* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
+ * passed. */
+bool writes_concerns_validator(const struct api *api, const struct entry *entry)
+{
+    return entry->index == 0 && writes_matches_validator(api, entry);
+}
+
+/* A put that keeps private marks is proposed as it is, and is stale if a key is private.
  * But later puts must not pass an ordered one, and a validator must see the mark. */
 static bool needs_marks_first(const struct api *api, const struct entry *entry)
 {
@@ -311,6 +316,8 @@ static bool enqueue(struct api *api, uint64_t connection, struct pending_write *
         write_queues_append(queues, queue, write, inherits || needs_marks);
     write->queued->needs_no_order = needs_no_order;
     write->queued->is_retry = is_retry;
+    if (!inherits)
+        deletions_try_optimistic(api, write->queued, *entry);
     return true;
 }
 

@@ -75,7 +75,7 @@ void outcome_times_add(struct outcome_times *times, struct outcome_time time)
         times->oldest = time;
         times->next_offset = block->differences.size;
     }
-    times->newest = time;
+    times->newest = times->recent[times->end % COUNT_OF(times->recent)] = time;
     times->end++;
 }
 
@@ -95,6 +95,8 @@ void outcome_times_drop(struct outcome_times *times)
 struct outcome_time outcome_times_at(const struct outcome_times *times, uint64_t row)
 {
     assert(row >= times->first && row < times->end);
+    if (times->end - row <= COUNT_OF(times->recent))
+        return times->recent[row % COUNT_OF(times->recent)];
     const struct outcome_times_block *block = block_of(times, row);
     struct outcome_time time = block->first;
     size_t offset = 0;

@@ -24,6 +24,7 @@ struct outcome_times {
     size_t next_offset;                 /* of the row after the oldest one, in its block */
     struct outcome_times_block *blocks; /* a ring */
     size_t block_count;                 /* a power of two */
+    struct outcome_time recent[64];     /* by row; an ordered put asks for the one before it */
 };
 
 void outcome_times_close(struct outcome_times *times);

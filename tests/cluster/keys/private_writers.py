@@ -178,6 +178,17 @@ def test_lines_keep_their_order_and_the_private_mark(sandbox):
           if row["data"] != "flip" and is_marked(before) and not is_marked(row)], [])
 
 
+def test_puts_in_flight_do_not_pass_one_whose_key_turns_out_to_be_private(sandbox):
+    shell = new_shell(sandbox)
+    shell.put("k7", "old", "--mark-private")
+    program = """import changeagent, sys
+with changeagent.Client(sys.argv[1]) as client:
+    list(client.put_each(changeagent.Change(str(n), key="k%d" % (n % 100)) for n in range(2000)))"""
+    execute(sys.executable, "-c", program, shell.node.places()["api"], code=0, env=dict(os.environ, PYTHONPATH=LIBRARY))
+    same([(str(row["data"]), is_marked(row)) for row in shell.rows("list", "--all")[1:]],
+         [(str(number), number % 100 == 7) for number in range(2000)])
+
+
 def test_the_private_mark_survives_expiry_a_trim_and_a_restore(sandbox):
     shell = new_shell(sandbox)
     keys = ["small", "large", "deleted", "tagged", "expired"]
