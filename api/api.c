@@ -87,6 +87,7 @@ static struct refusal check_rights(struct api *api, const struct frontend_route 
         struct refusal refusal = requesters_accept(api, route, &message->hello);
         if (refusal.err != ERR_NONE)
             return refusal;
+        tenant_stream_on_hello(api, frontend_peer_key(&api->frontend, route));
     }
     struct requester requester = requesters_find(api, route);
     struct refusal refusal = auth_check(&api->state, &requester, message, api->auth_detail);
@@ -218,7 +219,9 @@ static const struct frontend_handlers frontend_handlers = {on_request,
                                                            listeners_key_is_allowed,
                                                            limits_admit_connection,
                                                            requesters_on_detached,
-                                                           stream_limits_allow_connection};
+                                                           stream_limits_allow_connection,
+                                                           tenant_stream_on_topic,
+                                                           tenant_stream_on_left};
 
 static void on_flush(void *owner)
 {
@@ -310,6 +313,7 @@ static enum err api_open(void *owner)
     ack_all_open(api);
     downloads_open(api);
     subscriptions_open(api);
+    tenant_stream_open(api);
     TRY(limits_open(api));
     TRY(connect_links(api));
     TRY(listeners_open(api, &frontend_handlers));
@@ -342,6 +346,7 @@ static void api_close(void *owner)
     presence_close(&api->presence);
     downloads_close(api);
     recent_changes_close(&api->recent_changes);
+    tenant_stream_close(api);
     subscriptions_close(api);
     stream_limits_close(api);
     usage_table_close(&api->limits.usage);

@@ -160,6 +160,7 @@ static void check_keys(struct api *api)
 {
     frontend_check_keys(&api->frontend);
     reads_check_keys(api);
+    tenant_stream_check(api);
 }
 
 static void on_lists_changed(struct api *api)
@@ -263,6 +264,8 @@ enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct messag
     if (resumes)
         subscriptions_resume(api);
     set_position(&api->state, &message->feed);
+    api->tenant_stream.is_suspended =
+        message->feed.lists_changed || message->feed.revocations_changed;
     while (effect_next(&rest, &effect)) {
         key_reads_on_effect(api, &effect);
         note_effect(&api->state, &effect);

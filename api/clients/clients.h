@@ -85,6 +85,9 @@ struct usage *limits_usage_of_key(struct api *api, const uint8_t *key);
 /* Counts and logs that a client has reached a limit. */
 void limits_note_reached(struct api *api, struct usage *usage, enum client_limit limit);
 
+/* Does the same, and returns the error, whose detail is in api->auth_detail. */
+struct refusal limits_refuse(struct api *api, struct usage *usage, enum client_limit limit);
+
 /* Sends the error for a limit. A wait of 0 means E_BUSY, and any other E_QUOTA. */
 void limits_reply(struct api *api, const struct frontend_route *route, uint64_t request,
                   struct usage *usage, enum client_limit limit, uint64_t wait_ms);
@@ -129,6 +132,9 @@ void limits_count_rejection(struct api *api, const struct pending_write *put,
 /* ---- stream_limits.c ------------------------------------------------------------------------- */
 
 void stream_limits_close(struct api *api);
+
+/* Returns true if the client may open another connection to the live stream. */
+bool stream_limits_has_room(struct api *api, const struct usage *usage);
 
 /* The handler `has_stream_room` of frontend.h. */
 bool stream_limits_allow_connection(void *owner, const uint8_t key[KEY_SIZE]);

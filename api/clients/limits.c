@@ -68,6 +68,13 @@ void limits_reply(struct api *api, const struct frontend_route *route, uint64_t 
     send_error(api, route, request, wait_ms > 0 ? ERR_QUOTA : ERR_BUSY, detail, wait_ms);
 }
 
+struct refusal limits_refuse(struct api *api, struct usage *usage, enum client_limit limit)
+{
+    limits_note_reached(api, usage, limit);
+    explain_limit(api, usage, limit, api->auth_detail);
+    return REFUSED(ERR_BUSY, api->auth_detail);
+}
+
 static void reply_only_reserve_left(struct api *api, const struct frontend_route *route,
                                     uint64_t request, enum client_limit limit)
 {

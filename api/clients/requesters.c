@@ -172,6 +172,8 @@ void requesters_fill_hello(struct api *api, const struct frontend_route *route,
     is->until = certificate->until;
     copy_terms(&certificate->read, &is->read);
     copy_terms(&certificate->write, &is->write);
+    if (no_stream != NULL && terms_allow_any(&certificate->read))
+        is->tenant_stream = SPAN_TEXT(api->frontend.endpoints.keyed_listen);
     if (certificate->role != CERTIFICATE_SERVER)
         return;
     is->peer = SPAN_TEXT(api->state.self);

@@ -61,14 +61,18 @@ void stream_limits_close(struct api *api)
     api->stream_limits = (struct stream_limits){0};
 }
 
+bool stream_limits_has_room(struct api *api, const struct usage *usage)
+{
+    if (!has_room_for_connection(usage))
+        release_closed(api);
+    return has_room_for_connection(usage);
+}
+
 bool stream_limits_allow_connection(void *owner, const uint8_t key[KEY_SIZE])
 {
     struct api *api = owner;
     struct usage *usage = limits_usage_of_key(api, key);
-    if (usage == NULL || has_room_for_connection(usage))
-        return true;
-    release_closed(api);
-    if (has_room_for_connection(usage))
+    if (usage == NULL || stream_limits_has_room(api, usage))
         return true;
     limits_note_reached(api, usage, LIMIT_STREAM_CONNECTIONS);
     return false;

@@ -409,8 +409,9 @@ const char *auth_explain_no_stream(const struct node_state *state,
         return "the certificate has expired; sign a new one";
     if (certificate->role == CERTIFICATE_OPERATOR || certificate->read.all)
         return NULL;
-    return "the stream carries all changes, so it needs a certificate with --read '*'; follow the "
-           "log with `list` and `block_ms` instead";
+    return "the stream carries all changes, so it needs a certificate with --read '*'; subscribe "
+           "to "
+           "single tags at the request endpoint, or follow the log with `list` and `block_ms`";
 }
 
 /* ---- tags and keys --------------------------------------------------------------------------- */

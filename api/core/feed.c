@@ -16,7 +16,8 @@ struct feed_topic {
     bool requested;    /* last_id, from storage */
     bool dirty;        /* it had a change since its last progress frame */
     bool joining;      /* it waits for feed_resume */
-    uint8_t spellings; /* those that have subscribers */
+    uint8_t spellings; /* those that have subscribers at the stream endpoints */
+    uint32_t tenants;  /* subscriptions at the keyed request endpoint */
     struct usage_hold hold;
     uint16_t size;
     uint8_t name[]; /* in full: `t` + tag + NUL, `a`, `h` */
@@ -28,7 +29,7 @@ static struct feed_topic *find(struct feed *feed, struct span name)
 }
 
 /* ZeroMQ matches prefixes: the NUL at the end keeps `t` + "a" from matching the tag "ab". */
-static bool is_tag_topic(struct span name)
+bool feed_is_tag_topic(struct span name)
 {
     return name.size >= 3 && name.data[0] == 't' && name.data[name.size - 1] == '\0' &&
            memchr(name.data, 0, name.size - 1) == NULL &&
@@ -38,12 +39,10 @@ static bool is_tag_topic(struct span name)
 static bool is_topic(struct span name)
 {
     return name.size <= FEED_TOPIC_BYTES_MAX &&
-           (span_is(name, "a") || span_is(name, "h") || is_tag_topic(name));
+           (span_is(name, "a") || span_is(name, "h") || feed_is_tag_topic(name));
 }
 
-/* Returns the full spelling of a short one, in `buffer` if necessary, and any other name as it is.
- */
-static struct span spell_out(struct span name, uint8_t buffer[FEED_TOPIC_BYTES_MAX])
+struct span feed_spell_out(struct span name, uint8_t buffer[FEED_TOPIC_BYTES_MAX])
 {
     if (name.size == 0)
         return SPAN("a", 1);
@@ -106,38 +105,96 @@ static void emit(struct feed *feed, struct span topic, const struct message *mes
     feed->emit(feed->owner, topic, bytes_span(&feed->body));
 }
 
+static void emit_to_all(struct feed *feed, const struct feed_topic *topic,
+                        const struct message *message)
+{
+    if (topic->spellings != 0)
+        emit(feed, SPAN(topic->name, topic->size), message);
+    if (topic->tenants > 0)
+        feed->emit_to_tenants(feed->owner, SPAN(topic->name, topic->size), message);
+}
+
+static void fill_progress(struct feed *feed, const struct feed_topic *topic,
+                          const struct node_state *state, uint64_t contact_ms, struct message *out)
+{
+    snprintf(feed->history, sizeof feed->history, "%016llx", (unsigned long long)state->history);
+    *out = (struct message){.type = MESSAGE_PROGRESS};
+    out->progress.head = state->last_id;
+    /* The newest change on `a` and `h` is the head of the log. */
+    out->progress.prev = topic->name[0] == 't' ? topic->last_id : state->last_id;
+    out->progress.ts = state->ts;
+    out->progress.contact_ms = contact_ms;
+    /* A follower ends if it is given another history. While it is unknown, it is left out. */
+    if (state->founded && node_state_knows_history(state))
+        out->progress.history = SPAN_TEXT(feed->history);
+}
+
 static void publish_progress(struct feed *feed, struct feed_topic *topic,
                              const struct node_state *state, uint64_t contact_ms)
 {
-    char history[17];
-    snprintf(history, sizeof history, "%016llx", (unsigned long long)state->history);
-    struct message message = {.type = MESSAGE_PROGRESS};
-    message.progress.head = state->last_id;
-    /* The newest change on `a` and `h` is the head of the log. */
-    message.progress.prev = topic->name[0] == 't' ? topic->last_id : state->last_id;
-    message.progress.ts = state->ts;
-    message.progress.contact_ms = contact_ms;
-    /* A follower ends if it is given another history. While it is unknown, it is left out. */
-    if (state->founded && node_state_knows_history(state))
-        message.progress.history = SPAN_TEXT(history);
+    struct message message;
+    fill_progress(feed, topic, state, contact_ms, &message);
     topic->dirty = false;
+    emit_to_all(feed, topic, &message);
+}
+
+/* Tenants are not to learn that another client has subscribed. */
+static void confirm_subscription(struct feed *feed, struct feed_topic *topic,
+                                 const struct node_state *state, uint64_t contact_ms)
+{
+    struct message message;
+    fill_progress(feed, topic, state, contact_ms, &message);
+    topic->dirty = topic->dirty && topic->tenants > 0;
     emit(feed, SPAN(topic->name, topic->size), &message);
+}
+
+static void drop_if_unused(struct feed *feed, struct feed_topic *topic)
+{
+    if (topic->spellings == 0)
+        usage_release(&topic->hold);
+    if (topic->spellings == 0 && topic->tenants == 0)
+        drop(feed, topic);
+}
+
+bool feed_add_tenant(struct feed *feed, struct span name)
+{
+    struct feed_topic *topic = find(feed, name);
+    if (topic == NULL)
+        topic = add(feed, name);
+    if (topic != NULL)
+        topic->tenants++;
+    return topic != NULL;
+}
+
+void feed_remove_tenant(struct feed *feed, struct span name)
+{
+    struct feed_topic *topic = find(feed, name);
+    topic->tenants--;
+    drop_if_unused(feed, topic);
+}
+
+bool feed_first_progress(struct feed *feed, struct span name, const struct node_state *state,
+                         uint64_t contact_ms, struct message *out)
+{
+    const struct feed_topic *topic = find(feed, name);
+    fill_progress(feed, topic, state, contact_ms, out);
+    return name.data[0] == 'h' || (topic->known && feed->live);
 }
 
 bool feed_subscribe(struct feed *feed, struct span given, bool on, const struct node_state *state,
                     uint64_t contact_ms)
 {
     uint8_t buffer[FEED_TOPIC_BYTES_MAX];
-    struct span name = spell_out(given, buffer);
+    struct span name = feed_spell_out(given, buffer);
     uint8_t spelling = name.size == given.size ? SPELLING_FULL : SPELLING_SHORT;
     if (!is_topic(name))
         return false;
     struct feed_topic *topic = find(feed, name);
     if (!on) {
-        if (topic != NULL)
+        if (topic != NULL) {
             topic->spellings &= (uint8_t)~spelling;
-        if (topic != NULL && topic->spellings == 0)
-            drop(feed, topic);
+            drop_if_unused(feed, topic);
+        }
         return false;
     }
     if (topic == NULL)
@@ -149,7 +206,7 @@ bool feed_subscribe(struct feed *feed, struct span given, bool on, const struct 
     if (topic->joining)
         return false;
     if (topic->name[0] != 't' || topic->known) {
-        publish_progress(feed, topic, state, contact_ms);
+        confirm_subscription(feed, topic, state, contact_ms);
         return false;
     }
     topic->requested = false;
@@ -184,7 +241,7 @@ const char *feed_explain_topic(struct span name)
         return "a topic cannot have a wildcard; subscribe to `t` followed by one tag, or to `a` "
                "for "
                "all changes, or follow a path with `list` and `block_ms`";
-    if (span_is(name, "c") || is_topic(spell_out(name, buffer)))
+    if (span_is(name, "c") || is_topic(feed_spell_out(name, buffer)))
         return NULL;
     return "there is no such topic; subscribe to `a` for all changes, or to `t` followed by a tag, "
            "and to `h` for progress";
@@ -203,13 +260,13 @@ void feed_publish_failure(struct feed *feed, struct span name, const struct mess
 bool feed_has_topic(struct feed *feed, struct span name)
 {
     uint8_t buffer[FEED_TOPIC_BYTES_MAX];
-    return find(feed, spell_out(name, buffer)) != NULL;
+    return find(feed, feed_spell_out(name, buffer)) != NULL;
 }
 
 void feed_add_topic(struct feed *feed, struct span given, struct usage *usage)
 {
     uint8_t buffer[FEED_TOPIC_BYTES_MAX];
-    struct span name = spell_out(given, buffer);
+    struct span name = feed_spell_out(given, buffer);
     struct feed_topic *topic = is_topic(name) ? add(feed, name) : NULL;
     if (topic != NULL)
         topic->hold = usage_hold(usage, LIMIT_STREAM_TOPICS, 1);
@@ -292,7 +349,7 @@ static void publish_change(struct feed *feed, uint64_t id, uint64_t ts, const st
         if (topic == NULL)
             continue;
         message.event.prev = load_u64(link->previous + (size_t)i * 8);
-        emit(feed, SPAN(topic->name, topic->size), &message);
+        emit_to_all(feed, topic, &message);
         topic->last_id = id;
         topic->known = topic->dirty = true;
     }

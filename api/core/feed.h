@@ -3,7 +3,7 @@
  * The topics are `a` for all changes, `t` + tag + NUL for the changes of one tag, and `h` for
  * progress only; `c` has new checkpoints. A change is encoded only for topics that somebody
  * follows. The empty topic is a short spelling of `a`, and `t` + tag of the tag's topic. Knows no
- * socket: frames leave through `emit`. */
+ * socket: frames leave through `emit`, and those for tenants through `emit_to_tenants`. */
 #ifndef API_CORE_FEED_H
 #define API_CORE_FEED_H
 
@@ -15,12 +15,14 @@ enum { FEED_TOPICS_MAX = 65536, FEED_TOPIC_BYTES_MAX = 300 };
 
 struct feed {
     void (*emit)(void *owner, struct span topic, struct span body);
+    void (*emit_to_tenants)(void *owner, struct span topic, const struct message *message);
     void *owner;
     struct hash_table topics;
     uint32_t tags;      /* how many topics are tags */
     bool all, progress; /* somebody follows `a`, `h` */
     bool live;          /* the effects that storage sends contain their changes */
     struct bytes body;
+    char history[17]; /* of the last progress */
 };
 
 void feed_open(struct feed *feed, void (*emit)(void *, struct span, struct span), void *owner);
@@ -38,6 +40,22 @@ void feed_pause(struct feed *feed);
  * change must be learned from storage before its progress frame can be sent. */
 bool feed_subscribe(struct feed *feed, struct span topic, bool on, const struct node_state *state,
                     uint64_t contact_ms);
+
+/* Returns the full spelling of a short one, in `buffer` if necessary, and any other name as it is.
+ */
+struct span feed_spell_out(struct span name, uint8_t buffer[FEED_TOPIC_BYTES_MAX]);
+
+/* Returns true for the full topic of a tag. */
+bool feed_is_tag_topic(struct span name);
+
+/* Counts a tenant's subscription to a valid, full topic. Returns false if the table is full. */
+bool feed_add_tenant(struct feed *feed, struct span topic);
+void feed_remove_tenant(struct feed *feed, struct span topic);
+
+/* Sets the first progress for such a subscription, which borrows from the feed. Returns false if it
+ * depends on storage; it is then emitted later. */
+bool feed_first_progress(struct feed *feed, struct span topic, const struct node_state *state,
+                         uint64_t contact_ms, struct message *out);
 
 /* Returns a constant sentence that says what to subscribe to instead, or NULL if the topic works.
  */

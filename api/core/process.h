@@ -21,6 +21,7 @@
 #include "api/core/recent_changes.h"
 #include "api/core/reply_filter.h"
 #include "api/core/shared_pages.h"
+#include "api/core/tenant_stream.h"
 #include "api/core/transfers.h"
 #include "api/core/usage.h"
 #include "api/core/write_queues.h"
@@ -208,6 +209,7 @@ struct api {
     uint64_t member_ticket;
     struct ack_all ack_all;
     struct feed feed;
+    struct tenant_stream tenant_stream;
     struct apply_lag lag;
     struct catch_up catch_up;
     struct tag_heads_request tag_heads;

@@ -150,6 +150,17 @@ link_handler subscriptions_on_tag_heads;
 void subscriptions_on_storage_lost(struct api *api);
 void subscriptions_publish_progress(void *owner); /* a timer */
 
+/* ---- tenant_stream.c ------------------------------------------------------------------------- */
+
+void tenant_stream_open(struct api *api);
+void tenant_stream_close(struct api *api);
+void tenant_stream_on_topic(void *owner, struct conn *conn, struct span given, bool on);
+void tenant_stream_on_left(void *owner, struct conn *conn);
+/* Applies the certificate that a key has just presented to its subscriptions. */
+void tenant_stream_on_hello(struct api *api, const uint8_t key[KEY_SIZE]);
+/* Applies the present permissions and limits to all subscriptions. */
+void tenant_stream_check(void *owner);
+
 /* ---- interest.c ------------------------------------------------------------------------------ */
 
 void interest_watch(struct api *api); /* asks storage for its state and its feed */

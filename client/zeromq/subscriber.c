@@ -171,6 +171,10 @@ static void catch_up(uint64_t id)
 static void handle(msgpack_object message)
 {
     check_history(message);
+    if (is(get(message, "verb"), "failed")) {
+        fprintf(stderr, "subscription: %s\n", text(message, "detail"));
+        catch_up(position); /* after a restart of the node, its hello repairs this */
+    }
     if (get(message, "contact_ms").via.u64 > 10000)
         fail("stream", "the node has lost contact with its cluster");
     if (get(message, "prev").via.u64 > position) /* a gap */
@@ -209,7 +213,8 @@ int main(int argc, char **argv)
     position = strtoull(argv[3], NULL, 10);
     for (;;) {
         msgpack_object hello = request(pack_hello);
-        char address[300], *port = strrchr(text(hello, "stream"), ':');
+        bool is_tenant = get(hello, "tenant_stream").via.str.size > 0;
+        char address[300], *port = strrchr(is_tenant ? argv[1] : text(hello, "stream"), ':');
         if (port == NULL)
             fail("no stream", text(hello, "no_stream"));
         int host_size = (int)(strrchr(argv[1], ':') - argv[1]);

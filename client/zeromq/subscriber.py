@@ -9,6 +9,9 @@ import zmq
 
 endpoint, tag = sys.argv[1:3]
 credentials = dict(re.findall(r'(\S+) = "(.*)"', open(sys.argv[4]).read())) if sys.argv[4:] else {}
+for field in ("server-key", "public-key", "secret-key") if sys.argv[4:] else ():
+    if field not in credentials:
+        sys.exit(f"{field}: missing from the credentials file")
 
 
 def connect(kind: int, address: str) -> Any:
@@ -82,6 +85,9 @@ def follow(stream: Any) -> None:
         elif topic in (b"h", f"t{tag}\0".encode()):  # other topics can have the same prefix
             message = msgpack.unpackb(body[0])
             check_history(message)
+            if message["verb"] == "failed":  # after a restart of the node, the next hello repairs this
+                print("subscription:", message["detail"], file=sys.stderr)
+                catch_up(position)
             if message.get("contact_ms", 0) > 10000:
                 sys.exit("the node has lost contact with its cluster")
             if message.get("prev", 0) > position:  # a gap
@@ -93,7 +99,8 @@ def follow(stream: Any) -> None:
 requests, position, history = connect(zmq.REQ, endpoint), int(sys.argv[3]), None
 while True:
     hello = request("hello", certificate=credentials.get("certificate"))
-    port = (hello.get("stream") or sys.exit(hello.get("no_stream", "no stream"))).rpartition(":")[2]
+    address = endpoint if hello.get("tenant_stream") else hello.get("stream")
+    port = (address or sys.exit(hello.get("no_stream", "no stream"))).rpartition(":")[2]
     with connect(zmq.SUB, endpoint.rpartition(":")[0] + ":" + port) as stream:
         follow(stream)
     print("the stream is silent; reconnecting", file=sys.stderr)

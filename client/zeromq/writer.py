@@ -10,6 +10,9 @@ import zmq
 
 endpoint, tag = sys.argv[1:3]
 credentials = dict(re.findall(r'(\S+) = "(.*)"', open(sys.argv[4]).read())) if sys.argv[4:] else {}
+for field in ("server-key", "public-key", "secret-key") if sys.argv[4:] else ():
+    if field not in credentials:
+        sys.exit(f"{field}: missing from the credentials file")
 
 
 def connect(kind: int, address: str) -> Any:
@@ -48,6 +51,6 @@ def request(verb: str, **fields: Any) -> Any:
 
 
 requests = connect(zmq.REQ, endpoint)
-body = msgpack.packb({"changes": [{"tags": [tag], "data": os.fsencode(sys.argv[3])}]})
+body = {"changes": [{"tags": [tag], "data": os.fsencode(sys.argv[3])}]}
 # Every attempt has the same txid and born, so the change is written at most once.
 print(request("put", txid=os.urandom(16), born=request("head")["born"], body=body)["id"])

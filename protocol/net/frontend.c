@@ -1,6 +1,7 @@
 /* frontend.c - requests and replies by zmtp_socket.h, the stream by libzmq. */
 #include "protocol/net/frontend.h"
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "protocol/net/canonical_body.h"
 #include "protocol/net/request_advice.h"
@@ -32,6 +33,7 @@ enum {
 
 /* In conn->flags: what the last hello has asked for, and whether it had an empty frame in front. */
 enum { TAKES_NOTICES = 1, TAKES_PARTS = 2, HAS_DELIMITER = 4 };
+enum { IS_SUBSCRIBER = 8 }; /* conn->zmtp is already closed when a connection is reported down */
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
@@ -201,12 +203,33 @@ static void handle_batch(struct frontend *frontend, struct frontend_route *route
     continue_batch(frontend, route, from);
 }
 
+static bool check_subscription(struct frontend *frontend, struct span frame)
+{
+    bool is_valid = frame.size > 0 && frame.size <= FRONTEND_TOPIC_MAX + 1 && frame.data[0] <= 1;
+    if (!is_valid)
+        note_refusal(frontend, "not a subscription", ERR_BAD_MESSAGE);
+    return is_valid;
+}
+
+static void on_tenant_subscription(struct frontend *frontend, struct conn *from,
+                                   const struct zmtp_message *frames)
+{
+    struct span frame = frames->count == 1 ? frames->frames[0] : (struct span){0};
+    if (check_subscription(frontend, frame))
+        frontend->handlers->tenant_subscribed(
+            frontend->owner, from, SPAN(frame.data + 1, frame.size - 1), frame.data[0] == 1);
+}
+
 static void on_message(void *owner, struct conn *from, const struct zmtp_message *frames)
 {
     struct frontend *frontend = owner;
     struct message message;
     struct frontend_route route = {.conn = from->id, .keyed = from->zmtp.secure};
     struct message_notes notes;
+    if (from->zmtp.is_subscriber) {
+        on_tenant_subscription(frontend, from, frames);
+        return;
+    }
     if (from->rest.size > 0 && keep_route(&route, frames)) {
         continue_batch(frontend, &route, from);
         return;
@@ -279,6 +302,10 @@ static void on_up(void *owner, struct conn *conn)
     struct frontend *frontend = owner;
     if (conn->zmtp.secure)
         newcomers_add(&frontend->newcomers, &frontend->keyed, conn, frontend->loop->now_ms);
+    if (conn->zmtp.is_subscriber) {
+        conn->flags = IS_SUBSCRIBER;
+        conn_publish_welcome(conn, SPAN("h", 1));
+    }
 }
 
 static void detach(struct frontend *frontend, struct conn *conn)
@@ -290,9 +317,13 @@ static void detach(struct frontend *frontend, struct conn *conn)
 
 static void on_down(void *owner, struct conn *conn, enum err err)
 {
+    struct frontend *frontend = owner;
     if (err == ERR_LIMIT)
         note_refusal(owner, "the connection was closed because it sent too much at once", err);
-    detach(owner, conn);
+    if ((conn->flags & IS_SUBSCRIBER) != 0)
+        frontend->handlers->tenant_left(frontend->owner, conn);
+    else
+        detach(frontend, conn);
 }
 
 static void append_envelope(const struct frontend *frontend, const struct frontend_route *route,
@@ -462,7 +493,8 @@ static const struct zmtp_options keyed_options = {.type = "ROUTER",
                                                   .listens = true,
                                                   .frame_max = REQUEST_BYTES_MAX,
                                                   .truncated_max = ANSWERED_BYTES_MAX,
-                                                  .allow = may_request};
+                                                  .allow = may_request,
+                                                  .accepts_subscribers = true};
 static const struct zmtp_socket_handlers plain_handlers = REQUEST_HANDLERS("asks", plain_options);
 static const struct zmtp_socket_handlers keyed_handlers =
     REQUEST_HANDLERS("asks with a key", keyed_options);
@@ -565,6 +597,17 @@ bool frontend_sample(const struct frontend *frontend, const struct frontend_rout
     return conn != NULL && tcp_sample_read(conn->fd, sample);
 }
 
+uint32_t frontend_probe(struct frontend *frontend, const struct frontend_route *route,
+                        uint64_t since_ms)
+{
+    struct conn *conn = conn_of(frontend, route);
+    if (conn == NULL || !conn->zmtp.knows_ping)
+        return UINT32_MAX;
+    conn_probe(conn, clock_now_ms());
+    frontend_flush(frontend); /* or the rest of this turn would count as a part of the round trip */
+    return conn->confirmed_ms >= since_ms ? conn->pong_ms : UINT32_MAX;
+}
+
 bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route)
 {
     const struct conn *conn = conn_of(frontend, route);
@@ -598,10 +641,8 @@ static void on_subscription(struct frontend *frontend, zmq_msg_t *frame)
     struct frontend_subscriber subscriber;
     const uint8_t *data = zmq_msg_data(frame);
     size_t size = zmq_msg_size(frame);
-    if (size < 1 || size > FRONTEND_TOPIC_MAX + 1 || data[0] > 1) {
-        note_refusal(frontend, "not a subscription", ERR_BAD_MESSAGE);
+    if (!check_subscription(frontend, SPAN(data, size)))
         return;
-    }
     bool on = data[0] == 1;
     frontend->handlers->subscribed(frontend->owner, SPAN(data + 1, size - 1), on,
                                    on && read_subscriber(frame, &subscriber) ? &subscriber : NULL);

@@ -4,7 +4,7 @@
  * Each has a plain endpoint, a keyed one (CURVE, for known keys), or both. Clients use REQ or
  * DEALER: the frames before the last one are the envelope, which comes back with the reply; the
  * last one is the message. What a request means is known to the handlers. The client's side is
- * rpc.h. */
+ * rpc.h. The keyed request endpoint also accepts SUB sockets, whose keys it knows. */
 #ifndef PROTOCOL_NET_FRONTEND_H
 #define PROTOCOL_NET_FRONTEND_H
 
@@ -52,6 +52,10 @@ struct frontend_handlers {
     void (*detached)(void *owner, void *attachment);
     /* May a key that is allowed open another connection to the stream? NULL: always. */
     bool (*has_stream_room)(void *owner, const uint8_t key[KEY_SIZE]);
+    /* A SUB socket at the keyed request endpoint has subscribed or unsubscribed, or its connection
+     * has ended. These handlers own conn->user, and send with conn_publish. */
+    void (*tenant_subscribed)(void *owner, struct conn *conn, struct span topic, bool on);
+    void (*tenant_left)(void *owner, struct conn *conn);
 };
 
 /* Endpoints to listen at. Both of a pair are NULL if it is not open. */
@@ -135,6 +139,11 @@ size_t frontend_held_bytes(const struct frontend *frontend);
 /* Returns false if the connection has ended, or does not use TCP. */
 bool frontend_sample(const struct frontend *frontend, const struct frontend_route *route,
                      struct tcp_sample *sample);
+
+/* Sends a PING. Returns the round trip of the last one that was answered, or UINT32_MAX if that was
+ * sent before `since_ms`. */
+uint32_t frontend_probe(struct frontend *frontend, const struct frontend_route *route,
+                        uint64_t since_ms);
 
 /* Returns true if the hello of this connection has allowed `working`. */
 bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route);

@@ -86,7 +86,12 @@ void conn_clear_ready(struct conn *conn)
 
 static void set_waiting(struct conn *conn, size_t waiting)
 {
-    size_t held = waiting > 0 ? conn->zmtp.out.capacity : 0;
+    size_t memory = waiting > 0 ? conn->zmtp.out.capacity : 0;
+    size_t queued = conn->zmtp.is_subscriber ? memory : 0, held = memory - queued;
+    conn->socket->queued = conn->socket->queued - conn->queued + queued;
+    if (conn->group != NULL)
+        conn->group->queued = conn->group->queued - conn->queued + queued;
+    conn->queued = queued;
     conn->socket->held = conn->socket->held - conn->held + held;
     conn->held = held;
     conn->waiting = waiting;
@@ -150,7 +155,7 @@ static void set_unsent(struct conn *conn, size_t unsent)
     size_t own_unsent = sub_or_zero(unsent, conn->zmtp.gaps.bytes);
     conn->socket->unsent = conn->socket->unsent - conn->own_unsent + own_unsent;
     conn->own_unsent = own_unsent;
-    if (conn->group != NULL)
+    if (conn->group != NULL && !conn->zmtp.is_subscriber)
         conn->group->unsent = conn->group->unsent - conn->unsent + unsent;
     conn->unsent = unsent;
     set_waiting(conn, unsent);
@@ -196,19 +201,22 @@ bool conn_count_incomplete(struct conn *conn)
 
 void conn_set_group(struct conn *conn, struct conn_group *group)
 {
+    size_t unsent = conn->zmtp.is_subscriber ? 0 : conn->unsent;
     if (conn->is_paused)
         conn_dequeue(conn);
     conn->is_paused = conn->is_paused && group != NULL;
     if (conn->group != NULL) {
         conn->group->count--;
-        conn->group->unsent -= conn->unsent;
+        conn->group->unsent -= unsent;
+        conn->group->queued -= conn->queued;
         conn->group->incomplete -= conn->incomplete;
     }
     conn->group = group;
     conn->incomplete = 0;
     if (group != NULL) {
         group->count++;
-        group->unsent += conn->unsent;
+        group->unsent += unsent;
+        group->queued += conn->queued;
     }
     if (conn->is_paused)
         conn_enqueue(conn);

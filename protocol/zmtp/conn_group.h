@@ -36,6 +36,8 @@ struct conn_group {
      */
     uint64_t incomplete, incomplete_max;
     uint64_t closed; /* for that reason; the owner may reset it */
+    uint64_t queued; /* the memory of messages that wait for subscribers; not part of `unsent` */
+    uint64_t publish_paid_us; /* when its share will have made up for the time spent on those */
 };
 
 #endif

@@ -82,6 +82,7 @@ void conn_silence_on_pong(struct conn *conn)
     if (round_trip_ms > conn->received_ms - conn->began_ms)
         return; /* not a stamp of ours */
     conn->confirmed_ms = conn->received_ms - round_trip_ms;
+    conn->pong_ms = round_trip_ms;
     motion_note_round_trip(&conn->motion, round_trip_ms);
     if (conn->confirmed_ms >= conn->written_ms)
         conn->motion.buffered_ms = 0;

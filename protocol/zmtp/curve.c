@@ -156,7 +156,7 @@ static bool accept_nonce(struct curve *curve, const uint8_t *at)
     return true;
 }
 
-static enum err send_ready(struct curve *curve, struct span own, struct bytes *out)
+enum err curve_send_ready(struct curve *curve, struct span own, struct bytes *out)
 {
     uint8_t nonce[NONCE_SIZE];
     uint8_t *at = begin_command(out, "READY", READY_BOX + CURVE_MAC_SIZE + own.size);
@@ -187,7 +187,7 @@ static enum err receive_initiate(struct curve *curve, struct span command, struc
         return ERR_BAD_MESSAGE;
     memcpy(curve->peer_key, plain, KEY_SIZE);
     bytes_append(peer, plain + INITIATE_FIXED, command.size - size_min);
-    return send_ready(curve, own, out);
+    return curve_send_ready(curve, own, out);
 }
 
 /* ---- the client's side ----------------------------------------------------------------------- */

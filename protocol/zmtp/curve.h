@@ -54,6 +54,10 @@ void curve_send_hello(struct curve *curve, struct bytes *out);
 MUST_USE enum err curve_receive(struct curve *curve, struct span command, struct span own,
                                 struct bytes *out, struct bytes *peer);
 
+/* For a server whose metadata depends on that of the peer: writes another READY, to be sent instead
+ * of the one from curve_receive. ERR_NOMEM. */
+MUST_USE enum err curve_send_ready(struct curve *curve, struct span own, struct bytes *out);
+
 /* Encrypts `size` bytes in place, and fills in the CURVE_BEFORE bytes before them. */
 void curve_seal(struct curve *curve, uint8_t *body, size_t size, uint8_t flags);
 

@@ -84,6 +84,19 @@ static void receive_command(struct zmtp *zmtp, struct span command)
         zmtp_command_append(zmtp, "PONG", context);
 }
 
+/* Turns SUBSCRIBE or CANCEL into the message of ZMTP 3.0, whose first byte overwrites the end of
+ * the name. Returns false for other commands. */
+static bool convert_subscription(struct zmtp *zmtp, struct span *command)
+{
+    struct span name, topic = *command;
+    if (!zmtp->is_subscriber || !zmtp_handshake_read_name(&topic, &name) ||
+        (!span_is(name, "SUBSCRIBE") && !span_is(name, "CANCEL")))
+        return false;
+    zmtp->in.data[topic.data - zmtp->in.data - 1] = span_is(name, "SUBSCRIBE");
+    *command = SPAN(topic.data - 1, topic.size + 1);
+    return true;
+}
+
 static void keep_frame(struct zmtp *zmtp, struct span body)
 {
     if (zmtp->count < ZMTP_FRAMES_MAX) {
@@ -124,7 +137,7 @@ static enum err receive_frame(struct zmtp *zmtp, const struct frame *frame, bool
         return ERR_LIMIT;
     if (zmtp->is_truncated && (is_command || (flags & ZMTP_MORE)))
         return ERR_LIMIT; /* only the last frame of a message may be too large */
-    if (is_command) {
+    if (is_command && !convert_subscription(zmtp, &body)) {
         receive_command(zmtp, body);
         return ERR_NONE;
     }

@@ -1,4 +1,4 @@
-/* zmtp.h - ZMTP 3.1 (rfc.zeromq.org/spec/37) for one connection, as ROUTER or DEALER.
+/* zmtp.h - ZMTP 3.1 (rfc.zeromq.org/spec/37) for one connection, as ROUTER, DEALER or PUB.
  *
  * Bytes in, messages out, and the other way round. Sockets and time are in zmtp_socket.h. The
  * mechanism is NULL, or CURVE between two keys. Every ZeroMQ library can be the peer; bytes that
@@ -20,6 +20,9 @@ struct zmtp_options {
     size_t truncated_max;
     /* With CURVE, if it listens: may the peer that proved this key connect? */
     bool (*allow)(void *owner, const uint8_t key[KEY_SIZE]);
+    /* A SUB socket is answered as a PUB. This needs CURVE, in which the peer names its type first.
+     * Subscriptions are delivered as in ZMTP 3.0: one frame with 1 or 0, followed by the topic. */
+    bool accepts_subscribers;
 };
 
 /* `own` NULL: no CURVE. `server`: the key that the peer must prove; NULL if we listen. */
@@ -42,7 +45,8 @@ struct zmtp {
     void *owner;
     enum zmtp_step step;
     bool secure;     /* the mechanism is CURVE */
-    bool knows_ping; /* the peer speaks ZMTP 3.1 or later */
+    bool knows_ping; /* the peer speaks ZMTP 3.1 or later, and is no subscriber */
+    bool is_subscriber;
     struct bytes in, out;
     struct zmtp_gaps gaps;
     size_t sent;          /* bytes of `out` that have left */

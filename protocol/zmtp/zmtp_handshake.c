@@ -61,7 +61,7 @@ static void append_property(struct bytes *out, const char *name, const char *val
 
 static void append_metadata(const struct zmtp *zmtp, struct bytes *out)
 {
-    append_property(out, "Socket-Type", zmtp->options->type);
+    append_property(out, "Socket-Type", zmtp->is_subscriber ? "PUB" : zmtp->options->type);
     append_property(out, "Identity", "");
 }
 
@@ -103,13 +103,17 @@ static bool is_socket_type(struct span name)
 }
 
 /* A peer that does not tell its type is taken for one that may connect, as libzmq does. */
-static enum err check_metadata(const struct zmtp *zmtp, struct span rest)
+static enum err check_metadata(struct zmtp *zmtp, struct span rest)
 {
     struct span name, value;
     while (rest.size > 0) {
         if (!zmtp_handshake_read_name(&rest, &name) || !read_value(&rest, &value))
             return ERR_BAD_MESSAGE;
-        if (is_socket_type(name) && !may_connect(zmtp, value))
+        if (!is_socket_type(name))
+            continue;
+        zmtp->is_subscriber = zmtp->secure && zmtp->options->accepts_subscribers &&
+                              (span_is(value, "SUB") || span_is(value, "XSUB"));
+        if (!zmtp->is_subscriber && !may_connect(zmtp, value))
             return ERR_BAD_MESSAGE;
     }
     return ERR_NONE;
@@ -145,12 +149,23 @@ enum err zmtp_handshake_begin(struct zmtp *zmtp, const uint8_t greeting[ZMTP_GRE
     return zmtp->options->listens ? ERR_NONE : send_hello(zmtp);
 }
 
-static enum err check_peer(const struct zmtp *zmtp, struct span metadata)
+static enum err check_peer(struct zmtp *zmtp, struct span metadata)
 {
     TRY(check_metadata(zmtp, metadata));
     if (zmtp->options->listens && !zmtp->options->allow(zmtp->owner, zmtp->curve.peer_key))
         return ERR_DENIED;
     return ERR_NONE;
+}
+
+/* A SUB socket stops reading its connection when its queue is full, so it could not answer a PING.
+ */
+static enum err answer_subscriber(struct zmtp *zmtp)
+{
+    SCOPED(bytes) own = {0};
+    zmtp->knows_ping = false;
+    append_metadata(zmtp, &own);
+    zmtp_command_drop(zmtp);
+    return curve_send_ready(&zmtp->curve, bytes_span(&own), zmtp_command_begin(zmtp));
 }
 
 static enum err receive_curve_command(struct zmtp *zmtp, struct span command, struct bytes *out)
@@ -160,7 +175,9 @@ static enum err receive_curve_command(struct zmtp *zmtp, struct span command, st
     TRY(curve_receive(&zmtp->curve, command, bytes_span(&own), out, &peer));
     if (own.failed || peer.failed)
         return ERR_NOMEM;
-    return zmtp->curve.step == CURVE_DONE ? check_peer(zmtp, bytes_span(&peer)) : ERR_NONE;
+    if (zmtp->curve.step == CURVE_DONE)
+        TRY(check_peer(zmtp, bytes_span(&peer)));
+    return zmtp->is_subscriber ? answer_subscriber(zmtp) : ERR_NONE;
 }
 
 /* A peer that is refused gets no reply, not even the one that is already written. READY has none.

@@ -82,6 +82,7 @@ struct conn {
     size_t unsent;            /* bytes left by the last flush */
     size_t own_unsent;        /* those of them that are not in gaps (zmtp_gaps.h) */
     size_t held;              /* capacity of its output buffer while bytes wait */
+    size_t queued;            /* instead of `held`, for a subscriber */
     size_t incomplete;        /* bytes of a message that has arrived in part */
     struct conn_group *group; /* NULL: none */
     uint64_t heard_ms;        /* the start of its silence */
@@ -93,6 +94,7 @@ struct conn {
     struct zmtp zmtp;
     uint64_t began_ms, pinged_ms, probed_ms;
     uint64_t confirmed_ms; /* when the last PING that the peer has answered was sent */
+    uint32_t pong_ms;      /* the round trip of that PING */
     uint64_t arriving_ms;  /* of the last call of `arriving`, or when the message began */
     uint64_t tick_ms;
     uint32_t timer_position;
@@ -145,6 +147,7 @@ struct zmtp_socket {
     uint32_t first_free;           /* a slot plus 1; 0: none is free */
     uint32_t timed_count;
     size_t unsent, kept, held; /* the sums over its connections; `unsent` excludes gaps */
+    size_t queued;
     struct conn *ready, **ready_last, *to_flush;
     const struct conn *lending; /* whose message the caller has */
     uint64_t paused_until_ms;   /* no descriptor is free to accept with; 0: there is */
@@ -198,6 +201,17 @@ bool conn_turn_is_over(const struct conn *conn);
 MUST_USE enum err conn_check_writable(const struct conn *conn);
 /* Called after it: the message leaves with the next flush. */
 void conn_flush_later(struct conn *conn);
+
+/* Call this once when a subscriber is up. It sends a message of one frame. */
+void conn_publish_welcome(struct conn *conn, struct span frame);
+
+/* Sends a message of two frames to a subscriber that has a group. Returns false if it is dropped,
+ * because the subscriber or its group has used up its memory. */
+bool conn_publish(struct conn *conn, struct span topic, struct span body);
+
+/* The same, but the message is also dropped while such calls take more than the group's share of
+ * the time. Each subscriber needs its own encryption, so one put can cause seconds of work. */
+bool conn_publish_in_share(struct conn *conn, struct span topic, struct span body);
 
 /* Frees its empty buffers, unless a message in them is in use. */
 void conn_free_buffers(struct conn *conn);

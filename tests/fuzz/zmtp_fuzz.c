@@ -20,8 +20,11 @@ static bool allow(void *owner, const uint8_t key[KEY_SIZE])
     return key[0] % 2 == 0;
 }
 
-static const struct zmtp_options listens = {
-    .type = "ROUTER", .listens = true, .frame_max = FRAME_MAX, .allow = allow};
+static const struct zmtp_options listens = {.type = "ROUTER",
+                                            .listens = true,
+                                            .frame_max = FRAME_MAX,
+                                            .allow = allow,
+                                            .accepts_subscribers = true};
 static const struct zmtp_options calls = {.type = "DEALER", .soft = true, .frame_max = FRAME_MAX};
 
 /* Both ends of a handshake of CURVE, as it left them. */
@@ -235,6 +238,7 @@ static void try_bytes(struct zmtp *zmtp, enum manner manner, struct span bytes,
         add_greeting(&wire, zmtp->secure);
     if (manner == FRAMES) {
         make_ready(zmtp, &other);
+        zmtp->is_subscriber = zmtp->options->listens && pieces->sizes[0] % 2 == 1;
         add_frames(&wire, zmtp->secure ? &other : NULL, bytes);
     } else if (manner == METADATA) {
         add_metadata(&wire, bytes);

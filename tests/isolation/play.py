@@ -17,6 +17,7 @@ from kit.commands import cli
 from kit.credentials import Patient, expect_done
 from kit.harness import PATIENCE_S, Failed, check
 from neighbor import Neighbor, list_checkpoint
+from subscribers import check_subscribers
 from values import Draw, Probe
 from world import Credentials, World
 
@@ -347,3 +348,4 @@ class Play:
                 neighbor.fail_writes()
             self.foreign_write_names += neighbor.write_names
         self.play_round()
+        check_subscribers(self.worlds[0])

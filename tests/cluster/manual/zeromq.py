@@ -83,7 +83,9 @@ class Site:
         return self.both(name, self.plain, *words) + self.both(name, self.keyed, *words, self.credentials)
 
     def subscribe(self) -> list[Running]:
-        return [Running(self.sandbox, argv) for argv in self.all_four("subscriber", "greetings", "0")]
+        tenant = self.authority.client("tenant", read=["greetings"])
+        return [Running(self.sandbox, argv) for argv in self.all_four("subscriber", "greetings", "0") +
+                self.both("subscriber", self.keyed, "greetings", "0", tenant)]
 
     def greet(self, count: int, tag: str = "greetings", **fields: object) -> list[int]:
         last = write(self.node, *[{"tags": [tag], "data": "x", **fields}] * count)
@@ -182,11 +184,15 @@ def test_the_zeromq_subscribers_catch_up_over_a_slow_link(sandbox: Sandbox) -> N
         Running(sandbox, link.command(*argv)).expect(ids)
 
 
-def test_a_zeromq_tenant_is_told_to_use_the_long_poll_which_works(sandbox: Sandbox) -> None:
+def test_a_zeromq_tenant_follows_a_path_with_the_long_poll_and_learns_what_is_denied(sandbox: Sandbox) -> None:
     site = Site(sandbox)
     tenant = site.authority.client("acme", read=["acme/*"])
-    for argv in site.both("subscriber", site.keyed, "acme/a", "0", tenant):
-        Running(sandbox, argv).expect_failure("`list` and `block_ms`")
+    for argv in site.both("subscriber", site.keyed, "globex/a", "0", tenant):
+        Running(sandbox, argv).expect_failure("E_DENIED")
+    write_file(tenant + ".public", re.sub(".*secret-key.*", "", read_text(tenant)))
+    for name in "writer", "subscriber":
+        for argv in site.both(name, site.keyed, "acme/a", "0", tenant + ".public"):
+            Running(sandbox, argv).expect_failure("secret-key: missing")
     for argv in site.both("writer", site.keyed, "acme/a", "x", tenant):
         Running(sandbox, argv).expect_failure("E_DENIED")
     poll, ids = Running(sandbox, site.both("poll", site.keyed, "acme/*", "0", tenant)[0]), []
