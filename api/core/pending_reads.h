@@ -62,6 +62,8 @@ struct pending_read {
     uint64_t matched_id; /* of a change that may match, and came while storage was asked */
     uint64_t pushed_id, pushed_bytes; /* of a watch: its last reply, and all of them together */
     uint64_t queued_ms, noticed_ms;   /* when it last began to wait for storage, and was told so */
+    uint64_t deferred_ms;             /* when it last began to wait for the network */
+    bool has_free_link;               /* a PING has met no queue since then */
     enum pending_read_wait wait;
     uint64_t reserved_bytes; /* for the result of its query, while that is in storage */
     bool is_held;            /* a watch at the barrier, until the node has caught up */

@@ -22,6 +22,8 @@ enum {
     RECOUNT_MS = 5,
     READER_WINDOW_BYTES = 16 << 10, /* with a smaller window, the client is slower than its link */
     NEAR_MS = 2,                    /* a shorter round trip means a local network */
+    JITTER_MS = 20,                 /* by which the round trips of a free link differ */
+    PROBING_MS = 1000,              /* for which a waiting read tests its link */
     /* A client that waits is told so before its patience ends. */
     NOTICE_AFTER_MS = 500,
     NOTICE_EVERY_MS = 4000,
@@ -90,8 +92,17 @@ static bool needs_short_pages(const struct api *api)
     return frontend_held_bytes(&api->frontend) >= FRONTEND_HELD_BYTES_MAX / 2;
 }
 
-/* A node cannot see which clients share a link. Those that read the same data are assumed to,
- * unless only some of them are on the local network. */
+static uint32_t least_round_trip_ms(const struct api *api, const struct pending_read *pending)
+{
+    struct tcp_sample tcp = {0};
+    (void)frontend_sample(&api->frontend, &pending->route, &tcp);
+    return tcp.least_round_trip_ms;
+}
+
+/* Clients that read the same data begin in one crowd, apart from those on the local network. Each
+ * leaves it by showing that its own link is free. A connection that was opened during the
+ * congestion seems free too, as its least round trip includes the queue, so that separates them
+ * further. */
 static uint64_t crowd_of(const struct api *api, const struct pending_read *pending)
 {
     const struct read_query *query = &pending->query;
@@ -101,9 +112,9 @@ static uint64_t crowd_of(const struct api *api, const struct pending_read *pendi
                                     SPAN(&read->since, read->exact ? sizeof read->since : 0),
                                     query->keys.exact ? query->keys.after : (struct span){0},
                                     tags->count > 0 ? tags->at[0] : (struct span){0}};
-    struct tcp_sample tcp = {0};
-    (void)frontend_sample(&api->frontend, &pending->route, &tcp);
-    uint64_t crowd = tcp.least_round_trip_ms >= NEAR_MS;
+    uint32_t least_ms = least_round_trip_ms(api, pending);
+    uint64_t crowd =
+        pending->has_free_link ? 2 + (uint64_t)__builtin_clz(least_ms | 1) : least_ms >= NEAR_MS;
     for (size_t i = 0; i < COUNT_OF(subjects); i++)
         crowd += subjects[i].size > 0 ? hash_keyed(api->fingerprint_key, subjects[i]) : 0;
     return crowd;
@@ -132,6 +143,8 @@ static void wait_for_network(struct api *api, struct pending_read *pending)
     pending_reads_end_slices(&api->pending_reads, pending);
     pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_STORAGE);
     pending->wait = READ_WAIT_NETWORK;
+    pending->deferred_ms = api_now_ms(api);
+    (void)frontend_probe(&api->frontend, &pending->route, pending->deferred_ms);
     pending->deadline_ms = max_u64(pending->deadline_ms, api_now_ms(api) + NOTICE_WAIT_MS);
 }
 
@@ -156,6 +169,24 @@ static bool resume_read(void *owner, uint64_t ticket, struct transfer_id *id)
         return false;
     *id = id_of(&pending->route);
     ticket_queue_add(&api->downloads.resumed, ticket);
+    return true;
+}
+
+/* The queue of a congested link delays a PING. Returns true if the read has stopped waiting, after
+ * which it may have been removed. */
+static bool resume_if_link_is_free(struct api *api, struct pending_read *pending)
+{
+    struct transfer_id id;
+    if (pending->wait != READ_WAIT_NETWORK || pending->has_free_link ||
+        api_now_ms(api) > pending->deferred_ms + PROBING_MS)
+        return false;
+    uint32_t least_ms = least_round_trip_ms(api, pending);
+    pending->has_free_link = frontend_probe(&api->frontend, &pending->route,
+                                            pending->deferred_ms) <= least_ms + JITTER_MS;
+    if (!pending->has_free_link ||
+        transfers_defer(&api->downloads.transfers, crowd_of(api, pending), pending->ticket))
+        return false;
+    (void)resume_read(api, pending->ticket, &id);
     return true;
 }
 
@@ -356,7 +387,8 @@ void downloads_check_waiting(struct api *api, struct pending_read *pending)
     uint64_t now_ms = api_now_ms(api), waited_ms = now_ms - pending->queued_ms;
     bool waits_for_own_limit = pending->turn.lane != NULL && !pending->turn.is_running;
     bool waits_for_storage = waits_for_own_limit || pending->wait == READ_WAIT_STORAGE;
-    if (waited_ms < NOTICE_AFTER_MS || !is_working(api, pending))
+    if (resume_if_link_is_free(api, pending) || waited_ms < NOTICE_AFTER_MS ||
+        !is_working(api, pending))
         return;
     if (!frontend_takes_notices(&api->frontend, &pending->route)) {
         if (waited_ms >= BUSY_AFTER_MS && !waits_for_storage)

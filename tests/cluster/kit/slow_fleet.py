@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kit.commands import cli
+from kit.commands import CHANGEAGENT, cli, execute
 from kit.credentials import Authority
 from kit.files import directory_in, text_of, write_files
 from kit.harness import ROOT, Sandbox, check, tool, wait_for
@@ -21,7 +21,7 @@ FETCH_EVERY_S = 2
 
 
 class Outcome(NamedTuple):
-    """How long a machine beside the node needs for another prefix: before the fleet's download, and during it."""
+    """How long a machine with a fast link needs: before the fleet's download, and during it."""
 
     usual_s: float
     slowest_s: float
@@ -109,4 +109,32 @@ def deliver(sandbox: Sandbox, watchers: int, size: int, kbit: int) -> Outcome:
                     usual_s, statistics.median(times), max(times)))
     check(site.count_printed("value") == watchers, "a watcher got the file twice")
     check(ratio <= BYTES_RATIO_MAX, "the link carried %.2f times the bytes of the fleet" % ratio)
+    return Outcome(usual_s, max(times))
+
+
+def deliver_to_two_sites(sandbox: Sandbox, watchers: int, size: int, kbit: int) -> Outcome:
+    """A machine at a fast site, at the same distance, fetches the prefix that the slow site is downloading."""
+    slow = SlowLink(sandbox, rtt_ms=20, kbit=kbit)
+    fast, site, data = SlowLink(sandbox, rtt_ms=20, beside=slow), Site(sandbox, slow), os.urandom(size)
+
+    def fetch_s() -> float:
+        home, began = Path(directory_in(sandbox, "fast")), time.monotonic()
+        execute(*fast.command(CHANGEAGENT, "sync", "fleet/", str(home / "live"), "--once", "--endpoints", site.endpoint,
+                              "--credentials", site.authority.file("distant")), code=0)
+        seconds = time.monotonic() - began
+        check((home / "live" / "file").read_bytes() == data, "the fast machine has another file")
+        shutil.rmtree(home)
+        return seconds
+    site.sign("client", "distant", "--read-keys", "fleet/")
+    site.publish("fleet/", data)
+    usual_s, times = statistics.median(fetch_s() for _ in range(5)), []
+    site.start_watchers(watchers, data)
+    wait_for("congestion", lambda: slow.overflow() > 0)
+
+    def is_delivered() -> bool:
+        times.append(fetch_s())
+        return site.count_printed("value") >= watchers
+    wait_for("the file", is_delivered, every=FETCH_EVERY_S, seconds=60 + 2 * watchers * size / (kbit * 125))
+    sandbox.say("the fast site usually needs %.2f s, meanwhile %.2f s in the median and at most %.2f s" % (
+        usual_s, statistics.median(times), max(times)))
     return Outcome(usual_s, max(times))
