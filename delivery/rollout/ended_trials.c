@@ -6,6 +6,9 @@
 #include "delivery/format/release_answer.h"
 #include "delivery/format/release_plan.h"
 
+/* A running machine reports its trial within this time after it has announced the switch. */
+enum { REPORT_DELAY_NS = 2000000000 };
+
 struct stored_plan {
     struct release_plan plan; /* empty if there is none */
     uint64_t change, written_ns;
@@ -60,19 +63,24 @@ static enum ca_code find_plan(struct search *search, const char *prefix,
     return number == count ? read_plan(search->ca, prefix, *stored) : CA_OK;
 }
 
-/* The flags stay until the machine is back, however many releases follow. The lists of a large
- * release are not needed, because all its machines store a flag before they switch. */
-static bool may_run_candidate(const struct stored_plan *stored, const char *name,
-                              const struct ca_consumer_info *answer)
+/* Returns the flag that the report of the machine lacks, or 0. The flags of an answer stay until
+ * the machine is back, however many releases follow. The lists of a large release are not needed,
+ * because all its machines store a flag before they switch. */
+static uint64_t missing_flag(const struct stored_plan *stored, const char *name,
+                             const struct ca_consumer_info *answer, uint64_t now_ns)
 {
-    uint64_t flags = answer->flags & (RELEASE_ANSWER_SWITCHING | RELEASE_ANSWER_BACK);
+    bool has_switched = (answer->flags & (RELEASE_ANSWER_SWITCHING | RELEASE_ANSWER_BACK)) ==
+                        RELEASE_ANSWER_SWITCHING;
+    bool is_current = answer->detail != NULL && string_starts_with(answer->detail, stored->plan.id);
     if (max_u64(answer->position, answer->failed_at) >= stored->change)
-        return false;
-    if (stored->is_open && answer->detail != NULL &&
-        string_starts_with(answer->detail, stored->plan.id))
-        return false;
-    return flags == RELEASE_ANSWER_SWITCHING ||
-           (!stored->is_open && release_plan_is_admitted(&stored->plan, name));
+        return 0;
+    if (stored->is_open && is_current)
+        return has_switched && now_ns > answer->acked + REPORT_DELAY_NS ? CA_REPORT_TRYING : 0;
+    if (stored->plan.state == RELEASE_STATE_PROMOTED)
+        return has_switched && !is_current ? CA_REPORT_REVERTING : 0;
+    return has_switched || (!stored->is_open && release_plan_is_admitted(&stored->plan, name))
+               ? CA_REPORT_REVERTING
+               : 0;
 }
 
 static enum ca_code find_answer(struct search *search, const char *name,
@@ -95,8 +103,8 @@ static enum ca_code mark_unanswered(struct search *search, const struct stored_p
 {
     const struct ca_consumer_info *answer;
     enum ca_code code = find_answer(search, info->name, &answer);
-    if (answer != NULL && may_run_candidate(stored, info->name, answer))
-        info->flags |= CA_REPORT_REVERTING;
+    if (answer != NULL)
+        info->flags |= missing_flag(stored, info->name, answer, ca_log_time(search->ca));
     return code;
 }
 
@@ -108,7 +116,7 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
         return code;
     if ((info->flags & CA_REPORT_TRYING) != 0 && !stored->is_open)
         info->flags |= CA_REPORT_REVERTING;
-    else if (stored->plan.state != RELEASE_STATE_PROMOTED && info->acked < stored->written_ns)
+    else if (info->acked < stored->written_ns)
         return mark_unanswered(search, stored, info);
     return CA_OK;
 }

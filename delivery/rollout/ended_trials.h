@@ -7,7 +7,8 @@
 
 #include "delivery/rollout/consumer_list.h"
 
-/* Sets CA_REPORT_REVERTING in their rows, which were read before this call. Unless `prefix` is
+/* Sets CA_REPORT_REVERTING in their rows, which were read before this call, and CA_REPORT_TRYING
+ * for a machine that has died in an open release before it could report that. Unless `prefix` is
  * NULL, it considers only the machines that can receive keys under it. A plan that this client may
  * not read changes nothing. Returns the other errors of ca_get_key and ca_consumer_page. */
 enum ca_code ended_trials_mark(struct consumer_list *consumers, struct ca *ca, const char *prefix);

@@ -298,9 +298,13 @@ def test_all_views_know_a_canary_that_died_before_it_reported_its_trial(sandbox)
     victim.process.wait(PATIENCE_S)
     report(fleet.node, victim.name, prefix=fleet.prefix, position=before["position"])  # in case it was quick enough
     release = fleet.document(fleet.plan_key)["id"]
+    check(wait_state(fleet, victim.name, "trying")["release"] == release, "another release")
     fleet.shorten_wait(1)
     fleet.release("abort", code=None)
     says(fleet.run("rollout", fleet.prefix, code=4), "still runs a release that has ended")
     for words in [], ["edge.victim"], ["--prefix", fleet.prefix], ["--prefix", "a"]:
         row, = listing(fleet, *words)["machines"]
         check(row["state"] != "ok" and row.get("release") == release, "%r: %r" % (words, row))
+    fleet.add("edge.other").start().check_reloads("v1")
+    fleet.publish(version("v3"), "--stages", "edge.other", "--bake", "0s", "--expect", "1")
+    check(machine(fleet, victim.name).get("release") == release, repr(listing(fleet)))
