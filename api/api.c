@@ -336,6 +336,7 @@ static void api_close(void *owner)
     link_close(&api->apply_thread);
     link_close(&api->state_thread);
     listeners_close(api);
+    private_keys_close(&api->private_keys);
     write_queues_close(&api->write_queues);
     pending_writes_close(&api->pending_writes);
     pending_writes_close(&api->pending_aborts);

@@ -227,6 +227,7 @@ enum err node_state_on_watching(void *owner, uint32_t neighbour, const struct me
     state->storage_up = true;
     state->has_consumer_pages = is->has_consumer_pages;
     api->watching = true;
+    api->private_keys.is_complete = false;
     node_state_update(api);
     writes_request_outcomes(api);
     subscriptions_request_tag_heads(api);
@@ -255,6 +256,13 @@ static void set_position(struct node_state *state, const struct message_feed *fe
     set_log(state, feed->cluster, feed->history, feed->parent, feed->fork_id);
 }
 
+static void update_private_keys(struct private_keys *keys, const struct message_feed *feed)
+{
+    for (size_t at = 0; at + sizeof(uint32_t) <= feed->private_keys.size; at += sizeof(uint32_t))
+        private_keys_add_number(keys, load_u32(feed->private_keys.data + at));
+    keys->is_complete = feed->has_all_private_keys;
+}
+
 enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct api *api = owner;
@@ -264,6 +272,7 @@ enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct messag
     if (resumes)
         subscriptions_resume(api);
     set_position(&api->state, &message->feed);
+    update_private_keys(&api->private_keys, &message->feed);
     api->tenant_stream.is_suspended =
         message->feed.lists_changed || message->feed.revocations_changed;
     while (effect_next(&rest, &effect)) {

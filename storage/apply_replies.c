@@ -27,6 +27,8 @@ enum err apply_replies_send(const struct apply *apply, struct state_source *sour
                                 &found));
     else
         TRY(apply_inheritance_list(apply, request->key_tags.keys, &reads, &found));
+    if (request->type == MESSAGE_KEY_TAGS)
+        TRY(state_source_note_lookup(source));
     TRY(state_source_end(source));
     struct message reply = reply_to(request, bytes_span(&found));
     link_notify(link, neighbour, &reply);

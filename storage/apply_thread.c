@@ -362,7 +362,7 @@ static enum err apply_thread_open(struct apply_thread *thread, struct link_optio
     apply_open(&thread->apply, key);
     apply_queue_open(&thread->queue, context->found->last_index);
     log_replay_open(&thread->replay, storage_home(context), context->found);
-    watchers_open(&thread->watchers, &thread->link, &thread->loop, &thread->apply.tables);
+    watchers_open(&thread->watchers, &thread->link, &thread->loop, &thread->apply);
     *options = (struct link_options){
         .process = "storage", .handlers = handlers, .down = on_down, .life = context->life};
     TRY(service_path(context->base, LINK_FILE_APPLY, path));

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 enum { LEVEL_COLLECT, LEVEL_AT_ONCE, LEVEL_WHOLE }; /* of ATTEND (messages.def) */
-enum { COLLECT_MS = 10, COLLECTED_BYTES_MAX = 256 << 10 };
+enum { COLLECT_MS = 10, COLLECTED_BYTES_MAX = 256 << 10, PRIVATE_BYTES_MAX = 16 << 10 };
 
 static struct span cluster_of(const struct apply_mark *at)
 {
@@ -70,9 +70,10 @@ static void on_timer(void *owner)
 }
 
 void watchers_open(struct watchers *watchers, struct link *link, struct loop *loop,
-                   const struct apply_tables *tables)
+                   const struct apply *apply)
 {
-    watchers->tables = tables;
+    watchers->tables = &apply->tables;
+    watchers->private_keys = &apply->private_keys;
     watchers->link = link;
     watchers->loop = loop;
     watchers->timer = loop_add_timer(loop, COLLECT_MS, 0, on_timer, watchers);
@@ -83,6 +84,7 @@ void watchers_close(struct watchers *watchers)
 {
     blob_release(watchers->effects);
     bytes_close(&watchers->collected);
+    bytes_close(&watchers->private_numbers);
     *watchers = (struct watchers){0};
 }
 
@@ -125,6 +127,7 @@ void watchers_accept(struct watchers *watchers, const struct apply_mark *at)
     }
     if (waiting == 0)
         return;
+    watchers->private_sent = 0;
     set_position(watchers, at);
     update_level(watchers);
     watchers->has_news = watchers->level == LEVEL_WHOLE;
@@ -156,6 +159,19 @@ static void add_lists(struct watchers *watchers)
     FEED_TABLES(ADD_IF_CHANGED)
 }
 
+static void add_private_keys(struct watchers *watchers)
+{
+    const struct private_keys *keys = watchers->private_keys;
+    size_t size = min_u64(keys->numbers.size - watchers->private_sent, PRIVATE_BYTES_MAX);
+    bytes_clear(&watchers->private_numbers);
+    if (size > 0)
+        bytes_append(&watchers->private_numbers, keys->numbers.data + watchers->private_sent, size);
+    watchers->private_sent += size;
+    watchers->feed.feed.private_keys = bytes_span(&watchers->private_numbers);
+    watchers->feed.feed.has_all_private_keys =
+        keys->is_complete && watchers->private_sent == keys->numbers.size;
+}
+
 /* Takes the effects. `whole`: they contain their changes. */
 static void make_feed(struct watchers *watchers, struct blob *effects, bool whole)
 {
@@ -181,6 +197,7 @@ static void make_feed(struct watchers *watchers, struct blob *effects, bool whol
         .whole = whole,
     };
     add_lists(watchers);
+    add_private_keys(watchers);
     watchers->unsent = watchers->active;
 }
 

@@ -30,12 +30,15 @@ struct watchers {
     struct apply_mark at, sent;
     const struct apply_tables *tables;       /* as of `at`: they change only after `feed` is sent */
     uint64_t tables_sent[APPLY_TABLE_COUNT]; /* the last FEED with a table had it as of here */
+    const struct private_keys *private_keys;
+    size_t private_sent;          /* bytes of their `numbers` */
+    struct bytes private_numbers; /* borrowed by `feed` */
 };
 
-/* Keeps `link`, `loop` and `tables`, which are lent. Sends collected effects by a timer of its own.
+/* Keeps `link`, `loop` and `apply`, which are lent. Sends collected effects by a timer of its own.
  */
 void watchers_open(struct watchers *watchers, struct link *link, struct loop *loop,
-                   const struct apply_tables *tables);
+                   const struct apply *apply);
 void watchers_close(struct watchers *watchers);
 
 /* Call it on WATCH. The next watchers_accept replies. */

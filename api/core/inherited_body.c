@@ -97,3 +97,19 @@ void inherited_body_encode_heirs(struct span body, const struct inheritance *mar
         if (inheritance_has_heir(mark, i))
             change_body_add(out, &change);
 }
+
+bool inherited_body_may_differ(struct span body, struct private_keys *keys)
+{
+    struct change_walk walk;
+    struct change change;
+    bool inherits = false;
+    change_walk_begin(&walk, body);
+    while (change_walk_next(&walk, &change)) {
+        if (private_mark_is_in(change.headers))
+            private_keys_add(keys, change.key);
+        inherits =
+            inherits || inheritance_is_needed_by(&change) ||
+            (inheritance_keeps_mark(&change, true) && private_keys_may_contain(keys, change.key));
+    }
+    return inherits;
+}

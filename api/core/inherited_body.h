@@ -5,6 +5,7 @@
 
 #include "protocol/log/inheritance.h"
 #include "protocol/log/key_tags.h"
+#include "protocol/log/private_keys.h"
 
 /* Appends the keys of the changes that can inherit as msgpack strings, and returns their number. */
 uint32_t inherited_body_list_keys(struct span body, bool keeps_marks, struct bytes *keys);
@@ -23,5 +24,9 @@ void inherited_body_encode_heirs(struct span body, const struct inheritance *mar
 /* Appends the body with its changes as they are, and with the mark, in which the caller has set
  * `body_hash`. Returns false if the result is too large for an entry. */
 bool inherited_body_add_mark(struct span body, struct inheritance *mark, struct bytes *out);
+
+/* Returns false if no change of a valid body can inherit anything. Also adds the keys that it makes
+ * private to the filter, for the writes that follow it. */
+bool inherited_body_may_differ(struct span body, struct private_keys *keys);
 
 #endif

@@ -27,6 +27,7 @@
 #include "api/core/write_queues.h"
 #include "common/service.h"
 #include "protocol/latency.h"
+#include "protocol/log/private_keys.h"
 #include "protocol/net/frontend.h"
 #include "protocol/net/link.h"
 
@@ -193,6 +194,7 @@ struct api {
     struct pending_writes pending_rejections;
     struct held_write held_write;
     struct write_queues write_queues;
+    struct private_keys private_keys;
     struct quota quota;
     struct limits limits;
     struct stream_limits stream_limits;

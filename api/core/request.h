@@ -73,6 +73,7 @@ struct read_query {
     bool push;                     /* watch_keys: the poll may continue after a reply */
     enum page_encoding encoding;   /* watch_keys: how changes up to decoded_max are compressed */
     uint64_t decoded_max;
+    bool takes_patches;
 };
 
 struct refusal request_list(const struct node_state *state, const struct message_list *list,

@@ -170,6 +170,7 @@ void write_queues_set_sent(struct write_queues *queues, struct queued_write *que
 {
     assert(!queued->in_flight);
     queued->in_flight = true;
+    queued->is_optimistic = false;
     queued->queue->in_flight++;
     queues->proposal_bytes += queued->proposal.size;
 }
@@ -180,7 +181,7 @@ void write_queues_set_waiting(struct write_queues *queues, struct queued_write *
         queued->queue->in_flight--;
         queues->proposal_bytes -= queued->proposal.size;
     }
-    queued->in_flight = queued->is_optimistic = false;
+    queued->in_flight = false;
     bytes_close(&queued->proposal);
     write_queues_set_ready(queues, queued->queue);
 }

@@ -20,7 +20,7 @@ struct queued_write {
     bool inherits;          /* it needs a lookup, as a deletion without tags does */
     bool needs_no_order;    /* it is unordered, and inherits only private marks */
     bool is_retry;          /* the client has sent it before */
-    bool is_optimistic;     /* its last proposal was sent without a lookup */
+    bool is_optimistic;     /* it was never proposed, and can be without a lookup */
     bool is_validated;      /* its last proposal, with the inherited tags, concerns a validator */
     bool in_flight;         /* it is proposed and has not come back as stale */
     struct bytes proposal;  /* the record in flight; empty: the one that the client sent */

@@ -6,8 +6,9 @@
  * into the bodies, and proposes the writes together. Each names the one before it, so that when
  * apply finds one of them stale, all later ones are stale too and go into the next round.
  *
- * Few keys are private, so a write that inherits no tags is *optimistic*: it joins the writes in
- * flight without a lookup. After a stale write, the queue uses only rounds until it is empty.
+ * A write that inherits no tags, and none of whose keys is in the filter of private ones, is
+ * *optimistic*: it joins the writes in flight without a lookup. After a stale write, the queue uses
+ * only rounds until it is empty.
  *
  * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
  * one connection. So an unordered write that is held moves to a side queue, followed by the later
@@ -223,6 +224,38 @@ static void send_round(struct api *api, struct write_queue *queue, struct key_ta
         queue->window < WRITE_QUEUE_WINDOW_MAX / 2 ? queue->window * 2 : WRITE_QUEUE_WINDOW_MAX;
 }
 
+/* ---- optimistic writes ----------------------------------------------------------------------- */
+
+/* A write without a rewritten proposal names no earlier one, so it cannot be part of a chain. */
+static bool extend_chain(struct api *api, struct queued_write *queued)
+{
+    SCOPED(bytes) body = {0};
+    const struct queued_write *previous = queued->previous;
+    struct inheritance mark = {.ticket = queued->ticket, .body_hash = queued->write->body_hash};
+    if (previous != NULL && (previous->proposal.size == 0 || previous->is_validated))
+        return false;
+    struct entry entry = entry_of(queued);
+    if (api->write_queues.proposal_bytes > PENDING_WRITES_BYTES_MAX || !set_after(queued, &mark) ||
+        !inherited_body_add_mark(entry.body, &mark, &body))
+        return false;
+    entry.body = bytes_span(&body);
+    entry_encode(&entry, &queued->proposal);
+    send_write(api, queued);
+    return true;
+}
+
+static void send_optimistic(struct api *api, struct write_queue *queue)
+{
+    struct queued_write *first = NULL;
+    if (queue->inheriting == 0 || queue->was_stale || queue->refused != 0 || queue->lookup != 0 ||
+        queue->side != NULL || !api->state.synced || !writes_may_propose(api))
+        return;
+    for (struct queued_write *at = queue->last; at != NULL && at->is_optimistic; at = at->previous)
+        first = at;
+    while (first != NULL && extend_chain(api, first))
+        first = first->next;
+}
+
 /* ---- the first half of a round --------------------------------------------------------------- */
 
 /* A repeated lookup keeps its ticket and its writes. Otherwise no reply would ever count while
@@ -284,6 +317,7 @@ static void advance(struct api *api, struct write_queue *queue)
     if (queue->refused != 0 && queue->in_flight == 0)
         refuse_later_writes(api, queue);
     set_solo(api, queue);
+    send_optimistic(api, queue);
     uint32_t round_max = queue->first != NULL ? set_aside(api, queue) : 0;
     bool is_looking_up =
         queue->lookup != 0 && api->base.loop.now_ms - queue->lookup_ms < LOOKUP_RETRY_MS;
@@ -302,40 +336,7 @@ static void advance(struct api *api, struct write_queue *queue)
         send_all_unchanged(api, queue);
 }
 
-/* ---- optimistic writes ----------------------------------------------------------------------- */
-
-/* A write without a rewritten proposal names no earlier one, so it cannot be part of a chain. */
-static bool may_extend_chain(const struct queued_write *queued)
-{
-    const struct write_queue *queue = queued->queue;
-    if (queue->was_stale || queue->refused != 0 || queue->lookup != 0 || queue->side != NULL)
-        return false;
-    const struct queued_write *previous = queued->previous;
-    return previous == NULL || (previous->proposal.size > 0 && !previous->is_validated);
-}
-
-static bool may_skip_lookup(const struct api *api, const struct entry *entry)
-{
-    return entry->kind == ENTRY_DATA && entry->index != 0 && api->state.synced &&
-           api->state.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS &&
-           api->write_queues.proposal_bytes <= PENDING_WRITES_BYTES_MAX &&
-           writes_may_propose(api) && !writes_matches_validator(api, entry);
-}
-
 /* ---- public, in header order ----------------------------------------------------------------- */
-
-void deletions_try_optimistic(struct api *api, struct queued_write *queued, struct entry entry)
-{
-    SCOPED(bytes) body = {0};
-    struct inheritance mark = {.ticket = queued->ticket, .body_hash = queued->write->body_hash};
-    if (queued->is_retry || !may_skip_lookup(api, &entry) || !may_extend_chain(queued) ||
-        !set_after(queued, &mark) || !inherited_body_add_mark(entry.body, &mark, &body))
-        return;
-    entry.body = bytes_span(&body);
-    entry_encode(&entry, &queued->proposal);
-    queued->is_optimistic = true;
-    send_write(api, queued);
-}
 
 void deletions_flush(struct api *api)
 {

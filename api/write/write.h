@@ -16,7 +16,6 @@ void writes_refuse_over_quota(struct api *api, struct pending_write *write, uint
 /* Replies with `err` if no copy of the write is in flight, and with E_OPEN otherwise. */
 void writes_give_up(struct api *api, struct pending_write *write, enum err err, const char *detail);
 bool writes_may_propose(const struct api *api);
-bool writes_matches_validator(const struct api *api, const struct entry *entry);
 bool writes_concerns_validator(const struct api *api, const struct entry *entry);
 void writes_propose(struct api *api, struct pending_write *write);
 void writes_propose_held(struct api *api); /* the retry that waits for a lookup, if there is one */
@@ -65,9 +64,6 @@ void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter
 
 /* ---- deletions.c ----------------------------------------------------------------------------- */
 
-/* Proposes the newest write of a queue without a lookup, if that is safe. `entry` is that write,
- * which must not inherit tags. */
-void deletions_try_optimistic(struct api *api, struct queued_write *queued, struct entry entry);
 void deletions_flush(struct api *api); /* once per turn */
 link_handler deletions_on_tags;
 

@@ -227,8 +227,7 @@ void writes_on_effect(struct api *api, const struct effect *effect)
             write_queues_require_lookup(&api->write_queues, stale);
             return;
         }
-        if (stale->queued == NULL || !stale->queued->is_optimistic)
-            limits_count_failure(api, stale);
+        limits_count_failure(api, stale);
         write_queues_set_stale(&api->write_queues, stale, effect->first_id);
         return;
     }

@@ -5,6 +5,7 @@
 #include "api/write/write.h"
 
 #include "api/clients/clients.h"
+#include "api/core/inherited_body.h"
 #include "api/read/read.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -263,7 +264,7 @@ static void join(struct api *api, const struct entry *entry, const struct write_
         answer_sent(api, write);
 }
 
-bool writes_matches_validator(const struct api *api, const struct entry *entry)
+static bool matches_validator(const struct api *api, const struct entry *entry)
 {
     const struct validators *validators = &api->state.validators;
     struct change_walk walk;
@@ -282,7 +283,7 @@ bool writes_matches_validator(const struct api *api, const struct entry *entry)
  * passed. */
 bool writes_concerns_validator(const struct api *api, const struct entry *entry)
 {
-    return entry->index == 0 && writes_matches_validator(api, entry);
+    return entry->index == 0 && matches_validator(api, entry);
 }
 
 /* A put that keeps private marks is proposed as it is, and is stale if a key is private.
@@ -292,6 +293,14 @@ static bool needs_marks_first(const struct api *api, const struct entry *entry)
     if ((entry->flags & ENTRY_KEEPS_MARKS) == 0)
         return !api->state.synced;
     return entry->index != 0 || writes_concerns_validator(api, entry);
+}
+
+static bool may_skip_lookup(struct api *api, const struct entry *entry)
+{
+    return entry->kind == ENTRY_DATA &&
+           !inherited_body_may_differ(entry->body, &api->private_keys) && entry->index != 0 &&
+           api->state.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS &&
+           !matches_validator(api, entry);
 }
 
 /* Queues a new write for deletions.c if it needs a lookup, or if its connection has
@@ -316,8 +325,7 @@ static bool enqueue(struct api *api, uint64_t connection, struct pending_write *
         write_queues_append(queues, queue, write, inherits || needs_marks);
     write->queued->needs_no_order = needs_no_order;
     write->queued->is_retry = is_retry;
-    if (!inherits)
-        deletions_try_optimistic(api, write->queued, *entry);
+    write->queued->is_optimistic = may_skip_lookup(api, entry) && !is_retry;
     return true;
 }
 

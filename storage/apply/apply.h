@@ -18,7 +18,7 @@
 #include "storage/apply/key_ranges.h"
 #include "storage/apply/outcomes.h"
 #include "storage/apply/pending_outcomes.h"
-#include "storage/apply/private_keys.h"
+#include "protocol/log/private_keys.h"
 #include "storage/apply/recent_keys.h"
 
 /* See apply_tags.h. All are 0 until retention.tags_s is set. */

@@ -93,6 +93,12 @@ struct apply_source state_source_for_apply(struct state_source *source)
     return (struct apply_source){find_outcome, source, find_key, walk_keys, find_tag};
 }
 
+enum err state_source_note_lookup(struct state_source *source)
+{
+    source->scan_rows += SCAN_ROWS_MIN;
+    return source->private_keys != NULL ? begin(source) : ERR_NONE;
+}
+
 enum err state_source_end(struct state_source *source)
 {
     if (!source->is_reading)

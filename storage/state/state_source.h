@@ -34,4 +34,8 @@ struct apply_source state_source_for_apply(struct state_source *source);
  */
 MUST_USE enum err state_source_end(struct state_source *source);
 
+/* Advances the scan for private keys at the next state_source_end, because the api has asked for
+ * marks that a complete filter would tell it. Returns the errors of a read. */
+MUST_USE enum err state_source_note_lookup(struct state_source *source);
+
 #endif

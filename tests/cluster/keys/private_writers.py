@@ -10,6 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from kit.backups import backup, restore_in_place
+from kit.changes import Connection
 from kit.commands import cli, execute
 from kit.consul import Consul
 from kit.credentials import Node
@@ -187,6 +188,20 @@ with changeagent.Client(sys.argv[1]) as client:
     execute(sys.executable, "-c", program, shell.node.places()["api"], code=0, env=dict(os.environ, PYTHONPATH=LIBRARY))
     same([(str(row["data"]), is_marked(row)) for row in shell.rows("list", "--all")[1:]],
          [(str(number), number % 100 == 7) for number in range(2000)])
+
+
+def test_a_repeated_write_lets_no_put_pass_one_that_keeps_a_mark(sandbox):
+    shell, txid = new_shell(sandbox), os.urandom(16)
+    connection = Connection(shell.node, keep_private=True)
+    connection.write({"key": "other"}, txid=txid)
+    shell.put("stored", "old", "--mark-private")
+    for key in "stored", "in-flight":
+        if key == "in-flight":
+            connection.send({"key": key, "data": "old", "headers": {MARK: "true"}})
+        for number in [connection.send({"key": key, "data": "secret"}), connection.send({"key": "other"}, txid=txid),
+                       connection.send({"key": key, "data": "harmless", "headers": {MARK: "false"}})]:
+            connection.done(number)
+        same(marks(shell, key), [True, True, False])
 
 
 def test_the_private_mark_survives_expiry_a_trim_and_a_restore(sandbox):

@@ -39,8 +39,8 @@ def deletion(key, **more):
 class Connection:
     """Sends puts on one connection without waiting for their replies."""
 
-    def __init__(self, node, unordered=False):
-        self.unordered = unordered
+    def __init__(self, node, **flags):
+        self.flags = flags
         self.born = ask_until(node.places()["api"], "hello", "hello_is")["born"]
         self.socket, self.sent, self.replies = context.socket(zmq.DEALER), 0, {}
         self.socket.linger, self.socket.rcvtimeo, self.socket.sndhwm, self.socket.rcvhwm = 0, PATIENCE_MS, 0, 0
@@ -51,7 +51,7 @@ class Connection:
         self.sent += 1
         self.socket.send_multipart([b"", msgpack.packb({
             "verb": "put", "req": self.sent, "txid": txid or os.urandom(16), "born": self.born, "ack": ack,
-            "attempt": attempt, "unordered": self.unordered, "body": msgpack.packb({**terms, "changes": changes})})])
+            "attempt": attempt, **self.flags, "body": msgpack.packb({**terms, "changes": changes})})])
         return self.sent
 
     def reply(self, number):

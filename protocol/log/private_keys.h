@@ -2,9 +2,9 @@
  *
  * It is a bit set of hashes that is kept only in memory. Apply adds the key of each private change,
  * and state_source.h adds the keys that were private at the start. No key is ever removed, so the
- * filter only saves reads and never changes a result. */
-#ifndef STORAGE_APPLY_PRIVATE_KEYS_H
-#define STORAGE_APPLY_PRIVATE_KEYS_H
+ * filter only saves reads and never changes a result. The api has a copy, from the feed. */
+#ifndef PROTOCOL_LOG_PRIVATE_KEYS_H
+#define PROTOCOL_LOG_PRIVATE_KEYS_H
 
 #include "common/hash.h"
 
@@ -12,22 +12,32 @@ enum { PRIVATE_KEYS_BITS = 1 << 20 };
 
 /* Zeroed, any key may be private. */
 struct private_keys {
-    uint8_t *bits;    /* NULL: no key was added */
+    uint8_t *bits; /* NULL: no key was added */
+    struct bytes
+        numbers;      /* of the bits that are set, 4 bytes each, in the order of their addition */
     bool is_complete; /* the private keys of state.db have been added */
 };
 
 static inline void private_keys_close(struct private_keys *keys)
 {
     bytes_free(keys->bits);
+    bytes_close(&keys->numbers);
     *keys = (struct private_keys){0};
+}
+
+static inline void private_keys_add_number(struct private_keys *keys, uint32_t number)
+{
+    uint32_t bit = number % PRIVATE_KEYS_BITS;
+    if (keys->bits == NULL)
+        keys->bits = bytes_zeroed(PRIVATE_KEYS_BITS / 8, 1);
+    if ((keys->bits[bit / 8] & 1u << bit % 8) == 0)
+        bytes_append(&keys->numbers, &bit, sizeof bit);
+    keys->bits[bit / 8] |= (uint8_t)(1u << bit % 8);
 }
 
 static inline void private_keys_add(struct private_keys *keys, struct span key)
 {
-    uint32_t bit = hash_crc32c(0, key) % PRIVATE_KEYS_BITS;
-    if (keys->bits == NULL)
-        keys->bits = bytes_zeroed(PRIVATE_KEYS_BITS / 8, 1);
-    keys->bits[bit / 8] |= (uint8_t)(1u << bit % 8);
+    private_keys_add_number(keys, hash_crc32c(0, key));
 }
 
 static inline bool private_keys_may_contain(const struct private_keys *keys, struct span key)
