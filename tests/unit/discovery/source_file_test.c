@@ -78,6 +78,19 @@ TEST(nonsense_is_skipped_and_lines_are_counted)
     CHECK(!source_file_next(&file, &rest, &line, &server));
 }
 
+TEST(lines_may_end_in_cr_alone)
+{
+    SCOPED(source_file) file = {.path = path};
+    struct found_server server;
+    uint32_t line = 0;
+    fill("# servers\rtcp://a:1\r\rtcp://b:2\r");
+    CHECK(source_file_poll(&file));
+    struct span rest = bytes_span(&file.content);
+    CHECK(source_file_next(&file, &rest, &line, &server) && line == 2);
+    CHECK(source_file_next(&file, &rest, &line, &server) && line == 4);
+    CHECK(strcmp(server.text, "tcp://b:2") == 0 && rest.size == 0);
+}
+
 TEST(a_huge_file_is_cut)
 {
     SCOPED(source_file) file = {.path = path};
