@@ -136,12 +136,6 @@ static void print_warnings(const struct authority_batch *batch)
                      "so clients will not accept them as renewals. Give a longer --for, or install "
                      "each file as KEYFILE.cred and restart its client",
                      batch->shortened_count);
-    if (batch->extended_count > 0)
-        print_stderr("note: %zu of these names have a dot or more than 32 characters. No action is "
-                     "needed if all your nodes and programs run this release. "
-                     "Those of earlier releases reject such a name, and so does a cluster below "
-                     "cluster.feature_level 9",
-                     batch->extended_count);
     if (batch->widened_count > 0)
         print_stderr("warning: %zu of these files name another authority or cluster key, so "
                      "machines will reject them if you only publish them. Install each file on its "

@@ -11,7 +11,6 @@ struct authority_batch {
     struct bytes holders;   /* the number of the first name of each key */
     size_t moved_count;     /* the file with the secret key has left the folder */
     size_t shortened_count; /* without a secret, and expiring before the former certificate */
-    size_t extended_count;  /* with a name that earlier releases reject */
     size_t widened_count;   /* without a secret, and trusting more than the former file */
     size_t narrowed_count;  /* no longer trusting an authority or a cluster key */
 };

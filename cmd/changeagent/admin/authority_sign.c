@@ -181,7 +181,6 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
         return authority_refuse_name(signing->args, reason, name);
     complete(signing, &certificate, bytes_span(&text), &credentials);
     compare_trust(signing, &credentials);
-    signing->batch->extended_count += former == NULL && certificate_name_is_extended(name, role);
     authority_batch_add(signing->batch, &credentials);
     issued_add(&signing->authority->issued, &certificate, bytes_span(&text), lifetime_s);
     return EXIT_OK;

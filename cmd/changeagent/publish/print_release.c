@@ -74,8 +74,7 @@ static void advise_on_lost_machines(const struct release_plan *plan)
                      "example because they were replaced, publish it again");
     if (plan->cause == RELEASE_CAUSE_FAILED && strstr(plan->reason, ": sync was stopped") != NULL)
         print_stderr("release: a machine that is stopped during a release fails, unless its sync "
-                     "has --expire and neither that sync nor a server runs an older version; "
-                     "--tolerate allows some machines to fail");
+                     "has --expire; --tolerate allows some machines to fail");
 }
 
 static int print_end(const struct prefix_command *command, const struct release_plan *plan,

@@ -53,7 +53,6 @@ struct publish {
     uint64_t bad_count, unmarked_count;
     size_t ttl_count; /* of the keys with a TTL that files replace */
     struct renewal_check renewals;
-    bool writes_private;
     struct progress progress;
 };
 
@@ -280,7 +279,6 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
     } else if (row.parts != 0) {
         const struct difference difference = {
             .key = SPAN_TEXT(file->key), .from = current, .to = &row.row, .parts = row.parts};
-        publish->writes_private = publish->writes_private || is_private;
         renewal_check_add(&publish->renewals, publish->target.ca, file->path, current, &row.row);
         add_difference(publish, &difference, check_unmarked(publish, file, &row.row));
     }
@@ -483,9 +481,6 @@ static int prepare(struct publish *publish)
     exit = prefix_command_show(&publish->command, stdout);
     if (exit != EXIT_OK)
         return exit;
-    if (publish->writes_private)
-        print_stderr("publish: note: a sync of an earlier release ignores the private mark, and "
-                     "gives such files the same permissions as all others");
     return check_unmodified(publish) ? check_forgotten_deletions(publish) : EXIT_REFUSED;
 }
 

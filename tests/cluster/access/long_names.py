@@ -41,7 +41,7 @@ def test_a_name_of_100_characters_works_everywhere(sandbox):
         check("1 to 100" in run("authority", "sign", "ca", "client", wrong, "--read", "*", code=2), wrong)
     run("authority", "sign", "ca", "server", "s" * 64, code=2)
     said = run("authority", "sign", "ca", "client", LONGEST, "--read-keys", "web/", "--write-keys", "web/")
-    check("earlier releases reject" in said, said)
+    check("earlier release" not in said, said)
     own = "--credentials", node.authority.file(LONGEST)
     run("put", "1", "--key", "web/a", *own)
     check(LONGEST in run("history", "web/a"), "the writer has no name")

@@ -51,7 +51,7 @@ def test_private_values_are_in_no_diff(sandbox: Any) -> None:
     (source / "link").symlink_to("tls/a")
     unmarked = publish(shell, source, "t/")
     check_hidden(shell, "publish", source, "t/", "--private", "tls", "--private", "typo", "--dry-run")
-    check("earlier release ignores" in shell.err and "'typo' matches no file" in shell.err, shell.err)
+    check("earlier release" not in shell.err and "'typo' matches no file" in shell.err, shell.err)
     marked = publish(shell, source, "t/", "--private", "/tls/")
     same((marked, private_keys(shell)), (unmarked + 2, ["t/link", "t/tls/a"]))
     write_files(source, {"tls/a": "hunter2\n"})
