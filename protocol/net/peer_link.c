@@ -21,6 +21,7 @@ enum {
     ARRIVING_MS = 50,         /* on a fast network, a message takes less than this */
     HEARTBEAT_MS = 1200, /* a multiple of the other timers, so that it causes no extra wake-up */
     SILENCE_MS = 3000,   /* plus tcp_path_allowance_ms */
+    REJECTIONS_TO_WARN = 32, /* servers need a few seconds to learn the key of a new one */
     RETRY_MS = 20,
     RETRY_MAX_MS = 500,
     /* Raft limits what is in flight. libzmq must not stop reading: it aborts if it then finds the
@@ -154,12 +155,13 @@ static void on_down(void *owner)
 static void on_unproven(void *owner, bool is_rejected)
 {
     struct peer_link_peer *peer = owner;
+    bool is_usual = is_rejected && peer->dialer.unproven < REJECTIONS_TO_WARN;
     const char *text = is_rejected
                            ? "the server at this address does not list our key"
                            : "the server at this address does not have the key that is listed for "
                              "it here, or runs an earlier release and does not list our key";
-    log_warn(
-        "key_not_proven", kv_text("endpoint", peer->endpoint),
+    LOG_AT(
+        is_usual ? LOG_INFO : LOG_WARN, "key_not_proven", kv_text("endpoint", peer->endpoint),
         kv_u64("times", peer->dialer.unproven), kv_text("text", text),
         kv_text("advice", "compare with `changeagentd --show-key` on that server and on this one"));
 }

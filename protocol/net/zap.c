@@ -112,11 +112,13 @@ static uint32_t drain(void *owner)
         bool accepted = is_accepted(zap, &request);
         reply(zap->socket, &request, accepted);
         zap->accepted += accepted;
+        /* A new server usually connects just before its key is known. */
+        bool is_usual = zap->refused == 0 && frame_is(&request, DOMAIN, ZAP_PEER);
         if (!accepted && zap->refused++ % 100 == 0)
-            log_warn("connection_refused",
-                     kv_span("address", SPAN(request.at[ADDRESS],
-                                             request.count > ADDRESS ? request.size[ADDRESS] : 0)),
-                     kv_u64("count", zap->refused));
+            LOG_AT(is_usual ? LOG_INFO : LOG_WARN, "connection_refused",
+                   kv_span("address", SPAN(request.at[ADDRESS],
+                                           request.count > ADDRESS ? request.size[ADDRESS] : 0)),
+                   kv_u64("count", zap->refused));
     }
     return found;
 }
