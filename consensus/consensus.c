@@ -350,10 +350,27 @@ static void on_storage(void *owner, enum raft_input_kind kind, const struct mess
 
 /* ---- from peers ------------------------------------------------------------------------------ */
 
+/* Answers force-new-cluster (storage/offline/leader_search.h). Returns false for other messages. */
+static bool answer_leader_search(struct consensus *self, const struct message *message)
+{
+    if (message->type != MESSAGE_MEET || message->peer.from != 0)
+        return false;
+    struct raft_status status;
+    struct message reply;
+    char cluster[REPORT_CLUSTER_SIZE];
+    read_status(self, &status);
+    if (status.role == ROLE_OUTSIDE) /* it would not notice the loss of its leader */
+        status.leader = 0;
+    report_leader(&status, cluster, &reply);
+    (void)peer_link_reply(&self->peers, self->peers.route, &reply);
+    return true;
+}
+
 static void on_peer(void *owner, uint32_t slot, const struct message *message)
 {
     struct consensus *self = owner;
-    if (retirement_link_on_message(&self->retirement, slot, message) ||
+    if (answer_leader_search(self, message) ||
+        retirement_link_on_message(&self->retirement, slot, message) ||
         clone_check_on_claim(&self->check, slot, message) ||
         log_repair_on_peer_message(&self->repair, slot, message) ||
         retirement_link_blocks(&self->retirement, message))

@@ -4,6 +4,7 @@
 #include "common/service.h"
 #include "common/text.h"
 #include "protocol/log/cursor.h"
+#include "storage/offline/leader_search.h"
 #include "storage/offline/new_history.h"
 #include "storage/offline/retired_members.h"
 
@@ -109,6 +110,27 @@ static bool ask_to_confirm(void)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
+/* Returns true, and says so, if a member has a leader. */
+static bool report_working_cluster(const struct new_history *new_history)
+{
+    const struct members *members = &new_history->members;
+    enum leader_answer answers[MEMBERS_MAX];
+    bool is_working = false;
+    leader_search_run(members, &new_history->keys, answers);
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (answers[i] != LEADER_ANSWER_NO)
+            fprintf(stderr, "changeagent: force-new-cluster: the member at %s %s\n",
+                    members->at[i].endpoint,
+                    answers[i] == LEADER_ANSWER_YES ? "has a working leader"
+                                                    : "is running, and may have a working leader");
+        is_working = is_working || answers[i] == LEADER_ANSWER_YES;
+    }
+    if (is_working)
+        fprintf(stderr, "changeagent: force-new-cluster: no new history was started, because the "
+                        "cluster still works. To replace it anyway, stop those servers first\n");
+    return is_working;
+}
+
 static int run(const char *data_dir, bool confirmed)
 {
     SCOPED(new_history) new_history = {0};
@@ -123,6 +145,8 @@ static int run(const char *data_dir, bool confirmed)
     }
     struct former_members former;
     bool retires = retired_members_list(&new_history, &former);
+    if (retires && report_working_cluster(&new_history))
+        return EXIT_CONFIG;
     print_loss(&new_history, retires);
     if (!confirmed && !ask_to_confirm())
         return NOT_CONFIRMED;

@@ -101,10 +101,15 @@ class Sites(Servers):
     def wait_applied(self, count: int, *names: str) -> None:
         wait_for("change %d" % count, lambda: all(self.status(name).get("last_id") == count for name in names))
 
+    def force_directory(self, name: str) -> str:
+        """Runs force-new-cluster without a network, as during a partition. Returns what it has printed."""
+        return self.run("--net", CHANGEAGENT, "node", "force-new-cluster", "--data", self.data(name), "--yes",
+                        program="unshare").stdout
+
     def force(self, name: str) -> str:
         """Returns what the command has printed."""
         self.stop(*{name} & set(self.running))
-        said = self.run("node", "force-new-cluster", "--data", self.data(name), "--yes").stdout
+        said = self.force_directory(name)
         self.drop_role(name)
         self.start(name)
         self.wait_role("leader", name)

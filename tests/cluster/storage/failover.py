@@ -212,6 +212,19 @@ def test_running_clients_move_to_the_new_site_and_the_failover_is_undone(sandbox
     sites.wait_ready(*VOTERS)
 
 
+def test_a_node_is_not_forced_while_its_cluster_has_a_leader(sandbox: Sandbox) -> None:
+    sites = with_replica(sandbox)
+    force = "node", "force-new-cluster", "--data", sites.data("n4"), "--yes"
+    sites.stop("n4")
+    said = sites.run(*force, code=100).stderr
+    check("has a working leader" in said and "stop those servers first" in said, said)
+    sites.start("n4")
+    sites.check_working(["app/a"])
+    sites.stop("n4")
+    sites.kill(*[name for name in VOTERS if sites.status(name).get("role") != "leader"])
+    check("has begun" in sites.run(*force).stdout, "a leader without a majority prevents the failover")
+
+
 def test_clients_of_level_7_move_to_the_new_site(sandbox: Sandbox) -> None:
     program = os.path.join(older_programs(LEVEL7), "changeagent")
     sites = with_replica(sandbox)
@@ -224,6 +237,9 @@ def test_clients_of_level_7_move_to_the_new_site(sandbox: Sandbox) -> None:
 @long_only
 def test_an_old_site_of_level_7_is_reported_and_retired_after_its_upgrade(sandbox: Sandbox) -> None:
     sites = with_replica(sandbox, dict.fromkeys(VOTERS, older_programs(LEVEL7)))
+    sites.stop("n4")
+    said = sites.run("node", "force-new-cluster", "--data", sites.data("n4"), input="no\n", code=1).stderr
+    check(said.count("may have a working leader") == 3, said)
     sites.force("n4")
     sites.wait_finding("cluster", "after change 1")
     wait_for("a warning", lambda: "two histories" in sites.run("put", "value").stderr)
@@ -275,7 +291,7 @@ def test_a_removed_server_or_a_drill_does_not_retire_the_cluster(sandbox: Sandbo
     os.remove(sites.data("clone") + "/identity/place")  # as with a copy below the file system, nothing gives it away
 
     def drill(name: str) -> str:
-        said = sites.run("node", "force-new-cluster", "--data", sites.data(name), "--yes").stdout
+        said = sites.force_directory(name)
         sites.flags["n3"] = ["--data", sites.data(name), "--credentials", sites.authority.file("n4")]
         sites.start("n3")
         sites.wait_role("leader", "n3")
