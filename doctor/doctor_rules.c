@@ -97,6 +97,30 @@ static void report_down(const struct doctor_facts *facts, const struct ca_member
         findings->at[slot].is_repetition = is_unreachable(facts, member);
 }
 
+static bool has_lost_data(const struct doctor_facts *facts, const char *node)
+{
+    for (uint32_t i = 0; facts->members != NULL && i < facts->members->count; i++) {
+        const struct ca_member *member = &facts->members->at[i];
+        if (strcmp(member->node, node) == 0 && strcmp(member->state, "lost data") == 0)
+            return true;
+    }
+    return false;
+}
+
+static void judge_lost_data(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    for (uint32_t i = 0; facts->members != NULL && i < facts->members->count; i++) {
+        const struct ca_member *member = &facts->members->at[i];
+        if (!is_removed(member) && has_lost_data(facts, member->node))
+            doctor_findings_add(
+                findings, FINDING_NODE_LAGGING, DOCTOR_BAD, name_of(facts, member),
+                "it may have forgotten its votes too, so stop it, move its data directory aside, "
+                "and start it empty (without credentials, add --join)",
+                "has lost data that it had acknowledged, for example because its disk was reverted "
+                "to a snapshot");
+    }
+}
+
 /* Returns true if the reference node knows a leader, and has this counter above 0. */
 static bool has_counter(const struct doctor_facts *facts, const char *process, const char *name)
 {
@@ -296,6 +320,7 @@ static void judge_feature_level(const struct doctor_facts *facts, struct doctor_
  */
 static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
+    judge_lost_data(facts, findings);
     judge_members(facts, findings);
     judge_validators(facts, findings);
     judge_holders(facts, findings);
@@ -635,6 +660,8 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
         doctor_judge_retired(facts, node, subject_of(node, subject), findings);
         return;
     }
+    if (has_lost_data(facts, node->status.node)) /* see judge_lost_data */
+        return;
     if (doctor_is_cut_off(node))
         judge_cut_off(facts, node, findings);
     else if (doctor_is_stranded(facts, node))

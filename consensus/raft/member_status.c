@@ -22,6 +22,8 @@ static const char *state_of(const struct member *member, const struct peer *peer
 {
     if (!member_is_active(member))
         return "removed";
+    if (peer != NULL && peer->has_lost_data)
+        return "lost data";
     if (member->now == MEMBER_LEARNER)
         return member->next == MEMBER_VOTER ? "joining"
                : peer && peer->caught_up    ? "ready"

@@ -102,7 +102,7 @@ void peers_begin_lead(struct peer *peer, uint64_t last, uint64_t now_ms)
     peer->read_round = 0;
     peer->heard_ms = now_ms;
     peer->sent_ms = 0;
-    peer->answered = false;
+    peer->answered = peer->has_lost_data = false;
     peer->timed_round = 0;
     peer->is_distant = peer->is_near = false;
     peer->before_index = peer->before_term = 0;

@@ -84,6 +84,7 @@ struct peer {
     uint64_t read_round, read_incarnation; /* the last APPEND it has replied to, and as whom */
     uint64_t rewound_round; /* when `next` was lowered last: earlier rejections are ignored */
     bool answered;          /* an APPEND of this term */
+    bool has_lost_data;     /* it lacks entries that it has acknowledged in this term */
     bool drained;           /* it does not want to lead */
     uint64_t commit_known;  /* the commit index that it has reported */
     uint64_t feature_level; /* the highest one that it knows */

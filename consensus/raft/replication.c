@@ -57,10 +57,16 @@ static void on_mismatch(struct raft *raft, struct peer *peer, const struct messa
     }
     peer->rewound_round = raft->round;
     peers_rewind(peer, hint + 1);
+    /* Such a peer may have forgotten its votes too, so `match` stays and it does not catch up. It
+     * would reject an immediate probe again. */
+    peer->has_lost_data = reply->hint_index < peer->match;
+    peer->heartbeat_due = !peer->has_lost_data;
 }
 
 static void on_match(struct raft *raft, struct peer *peer, const struct message_appended *reply)
 {
+    if (reply->match_index >= peer->match) /* the rejection may have been delayed */
+        peer->has_lost_data = false;
     if (reply->match_index > peer->match) {
         peer->match = reply->match_index;
         advance_commit(raft);
