@@ -5,6 +5,7 @@
 #include "api/read/read.h"
 #include "common/credentials.h"
 #include "common/log.h"
+#include "protocol/net/wildcard.h"
 #include "protocol/zmtp/listener.h"
 
 #include <stdio.h>
@@ -142,8 +143,10 @@ enum err listeners_open(struct api *api, const struct frontend_handlers *rules)
     struct service_base *base = &api->base;
     const struct frontend_endpoints *endpoints = &api->frontend.endpoints;
     TRY(listeners_check(api));
-    struct frontend_options places = {api->listen, api->stream, api->keyed_listen,
-                                      api->keyed_stream, &api->keys};
+    char listen[SERVER_ADDRESS_MAX], stream[SERVER_ADDRESS_MAX];
+    struct frontend_options places = {
+        api->listen, api->stream, wildcard_resolve(base, api->keyed_listen, NULL, listen),
+        wildcard_resolve(base, api->keyed_stream, NULL, stream), &api->keys};
     TRY(frontend_open(&api->frontend, &base->loop, base->context, &places, rules, api));
     announce(api, "api", endpoints->listen);
     announce(api, "stream", endpoints->stream);

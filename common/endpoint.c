@@ -239,14 +239,20 @@ static bool same_address(const struct sockaddr *a, const struct sockaddr *b)
                   sizeof(struct in6_addr)) == 0;
 }
 
+static bool is_ipv4_loopback(const struct sockaddr *address)
+{
+    const struct sockaddr_in *v4 = (const struct sockaddr_in *)(const void *)address;
+    return address->sa_family == AF_INET && ntohl(v4->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
 bool server_address_is_own(const char *endpoint)
 {
     char host[ADDRESS_HOST_MAX], port[8];
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
     struct ifaddrs *own = NULL;
-    bool is_own = false;
     if (!probe_split(endpoint, host, port) || getaddrinfo(host, port, &hints, &found) != 0)
         return false;
+    bool is_own = endpoint_has_name(endpoint) && is_ipv4_loopback(found->ai_addr);
     if (getifaddrs(&own) == 0)
         for (const struct addrinfo *a = found; a != NULL; a = a->ai_next)
             for (const struct ifaddrs *b = own; b != NULL; b = b->ifa_next)
@@ -267,6 +273,18 @@ static bool is_useful(const struct ifaddrs *at)
     }
     const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)(const void *)at->ifa_addr;
     return at->ifa_addr->sa_family == AF_INET6 && !IN6_IS_ADDR_LINKLOCAL(&v6->sin6_addr);
+}
+
+bool server_address_has_own_ipv6(void)
+{
+    struct ifaddrs *own = NULL;
+    bool is_found = false;
+    if (getifaddrs(&own) != 0)
+        return false;
+    for (const struct ifaddrs *at = own; at != NULL; at = at->ifa_next)
+        is_found = is_found || (is_useful(at) && at->ifa_addr->sa_family == AF_INET6);
+    freeifaddrs(own);
+    return is_found;
 }
 
 enum err server_address_find_own(char host[SERVER_ADDRESS_MAX], char all[SERVER_ADDRESS_LIST_MAX])

@@ -56,8 +56,12 @@ enum { SERVER_ADDRESS_MAX = ADDRESS_TEXT_MAX, SERVER_ADDRESS_LIST_MAX = 512 };
  * 7603, where clients with keys connect. False: `*reason` gets a constant sentence. */
 bool server_address_parse(const char *text, char endpoint[SERVER_ADDRESS_MAX], const char **reason);
 
-/* True if this machine has the address of the endpoint; a name is looked up. */
+/* True if this machine has the address of the endpoint; a name is looked up. A name for any
+ * loopback address counts, because Debian gives a machine's own name the address 127.0.1.1. */
 bool server_address_is_own(const char *endpoint);
+
+/* True if this machine has an IPv6 address that is neither loopback nor link-local. */
+bool server_address_has_own_ipv6(void);
 
 /* Finds the only address of this machine that others can use: neither loopback nor link-local.
  * ERR_CONFIG: there is none, or `all` lists several. */

@@ -20,6 +20,7 @@
 #include "consensus/trace_file.h"
 #include "consensus/transfer_requests.h"
 #include "protocol/net/link.h"
+#include "protocol/net/wildcard.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -461,8 +462,9 @@ static enum err consensus_check(void *owner)
 static enum err open_peers(struct consensus *self)
 {
     struct service_base *base = &self->base;
-    TRY(peer_link_open(&self->peers, &base->loop, &self->keys, self->setup.listen, &peer_handlers,
-                       self));
+    char text[SERVER_ADDRESS_MAX];
+    const char *listen = wildcard_resolve(base, self->setup.listen, self->setup.advertise, text);
+    TRY(peer_link_open(&self->peers, &base->loop, &self->keys, listen, &peer_handlers, self));
     retirement_link_open(&self->retirement, self->raft, &self->peers, base->data);
     retire_notices_open(&self->notices, &base->loop, &self->keys, self->raft, base->data);
     self->connections.follows_moves = base->credentials != NULL;

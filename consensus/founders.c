@@ -31,7 +31,7 @@ static void look_up_servers(const struct service_base *base, struct server_name 
     server_name_fill(name, found, count);
     for (uint32_t i = 0; i < name->count; i++)
         own += server_address_is_own(name->at[i]);
-    if (own == name->count)
+    if (own == name->count || (name->count == 1 && probe_is_loopback(name->at[0])))
         name->count = 0;
 }
 

@@ -4,6 +4,7 @@
 #include "common/endpoint.h"
 #include "common/restore_conflict.h"
 #include "consensus/hint.h"
+#include "protocol/net/wildcard.h"
 
 enum { STEP_MS = 100 };
 
@@ -61,7 +62,10 @@ enum err history_check_open(struct history_check *check, struct setup_head *head
         .head = head, .link = link, .end_ms = clock_now_ms() + RESTORE_CONFLICT_REPLY_MS};
     if (count > 0) {
         TRY(setup_resolve_advertise(head, keys->public_key));
-        TRY(peer_link_open(link, &head->base.loop, keys, head->setup.listen, &handlers, check));
+        char text[SERVER_ADDRESS_MAX];
+        const char *listen =
+            wildcard_resolve(&head->base, head->setup.listen, head->setup.advertise, text);
+        TRY(peer_link_open(link, &head->base.loop, keys, listen, &handlers, check));
     }
     for (uint32_t slot = 0; slot < count; slot++) {
         TRY(peer_link_set(link, slot, running[slot].key, endpoints[slot]));

@@ -1,6 +1,7 @@
 /* listener.c - from an endpoint to a socket that listens. */
 #include "protocol/zmtp/listener.h"
 
+#include "common/endpoint.h"
 #include "common/log.h"
 
 #include <errno.h>
@@ -36,6 +37,14 @@ static enum err look_up(const char *endpoint, struct address *address)
         return ERR_CONFIG;
     }
     *address = *prefer_ipv4(found, count);
+    char text[ADDRESS_TEXT_MAX];
+    address_print(address, text);
+    if (probe_is_loopback(text) && !probe_is_loopback(endpoint))
+        log_warn(
+            "name_is_loopback", kv_text("endpoint", endpoint), kv_text("address", text),
+            kv_text(
+                "advice",
+                "other machines cannot connect; listen at an IP address, or correct /etc/hosts"));
     return ERR_NONE;
 }
 

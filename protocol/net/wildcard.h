@@ -1,0 +1,16 @@
+/* wildcard.h - decides whether the host `*` of an encrypted port includes IPv6.
+ *
+ * For a plain port it never does, because a firewall may protect that port only on IPv4. */
+#ifndef PROTOCOL_NET_WILDCARD_H
+#define PROTOCOL_NET_WILDCARD_H
+
+#include "common/endpoint.h"
+#include "common/service.h"
+
+/* Returns `listen`, or `text` with the host [::] in place of `*` if the servers may use IPv6. The
+ * IP addresses in `advertise`, node/address, node/server and node/join decide that. If there are
+ * none, the addresses of this machine do. `listen` and `advertise` may be NULL. */
+const char *wildcard_resolve(const struct service_base *base, const char *listen,
+                             const char *advertise, char text[SERVER_ADDRESS_MAX]);
+
+#endif
