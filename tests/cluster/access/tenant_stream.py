@@ -95,7 +95,7 @@ def test_a_new_certificate_a_revocation_and_an_expiry_apply_to_open_subscription
     tagged(node, "acme")
     old.expect("failed", error="E_DENIED")
     new.expect("event", id=tagged(node, "other"))
-    cli("authority", "revoke", node.keyed.authority.dir, "acme", CHANGEAGENT_ENDPOINTS=node.places()["api"])
+    cli("authority", "revoke", node.keyed.authority.dir, "acme", CHANGEAGENT_ENDPOINTS=node.keyed.api)
     tagged(node, "other")
     new.expect("failed", detail="this key was revoked")
     set_clock(node, 7200)
