@@ -66,7 +66,7 @@ static enum ca_code find_plan(struct search *search, const char *prefix,
 /* Returns the flag that the report of the machine lacks, or 0. The flags of an answer stay until
  * the machine is back, however many releases follow. The lists of a large release are not needed,
  * because all its machines store a flag before they switch. */
-static uint64_t missing_flag(const struct stored_plan *stored, const char *name,
+static uint64_t missing_flag(const struct stored_plan *stored, const struct ca_consumer_info *info,
                              const struct ca_consumer_info *answer, uint64_t now_ns)
 {
     bool has_switched = (answer->flags & (RELEASE_ANSWER_SWITCHING | RELEASE_ANSWER_BACK)) ==
@@ -76,9 +76,11 @@ static uint64_t missing_flag(const struct stored_plan *stored, const char *name,
         return 0;
     if (stored->is_open && is_current)
         return has_switched && now_ns > answer->acked + REPORT_DELAY_NS ? CA_REPORT_TRYING : 0;
+    if (info->acked >= stored->written_ns)
+        return 0;
     if (stored->plan.state == RELEASE_STATE_PROMOTED)
         return has_switched && !is_current ? CA_REPORT_REVERTING : 0;
-    return has_switched || (!stored->is_open && release_plan_is_admitted(&stored->plan, name))
+    return has_switched || (!stored->is_open && release_plan_is_admitted(&stored->plan, info->name))
                ? CA_REPORT_REVERTING
                : 0;
 }
@@ -104,7 +106,7 @@ static enum ca_code mark_unanswered(struct search *search, const struct stored_p
     const struct ca_consumer_info *answer;
     enum ca_code code = find_answer(search, info->name, &answer);
     if (answer != NULL)
-        info->flags |= missing_flag(stored, info->name, answer, ca_log_time(search->ca));
+        info->flags |= missing_flag(stored, info, answer, ca_log_time(search->ca));
     return code;
 }
 
@@ -116,7 +118,7 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
         return code;
     if ((info->flags & CA_REPORT_TRYING) != 0 && !stored->is_open)
         info->flags |= CA_REPORT_REVERTING;
-    else if (info->acked < stored->written_ns)
+    else if (stored->is_open || info->acked < stored->written_ns)
         return mark_unanswered(search, stored, info);
     return CA_OK;
 }
