@@ -25,11 +25,12 @@ struct checkpointer {
     struct checkpointer_options options;
     struct checkpointer_context context;
     struct schedule_settings settings;
-    struct maker makers[OPTION_LIST_MAX]; /* one for each scope */
-    uint32_t next;                        /* the scope that is looked at first */
-    uint64_t verify_ms;                   /* when the listed files are read again */
-    bool is_cut_off;                      /* no node replies, and that was logged */
-    bool is_denied;                       /* the nodes deny access, and that was logged */
+    struct maker makers[OPTION_LIST_MAX];              /* one for each scope */
+    uint32_t next;                                     /* the scope that is looked at first */
+    uint64_t verify_ms;                                /* when the listed files are read again */
+    char outage[sizeof((struct ca_error *)0)->detail]; /* why no node replies, as last logged */
+    bool is_stale;  /* no node has a leader, and that was logged */
+    bool is_denied; /* the nodes deny access, and that was logged */
     bool once;
     bool failed;           /* once: something that was due is not done */
     bool level_is_too_low; /* was logged */
@@ -168,23 +169,22 @@ static bool verify(struct checkpointer *self, const struct ca_checkpoints *liste
 
 /* ---- turns ---------------------------------------------------------------------------------- */
 
-/* Logs only the first failure in a row. */
+/* Logs only the first of equal failures in a row. */
 static enum err look_failed(struct checkpointer *self)
 {
     enum err err = checkpointer_context_error(&self->context);
+    const char *reason = ca_last_error(self->context.ca)->detail;
     if (err == ERR_UNKNOWN_VERB)
         note_level(self);
     else if (err == ERR_DENIED && !self->is_denied)
-        log_error("access_denied", kv_err(err),
-                  kv_text("reason", ca_last_error(self->context.ca)->detail),
+        log_error("access_denied", kv_err(err), kv_text("reason", reason),
                   kv_text("advice",
                           "a checkpointer must be an operator; create or renew its credentials "
                           "with `changeagent authority sign DIR operator NAME`"));
-    else if (err != ERR_DENIED && !self->is_cut_off)
-        log_warn("cluster_unreachable", kv_err(err),
-                 kv_text("reason", ca_last_error(self->context.ca)->detail));
+    else if (err != ERR_DENIED && strcmp(reason, self->outage) != 0)
+        log_warn("cluster_unreachable", kv_err(err), kv_text("reason", reason));
     self->is_denied = err == ERR_DENIED;
-    self->is_cut_off = err != ERR_UNKNOWN_VERB && err != ERR_DENIED;
+    snprintf(self->outage, sizeof self->outage, "%s", reason);
     return err;
 }
 
@@ -201,7 +201,12 @@ static enum err look(struct checkpointer *self, struct ca_checkpoints *listed, s
     struct ca *ca = self->context.ca;
     if (!is_operator(ca) || ca_checkpoints(ca, listed) != CA_OK || ca_head(ca, head) != CA_OK)
         return look_failed(self);
-    self->is_cut_off = self->is_denied = false;
+    if (head->stale && !self->is_stale)
+        log_warn("cluster_unreachable", kv_err(ERR_NO_LEADER),
+                 kv_text("reason", "the node has no contact with a leader, or lags behind it"));
+    self->is_stale = head->stale;
+    self->outage[0] = '\0';
+    self->is_denied = false;
     return checkpointer_context_set_cluster(&self->context, head->cursor);
 }
 

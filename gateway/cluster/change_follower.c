@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "protocol/export/change_json.h"
 
 #include <poll.h>
@@ -120,12 +121,19 @@ static int run(void *self)
     return 0;
 }
 
+/* The streams stay open meanwhile, and look like those of a quiet log. */
+static void log_waits(void *owner, const char *line)
+{
+    if (string_starts_with(line, "waits: ") || string_starts_with(line, "stale "))
+        log_warn("follower_waits", kv_text("reason", line));
+}
+
 enum err change_follower_open(struct change_follower *follower, struct ring *ring,
                               const struct cluster_access *access)
 {
     follower->ring = ring;
-    follower->handle =
-        (struct cluster_handle){.access = access, .options.timeout_ms = 2000, .only = -1};
+    follower->handle = (struct cluster_handle){
+        .access = access, .options = {.timeout_ms = 2000, .log = log_waits}, .only = -1};
     return worker_start(&follower->worker, "follower", run, follower);
 }
 

@@ -271,7 +271,10 @@ static void find_node(struct ca_follow *follow, uint64_t now)
         return;
     if (!endpoints_next(&ca->endpoints, follow->tried, &slot))
         return;
-    if (follow->slot != CLIENT_ANY)
+    if (follow->slot != CLIENT_ANY && follow->core.contact_ms > FOLLOW_CONTACT_MS)
+        client_log(ca,
+                   "stale data from a node that has no leader:", ca->nodes[follow->slot].endpoint);
+    else if (follow->slot != CLIENT_ANY)
         client_log(ca, "follower leaves silent node", ca->nodes[follow->slot].endpoint);
     move_to(follow, slot, now);
 }
@@ -432,10 +435,37 @@ static uint32_t next_wait(uint64_t end)
     return now >= end ? 0 : end - now < STEP_MS ? (uint32_t)(end - now) : STEP_MS;
 }
 
+/* A node that is down may still return with our cluster, unless nothing lists it any more. */
+static bool are_all_foreign(const struct ca *ca)
+{
+    bool has_foreign = false;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        if (ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
+            has_foreign = true;
+        else if (ca->endpoints.at[slot].sources != 0 || ca->nodes[slot].conn.up)
+            return false;
+    }
+    return has_foreign;
+}
+
+/* A reset would not help, because the handle never uses another cluster. */
+static enum ca_code end_without_cluster(struct ca_follow *follow)
+{
+    enum ca_code code = client_fail(follow->ca, CA_REFUSED, ERR_HISTORY,
+                                    "all endpoints belong to another cluster; check them, or "
+                                    "restart without a cursor to follow that cluster");
+    follow->error = follow->ca->error;
+    follow->has_lost_cluster = true;
+    follow->busy_ms = 0;
+    return code;
+}
+
 static enum ca_code next(struct ca_follow *follow, uint64_t end, const struct ca_row **row)
 {
     struct ca *ca = follow->ca;
     for (;;) {
+        if (follow->has_lost_cluster || are_all_foreign(ca))
+            return end_without_cluster(follow);
         if (stream_state_is_due(follow)) {
             enum ca_code code = stream_state_next(follow, next_wait(end), row);
             if (code != CA_AGAIN || clock_now_ms() >= end)

@@ -20,13 +20,14 @@ struct ca_follow {
     struct sub_socket socket;
     uint32_t slot, tried; /* the node of the socket, or CLIENT_ANY; the node tried last */
     uint64_t moved_ms;
-    uint64_t sampled_ms; /* when the socket was last asked whether bytes arrive */
-    uint32_t page_bytes; /* see page_size.h */
-    bool from_now;       /* the head of the log must be requested before anything else */
-    bool from_oldest;    /* no page has come yet, and a trim only moves the start */
-    bool needs_reset;    /* it has no position, unless it is a consumer with a stored one */
-    bool is_held_back;   /* changes may be waiting, but a position must be stored first */
-    bool was_denied;     /* the last read */
+    uint64_t sampled_ms;   /* when the socket was last asked whether bytes arrive */
+    uint32_t page_bytes;   /* see page_size.h */
+    bool from_now;         /* the head of the log must be requested before anything else */
+    bool from_oldest;      /* no page has come yet, and a trim only moves the start */
+    bool needs_reset;      /* it has no position, unless it is a consumer with a stored one */
+    bool is_held_back;     /* changes may be waiting, but a position must be stored first */
+    bool has_lost_cluster; /* it has ended, because all endpoints were of another cluster */
+    bool was_denied;       /* the last read */
     struct client_request *request;
     struct ca_page *page;
     uint32_t next_row;         /* of the page */

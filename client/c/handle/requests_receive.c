@@ -144,6 +144,8 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
     node_list_update(ca, ENDPOINT_FROM_HELLO, members.at, members.count);
     note_born(ca, hello->born);
     note_log_now(ca, hello->now);
+    if (cluster[0] == 0 && ca->cluster[0] != 0)
+        return; /* it may yet bootstrap another cluster, so it gets another hello first */
     uint32_t current = ca->endpoints.current;
     endpoints_ready(&ca->endpoints, slot);
     if (ca->home.is_on) /* home_tick decides whether to move */

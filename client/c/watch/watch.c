@@ -6,8 +6,9 @@
 #include <stdlib.h>
 
 enum {
-    BLOCK_MS = 5000, /* a quiet prefix is synced this often */
-    PAUSE_MS = 50,   /* after a failure, and after a stale page without changes */
+    BLOCK_MS = 5000,     /* a quiet prefix is synced this often */
+    PAUSE_MS = 50,       /* after a failure, and after a stale page without changes */
+    STALE_LOG_MS = 5000, /* longer than an election */
 };
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -52,6 +53,10 @@ static bool accept_page(struct ca *ca, struct client_request *request,
     watch->was_denied = false;
     if (step->synced)
         step->block_ms = BLOCK_MS;
+    if (step->stale && ca->stale_since_ms != 0 &&
+        clock_now_ms() >= ca->stale_since_ms + STALE_LOG_MS)
+        client_log(ca, "stale data from a node that has no leader or is behind:",
+                   ca->nodes[request->slot].endpoint);
     if (step->stale && ca_page_count(page) == 0)
         watch->pause_ms = clock_now_ms() + PAUSE_MS;
     return true;

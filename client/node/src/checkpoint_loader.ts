@@ -51,6 +51,7 @@ export class CheckpointLoader {
 
   /** Each further attempt asks another node, which may have a newer list. Returns undefined if none has answered. */
   async #list(attempt: number): Promise<Listed[] | undefined> {
+    if (this.engine.clusterLoss) throw this.engine.clusterLoss;
     const request = new Request("checkpoints", {});
     request.isCall = false;
     if (attempt > 0) request.preferred = attempt % this.engine.nodes.length;
@@ -60,8 +61,9 @@ export class CheckpointLoader {
       return choose(list, this.tags);
     } catch (error) {
       if (error instanceof Refused && error.code === "E_UNKNOWN_VERB") return [];
-      if (error instanceof TimedOut || error instanceof NoLeader) return undefined;
-      throw error;
+      if (!(error instanceof TimedOut || error instanceof NoLeader)) throw error;
+      this.engine.warn("a follower is waiting:", error.message);
+      return undefined;
     }
   }
 

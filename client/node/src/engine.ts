@@ -3,7 +3,7 @@
  * Pure: it gets the time, the replies and the state of the connections, and returns the messages to send. */
 import { Attempt, type Outcome } from "./attempt.js";
 import { setDeadline } from "./codec.js";
-import { TimedOut, type ChangeagentError } from "./errors.js";
+import { Refused, TimedOut, type ChangeagentError } from "./errors.js";
 import { HEARTBEAT_MS, STATUS_LEVEL } from "./heartbeat.js";
 import { NEAR_MS, PAGE_BYTES_MAX, PART_BYTES, PageSize, PROOF_MS, QUIET_MS, SLOW_MS, STALL_MS } from "./link.js";
 import { encode, type Fields } from "./msgpack.js";
@@ -201,6 +201,12 @@ export class Engine {
     return `${text}; if the node is running, check the port (by default 7603 with credentials or keys, 7600 without)`;
   }
 
+  /** The error that ends followers, if all endpoints belong to another cluster. */
+  get clusterLoss(): Refused | undefined {
+    if (!this.nodes.every((node) => node.state === "foreign" || node.isObsolete)) return undefined;
+    return new Refused("E_HISTORY", "all endpoints belong to another cluster; check them, or restart without a cursor to follow that cluster");
+  }
+
   cancel(request: Request): void {
     request.attempt.end("E_CLOSED");
     this.#finish(request);
@@ -370,7 +376,7 @@ export class Engine {
     node.link.helloAnswered(nowMs - (hello.req - HELLO_NUMBER));
     if (cluster && this.cluster && cluster !== this.cluster) {
       node.state = "foreign";
-      this.log("endpoint belongs to another cluster, not used:", node.endpoint);
+      this.warn("endpoint belongs to another cluster, not used:", node.endpoint);
       return;
     }
     this.cluster ||= cluster;
@@ -387,7 +393,8 @@ export class Engine {
       this.#logNowMs = nowMs;
       this.#needsLogNow = false;
     }
-    if (node.state === "unknown") node.state = "answers";
+    // A node that has no cluster may yet bootstrap another one.
+    if (node.state === "unknown" && cluster === this.cluster) node.state = "answers";
   }
 
   /** What one node says of a certificate, the others say as well. The second time the file was read anew. */

@@ -256,7 +256,9 @@ export class FollowerCore {
     const ring = nodes.map((_, step) => (this.#tried + 1 + step) % nodes.length);
     const slot = ring.find((candidate) => nodes[candidate]!.state === "answers");
     if (slot === undefined) return;
-    if (this.#slot >= 0) this.engine.log("follower leaves silent node", nodes[this.#slot]!.endpoint);
+    if (this.#slot >= 0 && this.rules.contactMs > CONTACT_MS)
+      this.engine.warn("stale data from a node that has no leader:", nodes[this.#slot]!.endpoint);
+    else if (this.#slot >= 0) this.engine.log("follower leaves silent node", nodes[this.#slot]!.endpoint);
     this.#moveTo(slot, nowMs);
   }
 
@@ -312,10 +314,10 @@ export class FollowerCore {
       this.engine.warn("waiting for a repair:", error.message);
       return;
     }
-    if (error instanceof TimedOut && error.code === "E_UNSUPPORTED") this.engine.warn("a follower is waiting:", error.detail);
     // The file may have replaced the key that the request was sent with.
     if (error.code === "E_DENIED" && this.engine.certificate && !this.#wasDenied) this.#wasDenied = true;
-    else if (!(error instanceof TimedOut || error instanceof NoLeader)) this.error = error;
+    else if (error instanceof TimedOut || error instanceof NoLeader) this.engine.warn("a follower is waiting:", error.message);
+    else this.error = error;
   }
 
   #ask(request: Request, nowMs: number, onReply: (reply: Fields) => void): void {
@@ -387,11 +389,14 @@ export class FollowerCore {
     if (this.error) throw this.error;
     if (this.place && this.place.state !== "running") {
       if (this.place.state === "new" && this.#mayAsk(nowMs)) this.#requestHead(nowMs);
+      this.error = this.engine.clusterLoss;
       return undefined;
     }
     let change = this.#page && this.#fromPage(this.#page, nowMs);
     change ??= this.#fromStream(nowMs);
     if (change || this.error) return change;
+    this.error = this.engine.clusterLoss;
+    if (this.error) return undefined;
     if (!this.#byPages) this.#findNode(nowMs);
     if (this.#mayAsk(nowMs)) {
       if (this.#fromNow) this.#requestHead(nowMs);

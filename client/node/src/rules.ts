@@ -26,7 +26,7 @@ export class Rules {
   #joinDueMs = 0;
   /** When the stream last showed that the node is alive, and for how long it had no contact with a leader then. */
   #heardMs = 0;
-  #contactMs = 0;
+  contactMs = 0;
 
   constructor(public topics: number, public position: number, nowMs: number) {
     this.moved(nowMs);
@@ -45,7 +45,7 @@ export class Rules {
     this.#joined.clear();
     this.#proven = Infinity;
     this.#joinDueMs = truncated ? nowMs + SILENCE_MS : 0;
-    this.#contactMs = 0;
+    this.contactMs = 0;
     this.#heardMs = nowMs;
   }
 
@@ -90,7 +90,7 @@ export class Rules {
   /** The progress of the node. */
   heartbeat(head: number, contactMs: number, nowMs: number): void {
     this.#heardMs = nowMs;
-    this.#contactMs = contactMs;
+    this.contactMs = contactMs;
     if (this.state === "live" && head > this.position && nowMs >= this.#quietMs + QUIET_MS) this.#catchUp(this.position);
   }
 
@@ -122,6 +122,6 @@ export class Rules {
     if (this.state === "catching up") return false;
     nowMs -= this.isJoined() ? slackMs : 2 * slackMs;
     if (!this.isJoined() && nowMs >= this.#joinDueMs) return true;
-    return nowMs >= this.#heardMs + SILENCE_MS || this.#contactMs > CONTACT_MS;
+    return nowMs >= this.#heardMs + SILENCE_MS || this.contactMs > CONTACT_MS;
   }
 }

@@ -211,7 +211,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   // ---- the stored position of a consumer ----
 
   async #askUntilAnswered(verb: string, fields: () => Fields): Promise<Fields> {
-    for (;;) {
+    for (const { engine } = this.#client; ;) {
+      if (engine.clusterLoss) throw engine.clusterLoss;
       try {
         return await this.#ask(Object.assign(new Request(verb, fields()), { isCall: false }), this.#closing.signal);
       } catch (error) {

@@ -107,7 +107,7 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
         if (error instanceof Refused && error.code === "E_DENIED" && engine.certificate && !wasDenied) wasDenied = true;
         else if (error instanceof Refused && REPAIRABLE.includes(error.code)) await this.#awaitRepair(error);
         else if (!(error instanceof TimedOut || error instanceof NoLeader)) throw error;
-        else if (error.code === "E_UNSUPPORTED") engine.warn("a watch is waiting:", error.detail);
+        else engine.warn("a watch is waiting:", error.message);
         if (error instanceof TimedOut || error instanceof NoLeader) this.onRetry(error);
       }
     }

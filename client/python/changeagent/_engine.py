@@ -63,6 +63,7 @@ class Engine:
         self.page_moved_ms = LONG_AGO  # the last sign that a page is arriving, or waiting for its turn
         self.heartbeat: Optional[Reply] = None  # of a named mirror, which has its own engine
         self._heartbeat_ms = 0
+        self.cluster_losses = 0  # counts the hellos after which all endpoints were of another cluster
         self.rejects_status = False  # the cluster is too old for `flags` in a report
 
     # ---- the beginning and the end of a request ----
@@ -327,6 +328,7 @@ class Engine:
         node.link.heard_ms = max(node.link.heard_ms, heard_ms)
         if cluster and self.cluster and cluster != self.cluster:
             node.state = FOREIGN
+            self.cluster_losses += all(each.state == FOREIGN or each.is_obsolete() for each in self.nodes)
             self.log("endpoint belongs to another cluster, not used:", node.endpoint)
             return
         if hello.get("born"):
@@ -341,7 +343,8 @@ class Engine:
         now = hello.get("now") or 0
         if now or now_ms - self.log_now_ms >= TOO_OLD_MS:  # an older server has none: only if no other replied lately
             self.log_now, self.log_now_ms, self._needs_log_now = now, now_ms, False
-        node.state = ANSWERS
+        if cluster == self.cluster:  # a node that has none may yet bootstrap another one
+            node.state = ANSWERS
 
     def _on_hello_failed(self, slot: int, failed: Reply) -> None:
         """What one node says of a certificate, the others say as well. The second time the file was read anew."""

@@ -20,6 +20,7 @@ STEP_MS, MOVE_MS = 50, 1000  # between two moves; before a silent node is left
 LAG_MS = 50                  # between two requests to a node that lags
 POLL_MS = 600000             # how long the stream is avoided after a page that was slow
 NEW_CONSUMER = "E_NO_START"  # ends a follower whose consumer has no position yet and must start from a checkpoint
+ALL_FOREIGN = "all endpoints belong to another cluster; check them, or restart without a cursor to follow that cluster"
 
 
 class Stream(Protocol):
@@ -109,6 +110,7 @@ class Follower:
         self.wake: Callable[[], None] = lambda: None  # called when a reply has arrived
         self._was_denied = False        # the last read
         self._greeted = engine.history  # the history in the last hello that this follower has seen
+        self._cluster_losses = engine.cluster_losses
         self.is_stopped = False
         self.undo: Optional[Tuple[int, bytes, int, int]] = None  # the state before the change that next() is taking
         self._place: Optional[Place] = None
@@ -250,7 +252,9 @@ class Follower:
         slot = next((slot for slot in ring if nodes[slot].state == ANSWERS), -1)
         if slot < 0:
             return
-        if self._slot >= 0:
+        if self._slot >= 0 and self.rules.contact_ms > rules.CONTACT_MS:
+            self._engine.log("stale data from a node that has no leader:", nodes[self._slot].endpoint)
+        elif self._slot >= 0:
             self._engine.log("follower leaves silent node", nodes[self._slot].endpoint)
         self._move_to(slot, now_ms)
 
@@ -302,7 +306,9 @@ class Follower:
         elif error.name in REPAIRABLE:
             self._pause_ms = now_ms + REPAIR_PAUSE_MS
             self._engine.log("waiting for a repair:", str(error))
-        elif not isinstance(error, (TimedOut, NoLeader)):
+        elif isinstance(error, (TimedOut, NoLeader)):
+            self._engine.log("a follower is waiting:", str(error))
+        else:
             self.error = error
 
     def _request_page(self, now_ms: int) -> None:
@@ -396,6 +402,8 @@ class Follower:
         before, self._greeted = self._greeted, self._engine.history
         if before != self._greeted and self.position.history not in ("", self._greeted) and not self.position.start:
             self.error = Refused("E_HISTORY", SENTENCES["E_HISTORY"])
+        if self._engine.cluster_losses != self._cluster_losses:
+            self.error = Refused("E_HISTORY", ALL_FOREIGN)
 
     def _read_on(self, now_ms: int) -> None:
         self._check_history()

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Callable, List, Optional, Union
 
 from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print, pack
 from ._engine import Engine
-from ._follow import NEW_CONSUMER, Follower, Start, Stream
+from ._follow import ALL_FOREIGN, NEW_CONSUMER, Follower, Start, Stream
 from ._request import Reply, Request
 from .errors import Error, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated
 from .types import Reset, StateEvent
@@ -49,6 +49,7 @@ class StateFollower:
         self._cursor = ""                    # that of the application's rows, until it receives the reset
         self.error: Optional[Error] = None
         self.wake: Callable[[], None] = lambda: None
+        self._cluster_losses = engine.cluster_losses
         self.is_stopped = False
         self.undo: Union[int, Follower, None] = None
         if start.cursor or start.consumer:
@@ -117,6 +118,7 @@ class StateFollower:
         tags, first_id = self._start.tags, reply.get("first_id") or 0
         checkpoints = self._loading.choose(reply.get("checkpoints") or (), tags)
         if isinstance(error, PASSING):
+            self._engine.log("a follower is waiting:", str(error))
             self._pause()
         elif error is not None and error.name != "E_UNKNOWN_VERB":
             self._end(error)
@@ -192,7 +194,9 @@ class StateFollower:
     # ---- the next event ----
 
     def _step(self, now_ms: int) -> None:
-        if self._request is not None:
+        if self._engine.cluster_losses != self._cluster_losses:
+            self._end(Refused("E_HISTORY", ALL_FOREIGN))
+        if self._request is not None or self.error is not None:
             return
         if self._forgets:
             self._ask({"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True,

@@ -48,7 +48,9 @@ class Watcher:
         elif error.name in REPAIRABLE:
             self.damage, self._pause_ms = error, self._engine.now_ms + REPAIR_PAUSE_MS
             self._engine.log("waiting for a repair:", str(error))
-        elif not isinstance(error, (TimedOut, NoLeader)):
+        elif isinstance(error, (TimedOut, NoLeader)):
+            self._engine.log("a watch is waiting:", str(error))
+        else:
             self.error = error
 
     def _on_page(self, page: Reply, slot: int) -> None:

@@ -215,5 +215,6 @@ static int follow(struct ca *ca, const struct args *args)
 int verb_follow(const struct args *args)
 {
     int exit = check_flags(args);
-    return exit == EXIT_OK ? args_run(args, NULL, follow) : exit;
+    return exit == EXIT_OK ? args_run(args, &(struct ca_options){.log = args_log_waits}, follow)
+                           : exit;
 }

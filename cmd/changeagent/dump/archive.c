@@ -29,6 +29,7 @@ struct archive {
     uint64_t hold_s;
     uint64_t hold_set_ms; /* when the holder was last set; 0: it must be set now */
     bool log_checked;     /* a node has confirmed that this is an archive of its log */
+    bool is_stale;        /* no node has a leader, and that was reported */
 };
 
 static int refuse(const char *what, const char *about)
@@ -181,6 +182,21 @@ static bool may_continue(struct archive *archive, int code)
     return code == EXIT_OK || code == EXIT_TIMEOUT || code == EXIT_OPEN || code == EXIT_NO_LEADER;
 }
 
+/* A long poll at a node without a leader looks like a quiet log. A request for the head shows the
+ * difference, and moves the handle to a node that has one. */
+static enum ca_code check_leader(struct archive *archive)
+{
+    struct ca_head head;
+    enum ca_code code = ca_head(archive->ca, &head);
+    if (code != CA_OK)
+        return code;
+    if (head.stale && !archive->is_stale)
+        print_stderr("archive: warning: the node has no contact with a leader, so the archive may "
+                     "lack recent changes");
+    archive->is_stale = head.stale;
+    return CA_OK;
+}
+
 static int wait_for_changes(struct archive *archive, const struct args *args, bool *has_changes)
 {
     uint64_t wait_ms = args->timeout_ms > 0 ? args->timeout_ms / 2 : WAIT_MS;
@@ -194,6 +210,8 @@ static int wait_for_changes(struct archive *archive, const struct args *args, bo
     enum ca_code result = ca_list(archive->ca, &query, &page);
     *has_changes = result == CA_OK && ca_page_count(page) > 0;
     ca_page_close(page);
+    if (result == CA_OK && !*has_changes)
+        result = check_leader(archive);
     return result == CA_OK ? EXIT_OK : args_fail(ca_last_error(archive->ca));
 }
 
