@@ -162,7 +162,7 @@ enum ca_code ca_checkpoint_get(struct ca *ca, const char *scope, const char *pat
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "both a scope and a path are required");
     enum ca_code code = target_open(&target, ca, path);
     if (code == CA_OK) {
-        checkpoint_loader_open(&loader, ca, scope, false, target.fd, CLIENT_ANY);
+        checkpoint_loader_open(&loader, ca, scope, NULL, target.fd, CLIENT_ANY);
         enum err err = load_newest(&loader, target.part);
         if (err == ERR_NONE)
             *checkpoint = *loader.checkpoint;

@@ -2,6 +2,8 @@
 
 #include "client/c/calls/checkpoint_reply.h"
 #include "common/text.h"
+#include "protocol/log/certificate.h"
+#include "protocol/log/filter.h"
 
 #include <stdio.h>
 
@@ -43,17 +45,46 @@ static enum err request_list(struct checkpoint_loader *loader, uint32_t wait_ms)
 
 /* ---- the files ------------------------------------------------------------------------------- */
 
-/* First those of the scope, then those of all changes; the newest ones are in front. */
+static bool covers(const char *scope, const struct texts *terms)
+{
+    bool has_all = terms->count > 0;
+    for (uint32_t i = 0; i < terms->count; i++)
+        has_all = has_all && filter_term_matches(SPAN_TEXT(scope), terms->at[i]);
+    return has_all || strcmp(scope, "*") == 0;
+}
+
+/* A node lists only the scopes that the client may read. */
+static bool is_wanted(const struct checkpoint_loader *loader, const char *scope)
+{
+    if (loader->scope != NULL)
+        return strcmp(scope, loader->scope) == 0;
+    SCOPED(bytes) body = {.soft = true};
+    struct certificate own;
+    const char *text = credentials_renewal_certificate(loader->ca), *reason;
+    bool uses_permissions =
+        loader->tags->count == 0 && text != NULL &&
+        certificate_read_text(SPAN_TEXT(text), &body, &own, &reason) == ERR_NONE && !own.read.all;
+    return covers(scope, uses_permissions ? &own.read.list : loader->tags);
+}
+
+/* Scopes that cover the same tag are nested: the tag itself, and then ever shorter paths. */
+static size_t narrowness(const char *scope)
+{
+    size_t size = strlen(scope);
+    return size > 0 && scope[size - 1] == '*' ? size : SIZE_MAX;
+}
+
+/* The list has the newest checkpoint of each scope first. */
 static struct ca_checkpoint *choose_next(struct checkpoint_loader *loader)
 {
-    uint32_t count = loader->list.count, end = loader->or_all ? 2 * count : count;
-    while (loader->next < end) {
-        const char *scope = loader->next < count ? loader->scope : "*";
-        struct ca_checkpoint *checkpoint = &loader->list.at[loader->next++ % count];
-        if (checkpoint->usable && strcmp(checkpoint->scope, scope) == 0)
-            return checkpoint;
+    struct ca_checkpoint *best = NULL;
+    for (uint32_t i = 0; i < loader->list.count; i++) {
+        struct ca_checkpoint *each = &loader->list.at[i];
+        if (each->usable && is_wanted(loader, each->scope) &&
+            (best == NULL || narrowness(each->scope) > narrowness(best->scope)))
+            best = each;
     }
-    return NULL;
+    return best;
 }
 
 static enum err begin_next(struct checkpoint_loader *loader)
@@ -85,6 +116,7 @@ void checkpoint_loader_reject(struct checkpoint_loader *loader, enum err err, co
     client_log(loader->ca, "checkpoint not loaded:", line);
     note_failure(loader, err, line);
     checkpoint_fetch_close(&loader->fetch);
+    loader->checkpoint->usable = false;
     loader->checkpoint = NULL;
 }
 
@@ -121,10 +153,10 @@ enum ca_code checkpoint_loader_code(enum err err)
 /* ---- open and close -------------------------------------------------------------------------- */
 
 void checkpoint_loader_open(struct checkpoint_loader *loader, struct ca *ca, const char *scope,
-                            bool or_all, int fd, uint32_t node)
+                            const struct texts *tags, int fd, uint32_t node)
 {
-    *loader = (struct checkpoint_loader){
-        .ca = ca, .scope = scope, .or_all = or_all, .fd = fd, .node = node};
+    *loader =
+        (struct checkpoint_loader){.ca = ca, .scope = scope, .tags = tags, .fd = fd, .node = node};
     loader->fetch.source = -1;
 }
 

@@ -7,23 +7,24 @@
 
 struct checkpoint_loader {
     struct ca *ca;
-    const char *scope; /* lent */
-    bool or_all;       /* a checkpoint of all changes will do, too */
-    int fd;            /* of the copy, lent */
-    uint32_t node;     /* to be asked for the list */
+    const char *scope;        /* lent; NULL: any scope that covers `tags` */
+    const struct texts *tags; /* lent */
+    int fd;                   /* of the copy, lent */
+    uint32_t node;            /* to be asked for the list */
     struct client_request *request;
     bool is_listed;
-    struct ca_checkpoints list;
-    uint32_t next;                    /* in the list */
+    struct ca_checkpoints list;       /* those that were rejected are no longer `usable` */
     struct ca_checkpoint *checkpoint; /* that is being loaded, or is loaded; NULL: none */
     struct checkpoint_fetch fetch;
     enum err failure; /* of the last one, or of the list */
     char reason[512];
 };
 
-/* `node` is the endpoint to ask first, or CLIENT_ANY. */
+/* Give either a scope, or the tags of a follower. For tags, the scopes that cover all of them are
+ * tried, the narrowest first. An empty list stands for all that the client may read.
+ * `node` is the endpoint to ask first, or CLIENT_ANY. */
 void checkpoint_loader_open(struct checkpoint_loader *loader, struct ca *ca, const char *scope,
-                            bool or_all, int fd, uint32_t node);
+                            const struct texts *tags, int fd, uint32_t node);
 
 /* Goes on, and waits up to wait_ms for replies and data. ERR_BUSY: it is not done yet.
  * ERR_NONE: `checkpoint` is loaded.  ERR_NOT_FOUND: none is listed that the log continues.

@@ -72,9 +72,7 @@ static enum ca_code end_with(struct ca_follow *follow, enum ca_code code, enum e
 static void open_loader(struct ca_follow *follow, uint32_t node)
 {
     struct stream_state *state = follow->state;
-    bool one_tag = state->tags.count == 1;
-    const char *scope = one_tag ? (const char *)state->tags.at[0].data : "*";
-    checkpoint_loader_open(&state->loader, follow->ca, scope, one_tag, state->copy.fd, node);
+    checkpoint_loader_open(&state->loader, follow->ca, NULL, &state->tags, state->copy.fd, node);
     follow->busy_ms = BUSY_MS; /* until the log is read again */
 }
 
@@ -100,8 +98,8 @@ static enum ca_code begin_load(struct ca_follow *follow)
         follow->ca->seen = 0;
     stream_place_suspend(follow, state->cause.code == CA_REFUSED);
     /* Another node may prove the trim harmless, and let a half loaded consumer resume. */
-    state->forgets_position =
-        follow->place != NULL && state->cause.code == CA_TRUNCATED && state->tags.count > 0;
+    state->forgets_position = follow->place != NULL && state->cause.code == CA_TRUNCATED &&
+                              (state->tags.count > 0 || follow->ca->reads_some);
     leave_log(follow);
     state->phase = PHASE_LOAD;
     state->due_ms = state->reset_ms + PAUSE_MS;

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CheckpointCopy, Unusable, type Listed } from "./checkpoint_copy.js";
 import { CheckpointFile, loadSqlite } from "./checkpoint_file.js";
 import { parseCursor } from "./codec.js";
+import { readableTags } from "./credentials.js";
 import { Request, type Engine } from "./engine.js";
 import { NoLeader, Refused, TimedOut } from "./errors.js";
 import type { Fields } from "./msgpack.js";
@@ -17,11 +18,21 @@ export interface Loaded {
   id: number;
 }
 
-/** First those of the only tag, then those of all changes. The cluster lists the newest of each scope first. */
+function covers(scope: string, tags: readonly string[]): boolean {
+  const matches = (tag: string): boolean => (scope.endsWith("/*") ? tag.startsWith(scope.slice(0, -1)) : tag === scope);
+  return scope === "*" || (tags.length > 0 && tags.every(matches));
+}
+
+/** Scopes that cover the same tag are nested: the tag itself, and then ever shorter paths. */
+function narrowness({ scope }: Listed): number {
+  return scope.endsWith("*") ? scope.length : Number.MAX_SAFE_INTEGER;
+}
+
+/** Returns those whose scope covers all tags, the narrowest first. The cluster lists the newest of each scope first. */
 function choose(list: Fields, tags: readonly string[]): Listed[] {
   const usable: Listed[] = (list.checkpoints ?? []).filter((row: Fields | null) => row?.usable && typeof row.url === "string" &&
     Number.isSafeInteger(row.bytes) && row.sha256 instanceof Uint8Array && parseCursor(String(row.cursor)));
-  return (tags.length === 1 ? [tags[0], "*"] : ["*"]).flatMap((scope) => usable.filter((row) => row.scope === scope));
+  return usable.filter(({ scope }) => typeof scope === "string" && covers(scope, tags)).sort((a, b) => narrowness(b) - narrowness(a));
 }
 
 export class CheckpointLoader {
@@ -32,6 +43,11 @@ export class CheckpointLoader {
 
   constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly tags: readonly string[],
     private readonly signal: AbortSignal) {}
+
+  /** A follower without tags selects all that the client may read. */
+  get selectedTags(): readonly string[] {
+    return this.tags.length > 0 ? this.tags : readableTags(this.engine.certificate);
+  }
 
   /** Returns undefined if none is listed. While stores fail or files are corrupt it keeps trying, because stores return and
    * the checkpointer repairs files. */
@@ -58,7 +74,7 @@ export class CheckpointLoader {
     try {
       const list = await this.ask(request, this.signal);
       this.firstId = list.first_id ?? 0;
-      return choose(list, this.tags);
+      return choose(list, this.selectedTags);
     } catch (error) {
       if (error instanceof Refused && error.code === "E_UNKNOWN_VERB") return [];
       if (!(error instanceof TimedOut || error instanceof NoLeader)) throw error;

@@ -77,6 +77,12 @@ function readKey(path: string): { publicKey: Buffer; secretKey: string } {
   return { publicKey: createPublicKey(pair).export({ format: "der", type: "spki" }).subarray(-32), secretKey };
 }
 
+/** Returns the tags and paths to which a certificate limits reads, or none if there is no such limit. */
+export function readableTags(certificate: string): string[] {
+  const terms: string[] = decodeMap(Buffer.from(certificate, "base64url").subarray(64))?.read ?? [];
+  return terms.includes("*") ? [] : terms;
+}
+
 /** Returns when the certificate expires, or 0 unless one of the authorities in the file has signed it for this key. */
 function until({ certificate, authorities, keys }: Credentials, key: Buffer): number {
   const data = Buffer.from(certificate, "base64url"), body = data.subarray(64);

@@ -162,7 +162,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     }
     try {
       // Another node might find the trim harmless for these tags, and let a consumer resume that has only some of the rows.
-      if (isTrimmed && tags.length > 0) await this.#removePosition();
+      if (isTrimmed && loader.selectedTags.length > 0) await this.#removePosition();
       yield* this.#readRows(loaded);
     } finally {
       loaded.file.close();

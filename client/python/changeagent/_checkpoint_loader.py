@@ -16,9 +16,15 @@ class Loaded(NamedTuple):
     cursor: str  # where the log continues
 
 
+def _scopes_of(tag: str) -> List[str]:
+    """Returns the tag, and the paths above it from the longest to the shortest."""
+    return [tag, *(tag[:end] + "/*" for end in reversed(range(len(tag))) if tag[end] == "/")]
+
+
 def choose(rows: Sequence[Any], tags: Sequence[str]) -> List[Checkpoint]:
-    """Those of the only tag come first, and then those of all changes. The cluster lists the newest first."""
-    scopes = [tags[0], "*"] if len(tags) == 1 else ["*"]
+    """Returns those whose scope covers all tags, the narrowest first. The cluster lists the newest first."""
+    above = [_scopes_of(tag) for tag in tags] or [[]]
+    scopes = dict.fromkeys([*(scope for scope in above[0] if all(scope in each for each in above)), "*"])
     found = [Checkpoint(row.get("url", ""), row.get("cursor", ""), row.get("bytes", 0), row.get("sha256", b""))
              for scope in scopes for row in rows
              if isinstance(row, dict) and row.get("usable") and row.get("scope") == scope]

@@ -83,6 +83,15 @@ def _read_key(path: str) -> Tuple[bytes, bytes]:
         raise UsageError("%s: it contains no secret key; `changeagent key new` creates a key file" % path) from None
 
 
+def readable_tags(certificate: str) -> Tuple[str, ...]:
+    """Returns the tags and paths to which a certificate limits reads, or none if there is no such limit."""
+    try:
+        terms = tuple(msgpack.unpackb(base64.urlsafe_b64decode(certificate + "==")[64:])["read"])
+    except (ValueError, KeyError, TypeError):
+        return ()
+    return () if "*" in terms else terms
+
+
 @functools.lru_cache(maxsize=8)
 def _verify(certificate: str, authorities: Tuple[str, ...], public: bytes) -> int:
     """Returns when the certificate expires, or 0 unless one of the authorities has signed it for this key."""

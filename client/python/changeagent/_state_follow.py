@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import copy
 import os
-from typing import TYPE_CHECKING, Callable, List, Optional, Union
+from typing import TYPE_CHECKING, Callable, List, Optional, Sequence, Union
 
 from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print, pack
+from ._credentials import readable_tags
 from ._engine import Engine
 from ._follow import ALL_FOREIGN, NEW_CONSUMER, Follower, Start, Stream
 from ._request import Reply, Request
@@ -114,9 +115,12 @@ class StateFollower:
         self._phase, self._due_ms = LIST, self._engine.now_ms + self._pause_ms
         self._slot = (self._slot + 1) % len(self._engine.nodes)
 
+    def _selected_tags(self) -> Sequence[str]:
+        return self._start.tags or readable_tags(self._engine.certificate)
+
     def _on_list(self, reply: Reply, error: Optional[Error]) -> None:
         tags, first_id = self._start.tags, reply.get("first_id") or 0
-        checkpoints = self._loading.choose(reply.get("checkpoints") or (), tags)
+        checkpoints = self._loading.choose(reply.get("checkpoints") or (), self._selected_tags())
         if isinstance(error, PASSING):
             self._engine.log("a follower is waiting:", str(error))
             self._pause()
@@ -151,7 +155,7 @@ class StateFollower:
             self._end(result)
         else:
             # Another node may prove the trim harmless for these tags, and let a half-loaded consumer resume.
-            self._forgets = bool(self._was_trimmed and self._start.consumer and self._start.tags)
+            self._forgets = bool(self._was_trimmed and self._start.consumer and self._selected_tags())
             self._reset_to(result.cursor, True, now_ms)
 
     def _step_first_page(self, now_ms: int) -> None:

@@ -1,4 +1,4 @@
-// The Node programs of mirror_hosts.py and library_limits.py.
+// The Node programs of mirror_hosts.py, library_limits.py and checkpoints/scopes.py.
 import { existsSync, readFileSync } from "node:fs";
 import { library, waitFor } from "../kit/node_library.mjs";
 
@@ -13,6 +13,9 @@ const programs = {
   async slowListener() {
     await new Promise((resolve) => client.mirror("f/", { consumer: "node" })
       .on("change", () => waitFor("the gate", () => existsSync(path)).then(resolve)));
+  },
+  async reset() {
+    console.log((await client.follow({ tags: process.argv.slice(4), checkpoint: true }).next()).value.id);
   },
   async puts() {
     for (const changes of JSON.parse(readFileSync(path, "utf8")))
