@@ -21,6 +21,7 @@ from ._replies import (REPLIES, decode, error_of, highest_id, is_from_older_node
                        upgrade_needed)
 from ._request import Reply, Request, ignore
 from ._stale import StaleNodes
+from .errors import Error
 
 BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 50, 5000, 10000, 1 << 60
 UNDER_WAY_MAX = 4096
@@ -163,6 +164,11 @@ class Engine:
         if request in self._requests:
             request.attempt.end("E_CLOSED")
             self._finish(request, None)
+
+    def log_wait(self, reader: str, error: Error) -> None:
+        """Says why a reader repeats its request, unless that was cancelled."""
+        if error.name != "E_CLOSED":
+            self.log("a %s is waiting:" % reader, str(error))
 
     def deny_all(self, detail: str = "") -> None:
         """No node accepts the key or the certificate of this client."""

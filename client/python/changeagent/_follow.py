@@ -307,7 +307,7 @@ class Follower:
             self._pause_ms = now_ms + REPAIR_PAUSE_MS
             self._engine.log("waiting for a repair:", str(error))
         elif isinstance(error, (TimedOut, NoLeader)):
-            self._engine.log("a follower is waiting:", str(error))
+            self._engine.log_wait("follower", error)
         else:
             self.error = error
 

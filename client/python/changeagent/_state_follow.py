@@ -122,7 +122,7 @@ class StateFollower:
         tags, first_id = self._start.tags, reply.get("first_id") or 0
         checkpoints = self._loading.choose(reply.get("checkpoints") or (), self._selected_tags())
         if isinstance(error, PASSING):
-            self._engine.log("a follower is waiting:", str(error))
+            self._engine.log_wait("follower", error)
             self._pause()
         elif error is not None and error.name != "E_UNKNOWN_VERB":
             self._end(error)

@@ -49,7 +49,7 @@ class Watcher:
             self.damage, self._pause_ms = error, self._engine.now_ms + REPAIR_PAUSE_MS
             self._engine.log("waiting for a repair:", str(error))
         elif isinstance(error, (TimedOut, NoLeader)):
-            self._engine.log("a watch is waiting:", str(error))
+            self._engine.log_wait("watch", error)
         else:
             self.error = error
 
