@@ -212,6 +212,20 @@ def test_clients_leave_an_address_that_has_vanished(sandbox):
     check(new.reads >= len(groups) * len(DRIVERS), "%d requests at the new address" % new.reads)
 
 
+def test_clients_do_not_take_a_node_without_a_cluster_for_one_of_theirs(sandbox):
+    need_library()
+    use_own_network(sandbox)
+    own, clients = FakeNode("tcp://127.0.0.1:7001"), Clients(sandbox)
+    clients.must("open", endpoints=[own.endpoint, "tcp://127.0.0.1:7002", "tcp://127.0.0.1:7003"])
+    clients.count()
+    empty = FakeNode("tcp://127.0.0.1:7002", cluster="")
+    wait_for("hellos", lambda: clients.count() or len(empty.greeted) >= len(DRIVERS), every=0.02)
+    own.close()
+    FakeNode("tcp://127.0.0.1:7003")
+    clients.count()
+    check(empty.reads == 0, "a node that may yet bootstrap another cluster got a request")
+
+
 def test_clients_use_an_address_again_that_another_cluster_had(sandbox):
     need_library()
     use_own_network(sandbox)
