@@ -157,7 +157,7 @@ void bytes_free(void *memory);
 /* Returns freed memory of all threads to the system. Can take a millisecond: call it rarely. */
 void bytes_trim_heap(void);
 
-/* Makes each later allocation of 1 MiB or more a mapping of its own. It then grows without leaving
+/* Makes each later allocation of 4 MiB or more a mapping of its own. It then grows without leaving
  * a hole in the heap, and returns to the system when it is freed. Call it before starting threads.
  */
 void bytes_map_large_blocks(void);
