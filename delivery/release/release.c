@@ -247,7 +247,18 @@ void release_write_status(const struct release *release, struct json_out *json)
     release_write_machines(release, json);
 }
 
+enum ca_code release_watch_slice(struct ca *ca, const char *key, struct ca_page **page)
+{
+    enum ca_code code = watch_step(ca, &(struct watch_step){.prefix = key, .limit = 1}, page);
+    const struct ca_row *row = code == CA_OK ? ca_page_row(*page, 0) : NULL;
+    if (code != CA_OK || (row != NULL && span_is(SPAN_OF(row->key), key)))
+        return code;
+    ca_page_close(*page); /* the prefix body/1 also matches body/10 */
+    return CA_NOT_FOUND;
+}
+
 enum ca_code release_read_body(struct ca *ca, const char *prefix, const struct release_plan *plan,
+                               release_slice_reader *read_slice,
                                void (*visit)(void *owner, const struct change *change), void *owner,
                                bool *is_complete)
 {
@@ -258,7 +269,7 @@ enum ca_code release_read_body(struct ca *ca, const char *prefix, const struct r
         struct ca_page *page = NULL;
         struct change change;
         release_plan_slice_key(prefix, decoder.slices, key);
-        enum ca_code code = ca_get_key(ca, key, &page);
+        enum ca_code code = read_slice(ca, key, &page);
         if (code != CA_OK)
             return code == CA_NOT_FOUND ? CA_OK : code;
         release_decoder_add(&decoder, SPAN_OF(ca_page_row(page, 0)->data));

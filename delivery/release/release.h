@@ -64,10 +64,16 @@ void release_write_machines(const struct release *release, struct json_out *json
  * stages (`stage`, `machines`) and machines into an object that is open. */
 void release_write_status(const struct release *release, struct json_out *json);
 
+/* Either ca_get_key or release_watch_slice, whose reply is compressed and shared between readers,
+ * but is never linearizable. */
+typedef enum ca_code release_slice_reader(struct ca *ca, const char *key, struct ca_page **page);
+release_slice_reader release_watch_slice;
+
 /* Calls `visit` for each change of the body, in bounded memory. `visit` may be NULL, and the change
  * is borrowed during the call. `*is_complete` is false if the slices are not the body of the plan;
  * the caller must then discard what it has visited. */
 enum ca_code release_read_body(struct ca *ca, const char *prefix, const struct release_plan *plan,
+                               release_slice_reader *read_slice,
                                void (*visit)(void *owner, const struct change *change), void *owner,
                                bool *is_complete);
 

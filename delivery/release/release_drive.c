@@ -128,7 +128,8 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
     if (subject == NULL || !release_plan_is_open(subject, facts->history))
         return CA_OK;
     if (run->change == 0 && (run->has_joined || subject == facts->plan))
-        code = release_read_body(ca, prefix, subject, NULL, NULL, &facts->is_body_complete);
+        code = release_read_body(ca, prefix, subject, ca_get_key, NULL, NULL,
+                                 &facts->is_body_complete);
     return code != CA_OK ? code
                          : release_promotion_check(&driver->promotion, subject, seen->head,
                                                    &facts->has_prefix_changed);

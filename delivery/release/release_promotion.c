@@ -155,7 +155,8 @@ static bool read_changes(struct release_promotion *promotion, const struct relea
 {
     const struct publication *target = promotion->target;
     bool is_complete;
-    if (release_read_body(target->ca, target->prefix, plan, collect, body, &is_complete) != CA_OK) {
+    if (release_read_body(target->ca, target->prefix, plan, ca_get_key, collect, body,
+                          &is_complete) != CA_OK) {
         fail(outcome, target->ca);
         return false;
     }

@@ -258,20 +258,30 @@ static void add_change(void *owner, const struct change *change)
         reader->err = overlay_add(reader->copy, &row);
 }
 
-static enum err read_body(const struct trial *trial, struct failure *failure)
+static enum err read_body_with(const struct trial *trial, release_slice_reader *read_slice,
+                               struct failure *failure)
 {
     struct ca *ca = trial->options.ca;
     struct body_reader reader = {.copy = trial->options.copy};
     bool is_complete = false;
     begin_reads(ca);
     enum ca_code code = release_read_body(ca, trial->options.watch->prefix, &trial->plan,
-                                          add_change, &reader, &is_complete);
+                                          read_slice, add_change, &reader, &is_complete);
     TRY(end_reads(ca, code, failure));
     TRY(reader.err);
     if (!is_complete)
         return failure_set(failure, ERR_CONFIG,
                            "the changes of the release are missing, or do not match its plan");
     return ERR_NONE;
+}
+
+/* The node of the first attempt may lag, so only the second one can fail the trial. */
+static enum err read_body(const struct trial *trial, struct failure *failure)
+{
+    if (read_body_with(trial, release_watch_slice, &(struct failure){0}) == ERR_NONE)
+        return ERR_NONE;
+    TRY(overlay_clear(trial->options.copy));
+    return read_body_with(trial, ca_get_key, failure);
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */

@@ -1,8 +1,10 @@
 """The rows of fleet.py for `publish --stages`."""
 import os
+import random
 import statistics
 import time
 
+import fleet_files
 from fleet_consumers import ROUNDS, Bench, seconds_of, stop
 from fleet_names import create_names, host_names
 from kit.commands import CHANGEAGENT
@@ -42,6 +44,25 @@ def stages(bench: Bench) -> None:
     bench.show("%d machines: three stages without a bake" % count, staged / plain, "x", 4, 4,
                "%.2f s and %d s of health intervals; publish --wait-for: %.2f s and %d s" % (
                    staged, intervals_s, plain, plain_interval_s))
+
+
+def release_bytes(bench: Bench) -> None:
+    source, draw, gate = bench.dir / "source", random.Random(1), Gate(bench.endpoints[0], lambda: False)
+    text = "".join(fleet_files.file_text(draw) for _ in range(900000 // fleet_files.SIZE))
+    source.mkdir()
+    (source / "a.conf").write_text(text)
+    wait_level(bench.leader, LEVEL)
+    bench.command("publish", source, "web/")
+    bench.sandbox.run([CHANGEAGENT, "-e", gate.endpoint, "sync", "web/", bench.dir / "live", "--consumer", "edge",
+                       "--reload", "true", "--health", "true", "--health-interval", "%ds" % HEALTH_INTERVAL_S],
+                      stderr=bench.dir / "sync.txt")
+    bench.wait_rollout("web/", "edge")
+    first = gate.reply_bytes
+    (source / "a.conf").write_text(text + "set $release 2;\n")
+    bench.command("publish", source, "web/", "--stages", "100%", "--bake", "0s", "--expect", 1, "--wait-for", "edge")
+    staged = gate.reply_bytes - first
+    bench.show("bytes of a release of one line, against a first download", staged / first, "x", 1.3, 1.05,
+               "%d KB against %d KB" % (staged / 1000, first / 1000))
 
 
 def large_release(bench: Bench) -> None:
