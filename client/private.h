@@ -169,6 +169,14 @@ bool watch_place_get(const struct ca_watch *watch, struct watch_place *place);
 /* Makes a watch that was just opened continue at a place of the same prefix. */
 void watch_place_set(struct ca_watch *watch, const struct watch_place *place);
 
+/* Returns the value that a key has after all events so far, and sets the id of its change. The
+ * value is borrowed until the next call. If the owner has none, it leaves the id at 0. */
+typedef struct ca_bytes watch_value_of(void *owner, struct ca_bytes key, uint64_t *id);
+
+/* Lets the nodes send a changed value as a patch. Events still have whole values; `value_of` is
+ * called only from ca_watch_next. A page whose patches do not fit is fetched again without any. */
+void watch_accept_patches(struct ca_watch *watch, watch_value_of *value_of, void *owner);
+
 /* Like ca_watch_ack, for the synced event `id` since the last reset, if that is news. */
 void watch_ack_earlier(struct ca_watch *watch, uint64_t id);
 

@@ -1,5 +1,7 @@
 #include "api/core/key_requests.h"
 
+#include "protocol/log/value_patch.h"
+
 static struct refusal set_page(uint64_t limit, uint64_t default_limit, uint64_t bytes,
                                struct read_query *out)
 {
@@ -57,6 +59,8 @@ struct refusal key_requests_watch(const struct node_state *state,
         refusal = read_position(watch, out);
     if (refusal.err == ERR_NONE)
         refusal = check_watchable(state);
+    for (uint32_t i = 0; i < watch->encodings.count; i++)
+        out->takes_patches |= span_is(watch->encodings.at[i], VALUE_PATCH_ENCODING);
     out->read.key = watch->prefix;
     out->read.key_is_prefix = true;
     if (refusal.err != ERR_NONE || out->watch.phase == WATCH_START)

@@ -41,6 +41,7 @@ static void fill_watch(struct api *api, struct pending_read *pending,
         .position = bytes_span(&api->texts.bytes),
         .hash = SPAN(query->since_hash, query->has_since_hash ? HASH_SIZE : 0),
         .is_confirmed = query->linearizable,
+        .patches = query->takes_patches && position.phase == WATCH_LOG, /* all share a scan */
         .limit = query->read.limit,
         .bytes = query->read.bytes,
         .applied_index = api->state.applied_index,

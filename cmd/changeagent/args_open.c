@@ -34,9 +34,9 @@ static bool is_about_waiting(const char *line)
  * or of another history; and where somebody looks on, why nothing happens, and when it goes on. */
 static void print_troubles(void *owner, const char *line)
 {
-    bool is_warning = strncmp(line, "checkpoint ", 11) == 0 || strncmp(line, "consumer ", 9) == 0 ||
-                      strncmp(line, "stale ", 6) == 0 || strncmp(line, "watch ", 6) == 0 ||
-                      strncmp(line, "certificate ", 12) == 0 ||
+    bool is_warning = strncmp(line, "patch ", 6) == 0 || strncmp(line, "checkpoint ", 11) == 0 ||
+                      strncmp(line, "consumer ", 9) == 0 || strncmp(line, "stale ", 6) == 0 ||
+                      strncmp(line, "watch ", 6) == 0 || strncmp(line, "certificate ", 12) == 0 ||
                       strncmp(line, "warning: ", 9) == 0 ||
                       strncmp(line, "waiting for a repair", 20) == 0;
     if (is_warning || (is_about_waiting(line) && isatty(STDERR_FILENO)))

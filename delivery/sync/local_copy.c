@@ -40,6 +40,10 @@ static const char all_rows_sql[] = "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FRO
 static const char staged_rows_sql[] =
     "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FROM changes WHERE key IN (SELECT key FROM staged)";
 
+static const char find_value_sql[] =
+    "SELECT id * (NOT removes), data FROM staged WHERE key = ?1"
+    " UNION ALL SELECT id, data FROM changes WHERE key = ?1 AND NOT ?2";
+
 static const char about_sql[] =
     "SELECT (SELECT value FROM about WHERE name = 'prefix'),"
     " (SELECT value FROM about WHERE name = 'cursor'),"
@@ -88,6 +92,7 @@ static enum err prepare_statements(struct local_copy *copy)
     TRY(sqlite_file_prepare(database, "DELETE FROM markers WHERE key = ?", &copy->drop_marker));
     TRY(sqlite_file_prepare(database, all_rows_sql, &copy->all_rows));
     TRY(sqlite_file_prepare(database, staged_rows_sql, &copy->staged_rows));
+    TRY(sqlite_file_prepare(database, find_value_sql, &copy->find_value));
     TRY(sqlite_file_prepare(database, put_about_sql, &copy->put_about));
     return local_copy_digest(copy, copy->all_rows, 1, &copy->digests);
 }
@@ -314,6 +319,7 @@ void local_copy_close(struct local_copy *copy)
     sqlite_file_close(&copy->database);
     bytes_close(&copy->tags);
     bytes_close(&copy->headers);
+    bytes_close(&copy->value);
     *copy = (struct local_copy){0};
 }
 
@@ -409,4 +415,19 @@ void local_copy_remove(const char *path)
         snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
         (void)unlink(name);
     }
+}
+
+struct ca_bytes local_copy_value_of(void *owner, struct ca_bytes key, uint64_t *id)
+{
+    struct local_copy *copy = owner;
+    sqlite3_stmt *find = copy->find_value;
+    bytes_clear(&copy->value);
+    if (find != NULL && checkpoint_tables_bind_text(find, 1, SPAN_OF(key)) == SQLITE_OK &&
+        sqlite3_bind_int(find, 2, copy->has_reset) == SQLITE_OK &&
+        sqlite3_step(find) == SQLITE_ROW) {
+        *id = (uint64_t)sqlite3_column_int64(find, 0);
+        bytes_append_span(&copy->value, sqlite_file_column(find, 1));
+    }
+    (void)sqlite3_reset(find);
+    return (struct ca_bytes){copy->value.data, copy->value.size};
 }

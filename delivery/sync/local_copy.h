@@ -35,7 +35,8 @@ struct local_copy {
     /* `each_marker` returns the key and the value of the markers that would exist after a commit,
      * and possibly other keys. */
     sqlite3_stmt *each_marker, *put_marker, *drop_marker;
-    struct bytes tags, headers;
+    sqlite3_stmt *find_value;
+    struct bytes tags, headers, value;
     char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
     uint64_t rows;
     struct state_digests digests; /* of the stored state, with `options.is_private` */
@@ -75,5 +76,9 @@ MUST_USE enum err local_copy_forget_changed(struct local_copy *copy);
 
 /* Removes the file of a copy that is closed, and its journal. */
 void local_copy_remove(const char *path);
+
+/* A watch_value_of (client/private.h) for a copy, which may be closed. It includes staged events.
+ */
+struct ca_bytes local_copy_value_of(void *owner, struct ca_bytes key, uint64_t *id);
 
 #endif

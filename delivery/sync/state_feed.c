@@ -216,9 +216,12 @@ void state_feed_open(struct state_feed *feed)
         note_history(feed, feed->copy.cursor);
     watch.cursor = feed->copy.cursor[0] != '\0' ? feed->copy.cursor : NULL;
     feed->is_continued = feed->copy.has_staged;
-    if (ca_watch_open(feed->options->ca, &watch, &feed->watch) != CA_OK)
+    if (ca_watch_open(feed->options->ca, &watch, &feed->watch) != CA_OK) {
         feed->exit = feed->options->report_error(ca_last_error(feed->options->ca));
-    else if (feed->is_continued)
+        return;
+    }
+    watch_accept_patches(feed->watch, local_copy_value_of, &feed->copy);
+    if (feed->is_continued)
         watch_place_set(feed->watch, &place);
 }
 

@@ -1,6 +1,7 @@
 #include "storage/reads/read_watch.h"
 
 #include "protocol/log/watch_position.h"
+#include "storage/reads/patch_encoder.h"
 
 struct step {
     struct read_service *service;
@@ -52,6 +53,9 @@ static enum err read_log(struct step *step)
     query_read(step->service->segments, &callbacks, &read, &step->service->buffers, &page);
     if (page.error.size > 0)
         return err_by_name((const char *)page.error.data, page.error.size);
+    /* After a scan, the client may have newer values than those before these changes. */
+    if (request->patches && page.count > 0 && position->seen <= position->id)
+        patch_encoder_apply(step->service);
     position->id = page.scanned_to;
     position->target = read.until > 0 ? read.until : page.last_id;
     step->reply->count = page.count;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static size_t file_number(struct span key)
+size_t content_file_number(struct span key)
 {
     char text[sizeof CONTENT_PREFIX "000.conf"] = {0}, *end;
     require(key.size == sizeof text - 1, "a key has the wrong length");
@@ -48,7 +48,7 @@ void content_open(struct content *content, const char *directory, size_t watcher
 void content_put(const struct content *content, struct content_copy *copy, struct span key,
                  struct span value)
 {
-    size_t number = file_number(key);
+    size_t number = content_file_number(key);
     copy->versions[number] = 0;
     for (int version = 0; version < CONTENT_VERSIONS; version++)
         if (span_equal(value, bytes_span(&content->files[version][number])))

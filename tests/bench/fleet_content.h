@@ -31,6 +31,8 @@ void content_read_file(const char *path, struct bytes *out);
 
 void content_open(struct content *content, const char *directory, size_t watcher_count);
 
+size_t content_file_number(struct span key);
+
 /* Compares the value with the published files, byte for byte. */
 void content_put(const struct content *content, struct content_copy *copy, struct span key,
                  struct span value);

@@ -7,7 +7,7 @@ import fleet_etcd
 import fleet_files
 import fleet_nginx
 from fleet_cluster import Event, Fleet, Restart
-from fleet_meters import PROCESSORS, Meter, Usage
+from fleet_meters import PROCESSORS, Meter, Usage, link
 from fleet_processes import PATIENCE_S
 from fleet_run import Run
 from table import harness
@@ -51,12 +51,13 @@ def measure_with_restart(run: Run, count: int) -> Delivery:
     return events._replace(restart=restart)
 
 
-def measure_alone(run: Run, count: int) -> list[Usage]:
+def measure_alone(run: Run, count: int, gbit: int = 0) -> list[Usage]:
     """No other client writes meanwhile, as with the controls."""
     with run.fleet(count) as fleet:
         usages = [fleet.join()]
         fleet.check_version(0)
-        usages.append(fleet.update())
+        with link(gbit):
+            usages.append(fleet.update())
     for name, usage in zip(EVENTS, usages):
         print_usage("%d watchers, %s" % (count, name), usage, count)
     return usages
@@ -71,6 +72,13 @@ def measure_nginx(run: Run, count: int) -> list[Usage]:
     for name, usage in zip((*EVENTS, "cold start with ab"), (*usages, with_ab)):
         print_usage("nginx, " + name, usage, count)
     return [min(usages[0], with_ab, key=lambda usage: usage.seconds), usages[1]]
+
+
+def measure_nginx_on_link(run: Run, count: int) -> list[Usage]:
+    with run.sandbox() as sandbox:
+        usages = fleet_nginx.measure(sandbox, run.options.tools, run.files, count, gbit=1)
+    print_usage("nginx behind 1 Gbit/s, " + EVENTS[1], usages[1], count)
+    return usages
 
 
 def measure_etcd(run: Run, count: int) -> list[Usage]:
@@ -88,11 +96,13 @@ def show_ratios(run: Run, results: dict[str, list[Any]]) -> None:
     if "nginx" in results:
         run.compare("cold start, against nginx", cold, [turn[0].seconds for turn in results["nginx"]], (0.75, 0.5))
         run.compare("a line in each file, against nginx on open connections", change,
-                    [turn[1].seconds for turn in results["nginx"]], None)
+                    [turn[1].seconds for turn in results["nginx"]], (2.5, 1))
+        run.compare("the same, both behind one link of 1 Gbit/s", [turn[1].seconds for turn in results["on_link"]],
+                    [turn[1].seconds for turn in results["nginx_on_link"]], (0.6, 0.25))
     if "etcd" in results:
         run.compare("cold start, against etcd", cold, [turn[0].seconds for turn in results["etcd"]], None)
         run.compare("a line in each file, against etcd's watch", change, [turn[1].seconds for turn in results["etcd"]],
-                    (1, 0.8))
+                    (0.35, 0.15))
 
 
 def show_slowest_puts(run: Run, turns: list[Delivery]) -> None:
@@ -115,17 +125,18 @@ def delivery(run: Run) -> None:
     measures: dict[str, Callable[[], Any]] = {"with writers": lambda: measure_with_restart(run, count),
                                               "changeagent": lambda: measure_alone(run, count)}
     if "nginx" in run.options.controls:
-        measures.update(nginx=lambda: measure_nginx(run, count))
+        measures.update(nginx=lambda: measure_nginx(run, count), on_link=lambda: measure_alone(run, count, gbit=1),
+                        nginx_on_link=lambda: measure_nginx_on_link(run, count))
     if "etcd" in run.options.controls:
         measures.update(etcd=lambda: measure_etcd(run, count))
     results = run.take_turns(measures)
     turns: list[Delivery] = results["with writers"]
     show_ratios(run, results)
     show_slowest_puts(run, turns)
-    run.show("bytes sent per watcher for the added lines", max(turn.change.usage.sent for turn in turns) / count / 1e6,
-             "MB", 0.4, 0.3, "cold start: %.2f MB" % (max(turn.cold.usage.sent for turn in turns) / count / 1e6))
+    run.show("bytes sent per watcher for the added lines", max(turn.change.usage.sent for turn in turns) / count / 1e3,
+             "KB", 20, 8, "cold start: %.2f MB" % (max(turn.cold.usage.sent for turn in turns) / count / 1e6))
     peaks = max((turn.peaks_mb for turn in turns), key=max)
-    run.show("peak memory of a node", max(peaks), "MB", 256, 150, list_mb(peaks))
+    run.show("peak memory of a node", max(peaks), "MB", 150, 150, list_mb(peaks))
 
 
 def catch_up(run: Run) -> None:

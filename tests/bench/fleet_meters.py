@@ -1,11 +1,12 @@
 """The network namespace of fleet.py, and what it measures from outside: bytes, CPU time and memory."""
+import contextlib
 import ctypes
 import os
 import re
 import resource
 import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -14,6 +15,7 @@ from kit.commands import execute
 
 LIBC, CLONE_NEWNET = ctypes.CDLL(None), 0x40000000
 PROCESSORS = len(os.sched_getaffinity(0))
+UNLIMITED = "rate 1000gbit burst 1g cburst 1g quantum 200000"  # never reached, so the class only counts
 Pids = dict[str, list[int]]  # by kind of process
 
 
@@ -31,14 +33,24 @@ def enter_namespace() -> None:
     harness.check(LIBC.unshare(CLONE_NEWNET) == 0, "cannot create a network namespace; run this as root")
     execute("ip", "link", "set", "lo", "up", "mtu", "1500", code=0)
     Path("/proc/sys/net/core/somaxconn").write_text("65535")
-    # The class only counts; its rate is never reached.
     tc("qdisc add dev lo root handle 1: htb direct_qlen 100000")
-    tc("class add dev lo parent 1: classid 1:1 htb rate 1000gbit burst 1g cburst 1g quantum 200000")
+    tc("class add dev lo parent 1: classid 1:1 htb " + UNLIMITED)
     tc("qdisc add dev lo parent 1:1 pfifo limit 100000")
 
 
 def tc(words: str) -> str:
     return execute("tc", *words.split(), code=0).stdout
+
+
+@contextlib.contextmanager
+def link(gbit: int) -> Iterator[None]:
+    """All bytes that are counted share this rate; 0 is unlimited. The queue is so long that it drops nothing."""
+    change = "class change dev lo parent 1: classid 1:1 htb "
+    tc(change + ("rate %dgbit burst 1m cburst 1m quantum 200000" % gbit if gbit else UNLIMITED))
+    try:
+        yield
+    finally:
+        tc(change + UNLIMITED)
 
 
 def count_bytes_from(ports: Iterable[int]) -> None:

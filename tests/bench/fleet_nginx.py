@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import fleet_files
-from fleet_meters import PROCESSORS, Meter, Pids, Usage, count_bytes_from
+from fleet_meters import PROCESSORS, Meter, Pids, Usage, count_bytes_from, link
 from fleet_processes import PATIENCE_S, Watchers, shares
 from table import harness
 from kit.commands import make_certificate
@@ -53,8 +53,8 @@ def serving(sandbox: harness.Sandbox, files: Path, count: int) -> Iterator[tuple
         nginx.wait()
 
 
-def measure(sandbox: harness.Sandbox, tools: Path, files: Path, count: int) -> list[Usage]:
-    """Returns the usage of both events. The clients keep their connections for the second."""
+def measure(sandbox: harness.Sandbox, tools: Path, files: Path, count: int, gbit: int = 0) -> list[Usage]:
+    """Returns the usage of both events. The clients keep their connections for the second, which `gbit` limits."""
     with serving(sandbox, files, count) as (port, pids):
         meter = Meter(pids)
         clients = Watchers(sandbox, count, lambda first, count: [
@@ -62,11 +62,12 @@ def measure(sandbox: harness.Sandbox, tools: Path, files: Path, count: int) -> l
         pids["clients"] = clients.pids()
         clients.wait_for(0)
         cold = meter.read(pids)
-        meter = Meter(pids)
-        for process in clients.processes:
-            process.send_signal(signal.SIGUSR1)
-        clients.wait_for(1)
-        return [cold, meter.read(pids)]
+        with link(gbit):
+            meter = Meter(pids)
+            for process in clients.processes:
+                process.send_signal(signal.SIGUSR1)
+            clients.wait_for(1)
+            return [cold, meter.read(pids)]
 
 
 def measure_ab(sandbox: harness.Sandbox, files: Path, count: int) -> Usage:

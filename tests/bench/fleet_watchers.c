@@ -10,7 +10,7 @@
  * Single watchers are signed, too, but expect one value, whose SHA-256 is given in hexadecimal.
  * Each prints a line `synced` for its first state, and a line `value` whenever it gets the value.
  * All acknowledge every state immediately, and run until the process is killed. */
-#include "client/changeagent.h"
+#include "client/private.h"
 #include "common/clock.h"
 #include "tests/bench/fleet_content.h"
 
@@ -28,6 +28,7 @@ struct watcher {
     uint64_t due_ms;
     struct content *content; /* NULL: nothing is compared */
     struct content_copy copy;
+    uint64_t ids[CONTENT_FILES];
     const char *digest; /* of a single watcher */
     bool was_synced;
 };
@@ -52,6 +53,16 @@ static void open_plain(struct watcher *watcher, size_t slot, int argc, char **ar
     watch_prefix(watcher, argv[4]);
 }
 
+static struct ca_bytes value_of(void *owner, struct ca_bytes key, uint64_t *id)
+{
+    const struct watcher *watcher = owner;
+    size_t number = content_file_number(SPAN(key.data, key.size));
+    require(watcher->copy.versions[number] > 0, "a patch has no base");
+    const struct bytes *file = &watcher->content->files[watcher->copy.versions[number] - 1][number];
+    *id = watcher->ids[number];
+    return (struct ca_bytes){file->data, file->size};
+}
+
 static void open_signed(struct watcher *watcher, size_t slot, int argc, char **argv)
 {
     const struct ca_options options = {.log = log_line, .log_owner = watcher};
@@ -62,11 +73,15 @@ static void open_signed(struct watcher *watcher, size_t slot, int argc, char **a
                                 &watcher->ca) == CA_OK,
             "cannot open a handle");
     watch_prefix(watcher, CONTENT_PREFIX);
+    if (watcher->content != NULL)
+        watch_accept_patches(watcher->watch, value_of, watcher);
 }
 
 static void compare(struct watcher *watcher, const struct ca_watch_event *event)
 {
     const struct ca_row *row = event->row;
+    if (event->kind == CA_WATCH_CHANGE)
+        watcher->ids[content_file_number(SPAN(row->key.data, row->key.size))] = row->id;
     if (event->kind == CA_WATCH_RESET)
         memset(watcher->copy.versions, 0, sizeof watcher->copy.versions);
     else if (event->kind == CA_WATCH_CHANGE)

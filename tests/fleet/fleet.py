@@ -21,6 +21,7 @@ class Undoable(NamedTuple):
 class Fleet:
     def __init__(self, traits: set[str]) -> None:
         self.cluster = Cluster(3 if "three-nodes" in traits else 1)
+        self.has_patches = "patches" in traits
         self.write_flags = ["--large"] if "large" in traits else []
         self.machines: dict[str, Machine] = {}
         self.kept_edits: dict[Machine, KeptEdit] = {}  # those that nothing has given `sync` a reason to undo

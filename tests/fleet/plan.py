@@ -18,6 +18,7 @@ class Planner:
         self.random = random.Random(seed)
         self.uses_earlier, self.uses_new_flags = uses_earlier, uses_new_flags
         self.kinds = [kind for kind, share in KINDS.items() if self.random.random() < share]
+        self.has_patches = seed % 2 == 1
         self.is_large = self.random.random() < 0.15
         self.is_locked = False
         self.machines: list[str] = []
@@ -123,7 +124,8 @@ class Planner:
         return [self.one(*choices[kind])] if kind in choices else list(getattr(self, kind)())
 
     def steps(self) -> list[str]:
-        steps = [" ".join(["cluster", *self.some(three_nodes=0.1), *["large"] * self.is_large]), "publish v1"]
+        traits = [*self.some(three_nodes=0.1), *["large"] * self.is_large, *["patches"] * self.has_patches]
+        steps = [" ".join(["cluster", *traits]), "publish v1"]
         for _ in range(self.random.choice([2, 2, 3, 3, 4])):
             steps += self.join()
         steps += ["wait 12"] + ["backup"] * ("servers" in self.kinds)

@@ -51,7 +51,7 @@ class Releases:
         self.must_succeed = is_good(content) and all(machine.is_fine(self.prefix_files) for machine in members) and any(
             machine.name == "edge.m0" and not machine.has("render-constant") for machine in members)
         self.is_disturbed, fleet.is_releasing = False, True
-        write_source(content, "large" in words)
+        write_source(self.fleet, content, "large" in words)
         staging = ["--stages", stages, *TIMES]
         if "policy" in words:
             run("release", "policy", PREFIX, *staging)
@@ -85,7 +85,7 @@ class Releases:
         if how == "supersede":
             self.content = "v2" if self.content == "v1" else "v1"
             self.is_disturbed = True
-            write_source(self.content, False)
+            write_source(self.fleet, self.content, False)
         if how in ("retry", "supersede"):
             note("  exit code %d" % run(*self.command, *(["--supersede"] * (how == "supersede")),
                                         check=False).returncode)

@@ -74,6 +74,7 @@ def check_state(machine: Machine, state: str, files: dict[str, str]) -> None:
 
 
 def check_files(machine: Machine, files: dict[str, str]) -> None:
+    require("patch does not fit" not in (machine.home / "log").read_text(), "patch-misfits", machine)
     if machine.is_connected() and machine.can_apply(files):
         require(machine.has_delivered(files), "not-delivered", machine, files)
     if machine.has("sqlite", "render-constant") or not machine.is_current(files):

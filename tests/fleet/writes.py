@@ -15,8 +15,10 @@ from programs import PREFIX, note, require, run, start
 WAIT_S = 60
 
 
-def write_source(content: str, is_large: bool) -> None:
+def write_source(fleet: Fleet, content: str, is_large: bool) -> None:
     files = {"app.conf": content, "static.conf": "static", "key.pem": "secret-value"}
+    if fleet.has_patches:  # too large for the memory of the api, so an edit travels as a patch
+        files["zone.db"] = content + " " * 20000
     if is_large:  # more files than fit into a put, and one that does not fit into a key
         files |= {"part%d.conf" % number: content for number in range(8)} | {LARGE_FILE: "x" * 1100000}
     shutil.rmtree("source", ignore_errors=True)
@@ -41,7 +43,7 @@ class Writes:
         self.lock_process: subprocess.Popen[bytes] | None = None
 
     def publish(self, content: str, *words: str) -> None:
-        write_source(content, "large" in words and "in-parts" not in words)
+        write_source(self.fleet, content, "large" in words and "in-parts" not in words)
         flags = ["--in-parts"] if "in-parts" in words else self.fleet.write_flags
         command = publish_command("--no-stages", *flags)
         self.write(command, words, kills_first="killed" in words and "in-parts" not in words)

@@ -11,6 +11,7 @@ $(FUZZERS): build/fuzz/%: build/fuzz/tests/fuzz/%.o $(FUZZ_SOURCES:%.c=build/fuz
 CONSUL_FUZZ_SOURCES := $(patsubst %,gateway/consul/%.c,fields kv_ops layout plan session_record txn_ops) gateway/http/consul_params.c
 CONSUL_FUZZ_SOURCES += gateway/cluster/cluster_access.c delivery/format/row_header.c $(wildcard client/config/*.c client/c/*/*.c)
 build/fuzz/consul_fuzz: $(CONSUL_FUZZ_SOURCES:%.c=build/fuzz/%.o)
+build/fuzz/patch_fuzz: $(patsubst %.c,build/fuzz/%.o,$(wildcard client/c/*/*.c))
 
 .PHONY: fuzz fuzz-programs
 fuzz-programs:

@@ -10,8 +10,9 @@
 
 struct ca_page {
     struct bytes copy;
-    struct bytes rows; /* of struct ca_row */
-    struct bytes tags; /* of struct ca_bytes, for all rows */
+    struct bytes rows;   /* of struct ca_row */
+    struct bytes tags;   /* of struct ca_bytes, for all rows */
+    struct bytes values; /* that were rebuilt from patches */
     uint32_t count;
     uint64_t cpu_us;
     struct ca_page_info info;
@@ -24,7 +25,7 @@ static void fill_row(struct ca_row *row, const struct change *change, struct ca_
     row->type = change->type;
     row->has_key = change->has_key;
     row->removes = change->removes;
-    row->data_size = change->data.size > 0 ? change->data.size : change->size;
+    row->data_size = change->size > 0 ? change->size : change->data.size;
     row->key = client_bytes(change->key);
     row->ctype = client_bytes(change->ctype);
     row->data = client_bytes(change->data);
@@ -114,6 +115,17 @@ enum err page_open_taking(struct span rows, struct bytes *buffer, struct ca_page
     return is_buffer ? open_with(buffer, false, page) : page_open(rows, false, page);
 }
 
+uint8_t *page_reserve_values(struct ca_page *page, size_t size)
+{
+    page->values.soft = true;
+    return bytes_reserve(&page->values, size);
+}
+
+void page_set_value(struct ca_page *page, uint32_t slot, struct span value)
+{
+    rows_of(page)[slot].data = client_bytes(value);
+}
+
 uint64_t page_cpu_us(const struct ca_page *page)
 {
     return page->cpu_us;
@@ -184,6 +196,7 @@ void ca_page_close(struct ca_page *page)
     bytes_close(&page->copy);
     bytes_close(&page->rows);
     bytes_close(&page->tags);
+    bytes_close(&page->values);
     free(page);
 }
 

@@ -358,6 +358,10 @@ MUST_USE enum err page_open(struct span rows, bool single, struct ca_page **page
  * instead of a copy. */
 MUST_USE enum err page_open_taking(struct span rows, struct bytes *buffer, struct ca_page **page);
 
+/* Returns memory of the page for the values of page_set_value, or NULL. Call it at most once. */
+uint8_t *page_reserve_values(struct ca_page *page, size_t size);
+void page_set_value(struct ca_page *page, uint32_t slot, struct span value);
+
 /* For ca_page_info. */
 uint64_t page_cpu_us(const struct ca_page *page);
 void page_set_info(struct ca_page *page, const struct message_list_is *reply);

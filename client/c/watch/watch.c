@@ -1,5 +1,6 @@
 #include "client/c/watch/watch.h"
 
+#include "client/c/watch/patch_decoder.h"
 #include "common/clock.h"
 #include "common/text.h"
 
@@ -9,6 +10,11 @@ enum {
     BLOCK_MS = 5000,     /* a quiet prefix is synced this often */
     PAUSE_MS = 50,       /* after a failure, and after a stale page without changes */
     STALE_LOG_MS = 5000, /* longer than an election */
+};
+
+struct received_page {
+    struct ca_page *page;
+    struct watch_step *start; /* from which it can be fetched again; NULL if it has no patches */
 };
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -31,6 +37,29 @@ static bool is_next_page(const struct watch_step *step, const struct message_wat
     return reply->since != 0 ? reply->since == step->id : !reply->more || reply->id >= step->id;
 }
 
+static enum err add_page(struct ca_watch *watch, const struct client_request *request,
+                         const struct message_watch_page *reply, struct ca_page **page)
+{
+    const struct watch_step start = watch->step;
+    if (bytes_reserve(&watch->received, sizeof(struct received_page)) == NULL)
+        return ERR_NOMEM;
+    TRY(watch_step_accept(watch->ca, request, reply, &watch->step, page));
+    struct received_page received = {.page = *page};
+    if (patch_decoder_is_needed(*page)) {
+        bool is_wanted = watch->value_of != NULL && !watch->needs_whole_page;
+        received.start = is_wanted ? malloc(sizeof start) : NULL;
+        if (received.start == NULL) {
+            ca_page_close(*page);
+            watch->step = start;
+            return is_wanted ? ERR_NOMEM : ERR_BAD_MESSAGE;
+        }
+        *received.start = start;
+    }
+    bytes_append(&watch->received, &received, sizeof received);
+    watch->needs_whole_page = false;
+    return ERR_NONE;
+}
+
 /* Returns false if the page is not used. If one before it was lost, the next request repeats both.
  */
 static bool accept_page(struct ca *ca, struct client_request *request,
@@ -41,14 +70,11 @@ static bool accept_page(struct ca *ca, struct client_request *request,
     struct ca_page *page;
     if (watch->error.code != CA_OK || !is_next_page(step, reply))
         return false;
-    enum err err = bytes_reserve(&watch->received, sizeof(struct ca_page *)) == NULL
-                       ? ERR_NOMEM
-                       : watch_step_accept(ca, request, reply, step, &page);
+    enum err err = add_page(watch, request, reply, &page);
     if (err != ERR_NONE) {
         client_set_error(&watch->error, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err, NULL);
         return false;
     }
-    bytes_append(&watch->received, &page, sizeof(struct ca_page *));
     request->message.watch_keys.cursor = SPAN_TEXT(step->cursor); /* for a retry */
     watch->was_denied = false;
     if (step->synced)
@@ -81,6 +107,8 @@ static void start_request(struct ca_watch *watch)
     }
     watch->request = request;
     request->message.watch_keys.push = true;
+    if (watch->value_of != NULL && !watch->needs_whole_page)
+        patch_decoder_offer(&request->message.watch_keys);
     watch_report_name_request(watch->report, &request->message.watch_keys);
     request->push = accept_page;
     request->is_background = true;
@@ -108,16 +136,51 @@ static struct ca_watch_event take_event(struct watch_events *events)
                                    .stale = events->stale};
 }
 
-/* Returns the oldest page that was received, or NULL. */
-static struct ca_page *take_page(struct bytes *received)
+/* Drops the pages that were received, and those that are still to come. */
+static void drop_pages(struct ca_watch *watch)
 {
-    struct ca_page *page = NULL;
+    struct received_page *pages = (void *)watch->received.data;
+    if (watch->request != NULL)
+        requests_cancel(watch->ca, watch->request);
+    watch->request = NULL;
+    for (size_t i = 0; i < watch->received.size / sizeof *pages; i++) {
+        ca_page_close(pages[i].page);
+        free(pages[i].start);
+    }
+    watch->received.size = 0;
+}
+
+static void fetch_again(struct ca_watch *watch, const struct watch_step *start, struct ca_bytes key)
+{
+    char text[CLIENT_TEXT_MAX];
+    span_to_string(text, sizeof text, SPAN(key.data, key.size));
+    client_log(watch->ca, "patch does not fit the local value, which is fetched again:", text);
+    watch->step = *start;
+    watch->step.block_ms = 0;
+    watch->needs_whole_page = true;
+    drop_pages(watch);
+}
+
+/* Returns the oldest page that was received, or NULL. All its patches are decoded before any row is
+ * used: a lagging node may not have the page, and would call a part of it a complete state. */
+static struct ca_page *take_page(struct ca_watch *watch)
+{
+    struct bytes *received = &watch->received;
+    struct received_page first;
     if (received->size == 0)
         return NULL;
-    memcpy(&page, received->data, sizeof(struct ca_page *));
-    received->size -= sizeof(struct ca_page *);
-    memmove(received->data, received->data + sizeof(struct ca_page *), received->size);
-    return page;
+    memcpy(&first, received->data, sizeof first);
+    const struct ca_row *misfit =
+        first.start != NULL ? patch_decoder_apply(first.page, watch->value_of, watch->value_owner)
+                            : NULL;
+    if (misfit != NULL) {
+        fetch_again(watch, first.start, misfit->key);
+        return NULL;
+    }
+    free(first.start);
+    received->size -= sizeof first;
+    memmove(received->data, received->data + sizeof first, received->size);
+    return first.page;
 }
 
 /* Pages that were pushed while the caller was busy form one group, with one synced event. If more
@@ -127,7 +190,7 @@ static void turn_page(struct ca_watch *watch)
     const struct watch_step *step = &watch->step;
     struct watch_events *events = &watch->events;
     ca_page_close(events->page);
-    *events = (struct watch_events){.page = take_page(&watch->received)};
+    *events = (struct watch_events){.page = take_page(watch)};
     if (events->page == NULL || watch->received.size > 0)
         return;
     *events = (struct watch_events){.page = events->page,
@@ -228,6 +291,12 @@ void watch_place_set(struct ca_watch *watch, const struct watch_place *place)
     watch->step.resume_size = place->resume_size;
 }
 
+void watch_accept_patches(struct ca_watch *watch, watch_value_of *value_of, void *owner)
+{
+    watch->value_of = value_of;
+    watch->value_owner = owner;
+}
+
 void ca_watch_close(struct ca_watch *watch)
 {
     if (watch == NULL)
@@ -236,11 +305,8 @@ void ca_watch_close(struct ca_watch *watch)
     while (*link != watch)
         link = &(*link)->next;
     *link = watch->next;
-    if (watch->request != NULL)
-        requests_cancel(watch->ca, watch->request);
+    drop_pages(watch);
     watch_report_close(watch->report);
-    while (watch->received.size > 0)
-        ca_page_close(take_page(&watch->received));
     bytes_close(&watch->received);
     ca_page_close(watch->events.page);
     free(watch);

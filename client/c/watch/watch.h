@@ -20,7 +20,8 @@ struct ca_watch {
     char prefix[CHANGE_KEY_MAX + 1];
     struct watch_step step;
     struct client_request *request;
-    /* Pointers to the pages that `events` has yet to take. The last one is that of `step`. */
+    /* The pages that `events` has yet to take, as struct received_page. The last one is that of
+     * `step`. */
     struct bytes received;
     struct watch_events events;
     struct ca_watch_event event; /* borrowed by the caller */
@@ -31,6 +32,9 @@ struct ca_watch {
     struct watch_report *report;                           /* NULL unless it is a named consumer */
     void (*tick)(struct ca_watch *watch, uint64_t now_ms); /* of the report; may be NULL */
     uint64_t tick_due_ms;                                  /* when that has work next */
+    watch_value_of *value_of;                              /* NULL: it takes no patches */
+    void *value_owner;
+    bool needs_whole_page; /* a patch in the next page did not fit */
 };
 
 static inline bool watch_needs_request(const struct ca_watch *watch, uint64_t now_ms)

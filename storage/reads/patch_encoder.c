@@ -1,0 +1,136 @@
+#include "storage/reads/patch_encoder.h"
+
+#include "common/clock.h"
+#include "common/string_table.h"
+#include "protocol/log/value_patch.h"
+#include "protocol/wire.h"
+#include "storage/index/filter_scan.h"
+
+#include <zstd.h>
+
+enum {
+    VALUE_BYTES_MIN = 512,
+    SHRINK_FACTOR_MIN = 4, /* plain compression reaches about as much */
+    /* The usual search remembers too few positions of a larger base. */
+    LONG_DISTANCE_BYTES = 32 << 10,
+};
+
+struct base {
+    uint64_t id; /* 0: there is none */
+    struct span value;
+};
+
+struct patch_encoder {
+    struct filter_scan scan;
+    struct change_reader reader;
+    struct string_table keys; /* of the rows so far */
+    struct bytes bases;       /* struct base: the last of those rows, by the number of its key */
+    ZSTD_CCtx *zstd;
+    struct bytes patch, whole_rows;
+};
+
+static void patch_encoder_close(struct patch_encoder *encoder)
+{
+    filter_scan_close(&encoder->scan);
+    string_table_close(&encoder->keys);
+    bytes_close(&encoder->bases);
+    ZSTD_freeCCtx(encoder->zstd);
+    bytes_close(&encoder->patch);
+    bytes_close(&encoder->whole_rows);
+}
+
+/* Notes a row, and returns the previous one of its key in this page. */
+static struct base swap_base(struct patch_encoder *encoder, struct span key, struct base next)
+{
+    struct base previous = {0};
+    size_t at = string_table_add(&encoder->keys, key) * sizeof next;
+    if (at == encoder->bases.size)
+        bytes_append(&encoder->bases, &previous, sizeof previous);
+    memcpy(&previous, encoder->bases.data + at, sizeof previous);
+    memcpy(encoder->bases.data + at, &next, sizeof next);
+    return previous;
+}
+
+/* A deletion can have data, which no client keeps. */
+static struct base base_of(uint64_t id, const struct change *change)
+{
+    return (struct base){id, change->removes ? (struct span){0} : change->data};
+}
+
+/* A corrupt base is left to the scrub, because this read does not need it. */
+static struct base read_base(struct patch_encoder *encoder, struct span key, uint64_t before)
+{
+    struct change change;
+    struct change_time time;
+    uint8_t hash[HASH_SIZE];
+    uint64_t id;
+    filter_scan_close(&encoder->scan);
+    filter_scan_reset(&encoder->scan);
+    encoder->scan.key = (struct key_filter){.text = key};
+    if (filter_scan_previous(&encoder->scan, before, 0, &id) != ERR_NONE || id == 0 ||
+        change_reader_read(&encoder->reader, id, &change, &time, hash) != ERR_NONE)
+        return (struct base){0};
+    return base_of(id, &change);
+}
+
+/* Returns an empty span if the patch is too large. */
+static struct span encode_patch(struct patch_encoder *encoder, struct base base, struct span value)
+{
+    if (encoder->zstd == NULL)
+        encoder->zstd = ZSTD_createCCtx();
+    if (encoder->zstd == NULL || base.value.size == 0)
+        return (struct span){0};
+    size_t capacity = value.size / SHRINK_FACTOR_MIN;
+    uint8_t *patch = bytes_reserve(&encoder->patch, VALUE_PATCH_FRAME_AT + capacity);
+    save_u64(patch, base.id);
+    ZSTD_CCtx_reset(encoder->zstd, ZSTD_reset_session_only);
+    ZSTD_CCtx_setParameter(encoder->zstd, ZSTD_c_checksumFlag, 1);
+    ZSTD_CCtx_setParameter(encoder->zstd, ZSTD_c_enableLongDistanceMatching,
+                           base.value.size >= LONG_DISTANCE_BYTES);
+    ZSTD_CCtx_refPrefix(encoder->zstd, base.value.data, base.value.size);
+    size_t size = ZSTD_compress2(encoder->zstd, patch + VALUE_PATCH_FRAME_AT, capacity, value.data,
+                                 value.size);
+    return SPAN(patch, ZSTD_isError(size) ? 0 : VALUE_PATCH_FRAME_AT + size);
+}
+
+/* Returns false, and appends nothing, if the row stays whole. */
+static bool append_patched(struct patch_encoder *encoder, struct span row, struct bytes *out)
+{
+    struct change change;
+    struct span hash;
+    uint64_t id, ts;
+    if (change_row_decode(row, &id, &ts, &hash, &change) != ERR_NONE)
+        return false;
+    struct base base = swap_base(encoder, change.key, base_of(id, &change));
+    size_t size = change.data.size, map_at = out->size;
+    if (size < VALUE_BYTES_MIN || change.removes)
+        return false;
+    if (base.id == 0)
+        base = read_base(encoder, change.key, id);
+    change.data = encode_patch(encoder, base, change.data);
+    if (change.data.size == 0)
+        return false;
+    change_row_encode(id, ts, hash.data, &change, out);
+    out->data[map_at]++; /* a row has few enough fields for their count to be in this byte */
+    wire_pack_counter(out, "size", size);
+    return true;
+}
+
+void patch_encoder_apply(struct read_service *service)
+{
+    static const struct texts no_tags;
+    struct bytes *out = &service->buffers.rows;
+    SCOPED(patch_encoder)
+    encoder = {.scan = {.segments = service->segments,
+                        .filter = {&no_tags, &no_tags, &no_tags},
+                        .timer = &service->timer},
+               .reader = {.segments = service->segments, .records = &service->buffers.records},
+               .whole_rows = *out};
+    struct span rest = bytes_span(out), row;
+    random_fill(encoder.keys.key, sizeof encoder.keys.key);
+    *out = (struct bytes){0};
+    while ((out->size == 0 || !query_timer_is_late(&service->timer)) && wire_take(&rest, &row))
+        if (!append_patched(&encoder, row, out))
+            bytes_append_span(out, row);
+    bytes_append_span(out, rest);
+}
