@@ -16,10 +16,11 @@ struct queued_write {
     struct pending_write *write;
     struct write_queue *queue;
     struct queued_write *previous, *next;
-    uint64_t ticket;        /* rises in the order of the queue */
-    bool inherits;          /* it needs a lookup, as a deletion without tags does */
-    bool needs_no_order;    /* it is unordered, and inherits only private marks */
-    bool is_retry;          /* the client has sent it before */
+    uint64_t ticket;     /* rises in the order of the queue */
+    bool inherits;       /* it needs a lookup, as a deletion without tags does */
+    bool needs_no_order; /* it is unordered, and inherits only private marks */
+    bool is_retry;       /* the client has sent it before */
+    bool is_old; /* it was born before an earlier write, as a stored one that is repeated is */
     bool is_optimistic;     /* it was never proposed, and can be without a lookup */
     bool is_validated;      /* its last proposal, with the inherited tags, concerns a validator */
     bool in_flight;         /* it is proposed and has not come back as stale */
@@ -41,6 +42,7 @@ struct write_queue {
     uint32_t window;                /* maximum number of writes in the next round */
     uint32_t round;                 /* number of writes that the lookup is for */
     uint64_t lookup, lookup_ms;     /* ticket and time of the lookup in flight; ticket 0: none */
+    uint64_t born;                  /* the latest of its writes */
     uint64_t refused; /* ticket of the first write that its client has to send again; 0: none */
     struct write_queue *side, *main; /* a main queue and its side queue point to each other */
     bool is_solo;                    /* it has one write, and no connection */

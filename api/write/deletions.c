@@ -171,7 +171,8 @@ static void send_unchanged(struct api *api, struct queued_write *queued)
  * So the outcome of either does not show that the writes before it have one. */
 static bool may_break_chain(const struct queued_write *queued)
 {
-    return queued->previous != NULL && (queued->write->deadline_ms != 0 || queued->is_retry);
+    return queued->previous != NULL &&
+           (queued->write->deadline_ms != 0 || queued->is_retry || queued->is_old);
 }
 
 /* Names the write that must have an outcome first. One that does not inherit can be skipped, as it
@@ -235,8 +236,10 @@ static bool extend_chain(struct api *api, struct queued_write *queued)
     if (previous != NULL && (previous->proposal.size == 0 || previous->is_validated))
         return false;
     struct entry entry = entry_of(queued);
-    if (api->write_queues.proposal_bytes > PENDING_WRITES_BYTES_MAX || !set_after(queued, &mark) ||
-        !inherited_body_add_mark(entry.body, &mark, &body))
+    /* The filter may have grown while the write has waited. */
+    queued->is_optimistic = !inherited_body_may_differ(entry.body, &api->private_keys);
+    if (!queued->is_optimistic || api->write_queues.proposal_bytes > PENDING_WRITES_BYTES_MAX ||
+        !set_after(queued, &mark) || !inherited_body_add_mark(entry.body, &mark, &body))
         return false;
     entry.body = bytes_span(&body);
     entry_encode(&entry, &queued->proposal);

@@ -325,6 +325,9 @@ static bool enqueue(struct api *api, uint64_t connection, struct pending_write *
         write_queues_append(queues, queue, write, inherits || needs_marks);
     write->queued->needs_no_order = needs_no_order;
     write->queued->is_retry = is_retry;
+    queue = write->queued->queue;
+    write->queued->is_old = entry->born < queue->born;
+    queue->born = max_u64(queue->born, entry->born);
     write->queued->is_optimistic = may_skip_lookup(api, entry) && !is_retry;
     return true;
 }

@@ -204,6 +204,19 @@ def test_a_repeated_write_lets_no_put_pass_one_that_keeps_a_mark(sandbox):
         same(marks(shell, key), [True, True, False])
 
 
+def test_a_stored_write_keeps_the_order_while_another_client_marks_a_key(sandbox):
+    shell, txid = new_shell(sandbox), os.urandom(16)
+    connection, other = Connection(shell.node, keep_private=True), Connection(shell.node)
+    stored, later = connection.born, connection.ask({"key": "other"}, txid=txid)["born"]
+    for key in "abcdefgh":
+        marking, numbers = other.send({"key": key, "data": "old", "headers": {MARK: "true"}}), []
+        for connection.born, change in ((later, {"key": key, "data": "secret"}), (stored, {"key": "other"}),
+                                        (later, {"key": key, "data": "harmless", "headers": {MARK: "false"}})):
+            numbers.append(connection.send(change, txid=txid if connection.born == stored else None))
+        other.done(marking)
+        same(connection.done(numbers[0]) < connection.done(numbers[2]), True)
+
+
 def test_the_private_mark_survives_expiry_a_trim_and_a_restore(sandbox):
     shell = new_shell(sandbox)
     keys = ["small", "large", "deleted", "tagged", "expired"]
