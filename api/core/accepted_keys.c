@@ -78,7 +78,7 @@ static void remove_if_unused(struct accepted_certificate *at)
 static void add_to_key(struct accepted_key *key, struct accepted_certificate *added)
 {
     struct accepted_certificate *former = key->newest;
-    bool is_newer = added->certificate.until > former->certificate.until;
+    bool is_newer = added->certificate.until >= former->certificate.until;
     struct accepted_certificate **link = is_newer ? &key->newest : &former->next;
     added->key = key;
     added->next = *link;

@@ -76,6 +76,8 @@ static struct permission admit(struct api *api, struct tenant_subscriber *subscr
     struct permission permission = {auth_check(&api->state, &requester, &list, api->auth_detail),
                                     auth_limits(&api->state, &requester),
                                     limits_usage_of_key(api, subscriber->key)};
+    if (permission.refusal.err == ERR_NONE && request_exclusion(&api->state) != NULL)
+        permission.refusal = REFUSED(ERR_NO_LEADER, request_exclusion(&api->state));
     if (permission.refusal.err == ERR_NONE)
         permission.refusal = count_connection(api, subscriber, permission.usage);
     return permission;
@@ -91,8 +93,9 @@ static struct refusal check_topic(const struct permission *permission, struct sp
                        "a path with `list` and `block_ms`");
     struct span tag = SPAN(topic.data + 1, topic.size - 2);
     if (permission->limits != NULL && !terms_cover(&permission->limits->read, tag))
-        return REFUSED(ERR_DENIED, "the certificate does not allow reading this tag; the reply to "
-                                   "hello lists the allowed ones under `read`");
+        return REFUSED(ERR_DENIED,
+                       "the certificate does not allow reading this tag; if the key has "
+                       "several certificates, the one that expires last counts");
     return ALLOWED;
 }
 
@@ -240,6 +243,7 @@ static void emit(void *owner, struct span topic, const struct message *message)
             is_event ? conn_publish_in_share(conn, topic, body) : conn_publish(conn, topic, body);
         api->frontend.published += is_sent;
         api->frontend.lost += !is_sent;
+        at->is_answered = at->is_answered && is_sent; /* a later progress reveals the gap */
     }
 }
 

@@ -64,6 +64,7 @@ static zsock_t *open_socket(int type, const char *endpoint)
     zsock_t *socket = zsock_new(type);
     zsock_set_sndtimeo(socket, 3000);
     zsock_set_rcvtimeo(socket, 3000);
+    zsock_set_ipv6(socket, strchr(endpoint, '[') != NULL);
     if (type == ZMQ_REQ) { /* without these options, a lost reply blocks the socket forever */
         zsock_set_req_relaxed(socket, 1);
         zsock_set_req_correlate(socket, 1);

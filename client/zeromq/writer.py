@@ -18,6 +18,7 @@ for field in ("server-key", "public-key", "secret-key") if sys.argv[4:] else ():
 def connect(kind: int, address: str) -> Any:
     socket = zmq.Context.instance().socket(kind)
     socket.linger, socket.sndtimeo, socket.rcvtimeo = 0, 3000, 3000
+    socket.ipv6 = "[" in address
     if kind == zmq.REQ:  # without these options, a lost reply blocks the socket forever
         socket.req_relaxed = socket.req_correlate = 1
     if sys.argv[4:]:

@@ -7,7 +7,7 @@ from kit.changes import write
 from kit.clocks import set_clock
 from kit.commands import cli
 from kit.credentials import Client, sign, start_keyed_nodes
-from kit.harness import check, context, wait_for
+from kit.harness import check, context, status, wait_for, wait_leader
 from kit.shell import same
 from kit.slow_fleet import API_MB_MAX, api_peak_mb
 
@@ -106,6 +106,16 @@ def test_a_new_certificate_a_revocation_and_an_expiry_apply_to_open_subscription
         same(each.next()["topic"], "h")
 
 
+def test_a_removed_node_tells_its_subscribers(sandbox):
+    nodes = start_keyed_nodes(sandbox, 3)[1]
+    leader = wait_leader(nodes)
+    node = next(each for each in nodes if each is not leader)
+    (acme := sign(node.keyed, "acme", "--read", "acme")).ask("head")
+    (subscriber := Subscriber(node, acme, "tacme")).expect("progress")
+    cli("member", "remove", status(node)["node"], CHANGEAGENT_ENDPOINTS=leader.places()["api"])
+    check("removed" in subscriber.expect("failed")["detail"], "another reason")
+
+
 def test_subscriptions_count_toward_the_limits_of_their_tenant(sandbox):
     node, acme = start(sandbox, "--limit", "stream_topics=1", "--limit", "stream_connections=2")
     acme.ask("head")
@@ -136,5 +146,6 @@ def test_a_thousand_subscribers_that_never_read_take_bounded_memory(sandbox):
         last = tagged(node, "acme", bytes(size))
     reader.expect("event", id=tagged(node, "other", bytes(1000000)))
     same(len(Client(node.keyed, "acme").ask("list", since=last - 1)["changes"]), 1)
+    wait_for("a progress that reveals the gap", lambda: stuck[0].next("event")["prev"] == last)
     sandbox.say("the api has used %d MB" % api_peak_mb(node))
     check(api_peak_mb(node) < API_MB_MAX, "that is too much")
