@@ -147,7 +147,7 @@ class Lagging(Relay):
         if self.request is None or self.empty is None:
             return data
         reply, self.empty = msgpack.packb(dict(self.empty, req=self.request, changes=[])), None
-        return b"\2" + len(reply).to_bytes(8, "big") + reply + data
+        return b"\1\0\2" + len(reply).to_bytes(8, "big") + reply + data
 
 
 def test_patches_continue_after_a_kill_in_a_download(sandbox):
