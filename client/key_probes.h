@@ -18,4 +18,8 @@ struct key_probe {
  * have no data. Returns CA_TIMEOUT or CA_NO_LEADER; other errors only leave a key unknown. */
 enum ca_code key_probes_read(struct ca *ca, struct key_probe *probes, uint32_t count);
 
+/* The same, but reads the history of every key, and no value. A read that meets a limit of the
+ * client is not repeated, and leaves its key unknown. */
+enum ca_code key_probes_read_histories(struct ca *ca, struct key_probe *probes, uint32_t count);
+
 #endif

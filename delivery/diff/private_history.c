@@ -1,87 +1,81 @@
 #include "delivery/diff/private_history.h"
 
+#include "client/key_probes.h"
+#include "common/clock.h"
 #include "common/text.h"
 #include "delivery/format/row_header.h"
 #include "delivery/format/split_file.h"
 #include "protocol/log/change.h"
 
-#include <stdlib.h>
+/* A list of the prefix's past answers all questions about keys that never existed, but it may be of
+ * any length. So one page of it is read after questions that have cost more than the page. */
+enum { QUESTIONS_PER_PAGE = 512, PAGE_ROWS = 4000 };
 
-/* A question about one key costs about as much as listing ROWS_PER_QUESTION keys. */
-enum {
-    SINGLE_QUESTIONS_MIN = 16,
-    ROWS_PER_QUESTION = 16,
-    FIRST_PAGE_ROWS = 5000,
-    PAGE_ROWS = 10000
-};
-
-static void add_deletions(struct private_history *history, const struct ca_page *page)
-{
-    size_t capacity = history->count + ca_page_count(page) + 1;
-    history->keys = bytes_resize(history->keys, capacity, sizeof *history->keys);
-    for (uint32_t i = 0; i < ca_page_count(page); i++) {
-        const struct ca_row *row = ca_page_row(page, i);
-        char key[CHANGE_KEY_MAX + 1];
-        span_to_string(key, sizeof key, SPAN_OF(row->key));
-        struct span name;
-        if (row->removes || split_file_parse_key(SPAN_OF(row->key), &name, NULL) == SPLIT_KEY_INDEX)
-            history->keys[history->count++] = string_copy(key);
-    }
-}
-
-static int compare_keys(const void *one, const void *other)
-{
-    return strcmp(*(const char *const *)one, *(const char *const *)other);
-}
-
-static void forget_keys(struct private_history *history)
-{
-    for (size_t i = 0; i < history->count; i++)
-        bytes_free(history->keys[i]);
-    bytes_free(history->keys);
-    history->keys = NULL;
-    history->count = 0;
-}
-
-/* The list grows with the past of the prefix, and the two questions for each key do not. A part of
- * their cost is spent on estimating the length of the list. */
-static bool is_list_too_long(const struct private_history *history, uint64_t rows,
-                             const struct ca_page_info *info)
-{
-    uint64_t rows_max = 2 * history->key_count * ROWS_PER_QUESTION;
-    double share = (double)(info->scanned_to + 1 - info->first_id) /
-                   (double)(info->last_id + 1 - info->first_id);
-    return !info->at_end && rows > rows_max / 16 && (double)rows > share * (double)rows_max;
-}
-
-/* `keys` stays NULL if single questions are cheaper. */
-static enum ca_code list_deletions(struct private_history *history)
+static enum ca_code list_next_page(struct private_history *history)
 {
     const struct ca_key_filter filter = {.prefix = history->prefix};
-    struct ca_query query = {.limit = FIRST_PAGE_ROWS, .headers_only = true, .latest = true};
-    struct ca_page_info info = {0};
-    for (uint64_t rows = 0; !info.at_end;) {
-        struct ca_page *page;
-        enum ca_code code = ca_list_keys(history->ca, &query, &filter, &page);
-        if (code == CA_TRUNCATED && ca_last_error(history->ca)->first_id > query.since + 1) {
-            query.since = ca_last_error(history->ca)->first_id - 1;
-            continue;
-        }
-        if (code != CA_OK)
-            return code;
-        add_deletions(history, page);
-        ca_page_info(page, &info);
-        query.since = info.scanned_to;
-        query.limit = PAGE_ROWS;
-        rows += ca_page_count(page);
-        ca_page_close(page);
-        if (is_list_too_long(history, rows, &info)) {
-            forget_keys(history);
-            return CA_OK;
-        }
+    const struct ca_query query = {
+        .since = history->listed_to, .limit = PAGE_ROWS, .headers_only = true};
+    struct ca_page_info info;
+    struct ca_page *page;
+    enum ca_code code = ca_list_keys(history->ca, &query, &filter, &page);
+    if (code == CA_TRUNCATED && ca_last_error(history->ca)->first_id > query.since + 1) {
+        history->listed_to = ca_last_error(history->ca)->first_id - 1;
+        return CA_OK;
     }
-    qsort(history->keys, history->count, sizeof *history->keys, compare_keys);
+    if (code != CA_OK)
+        return code;
+    for (uint32_t i = 0; i < ca_page_count(page); i++) {
+        const struct ca_row *row = ca_page_row(page, i);
+        struct span name;
+        if (row->removes || split_file_parse_key(SPAN_OF(row->key), &name, NULL) == SPLIT_KEY_INDEX)
+            (void)string_table_add(&history->listed, SPAN_OF(row->key));
+    }
+    ca_page_info(page, &info);
+    ca_page_close(page);
+    history->listed_to = info.scanned_to;
+    history->is_list_complete = info.at_end;
+    history->question_count = 0;
     return CA_OK;
+}
+
+static bool needs_question(const struct private_history *history, struct span key)
+{
+    return key.size <= CHANGE_KEY_MAX &&
+           string_table_find(&history->unmarked, key) == STRING_TABLE_NONE &&
+           (!history->is_list_complete ||
+            string_table_find(&history->listed, key) != STRING_TABLE_NONE);
+}
+
+/* Returns false also if the probe has failed, or if its page ends before the last value. */
+static bool shows_no_mark(const struct key_probe *probe)
+{
+    struct ca_page_info info;
+    if (!probe->is_known)
+        return false;
+    for (uint32_t i = 0; i < ca_page_count(probe->page); i++)
+        if (!ca_page_row(probe->page, i)->removes)
+            return !row_is_private(ca_page_row(probe->page, i));
+    ca_page_info(probe->page, &info);
+    return info.at_end;
+}
+
+static enum ca_code ask_together(struct private_history *history, const struct span *keys,
+                                 uint32_t count)
+{
+    struct key_probe probes[2 * PRIVATE_HISTORY_BATCH] = {0};
+    uint32_t asked = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (needs_question(history, keys[i]))
+            probes[asked++].key = (struct ca_bytes){keys[i].data, keys[i].size};
+    history->question_count += asked;
+    enum ca_code code = key_probes_read_histories(history->ca, probes, asked);
+    for (uint32_t i = 0; i < asked; i++) {
+        if (shows_no_mark(&probes[i]))
+            (void)string_table_add(&history->unmarked, SPAN_OF(probes[i].key));
+        ca_page_close(probes[i].page);
+    }
+    return code;
 }
 
 /* Takes the mark from the last value of the key, if that is newer than `*id`. */
@@ -134,30 +128,53 @@ enum ca_code private_history_of_file(struct ca *ca, const char *prefix, struct s
     return code;
 }
 
-static enum ca_code find_key(struct private_history *history, const char *key, bool *is_private)
+void private_history_open(struct private_history *history, struct ca *ca, const char *prefix)
 {
-    enum ca_code code =
-        history->question_count++ == SINGLE_QUESTIONS_MIN ? list_deletions(history) : CA_OK;
+    *history = (struct private_history){.ca = ca, .prefix = prefix};
+    random_fill(history->unmarked.key, sizeof history->unmarked.key);
+    random_fill(history->listed.key, sizeof history->listed.key);
+}
+
+enum ca_code private_history_prefetch(struct private_history *history, const char *const *keys,
+                                      uint32_t count)
+{
+    struct bytes indexes[PRIVATE_HISTORY_BATCH] = {0};
+    struct span questions[2 * PRIVATE_HISTORY_BATCH] = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        questions[i] = SPAN_TEXT(keys[i]);
+        split_file_index_key(questions[i], &indexes[i]);
+        questions[count + i] = bytes_span(&indexes[i]);
+    }
+    bool lists = !history->is_list_complete && history->question_count >= QUESTIONS_PER_PAGE;
+    enum ca_code code = lists ? list_next_page(history) : CA_OK;
+    if (code == CA_OK)
+        code = ask_together(history, questions, 2 * count);
+    for (uint32_t i = 0; i < count; i++)
+        bytes_close(&indexes[i]);
+    return code;
+}
+
+static enum ca_code find_key(struct private_history *history, struct span key, bool *is_private)
+{
     *is_private = false;
-    if (code != CA_OK || (history->keys != NULL && bsearch(&key, history->keys, history->count,
-                                                           sizeof key, compare_keys) == NULL))
-        return code;
-    return private_history_of_key(history->ca, SPAN_TEXT(key), is_private);
+    return needs_question(history, key) ? private_history_of_key(history->ca, key, is_private)
+                                        : CA_OK;
 }
 
 enum ca_code private_history_find(struct private_history *history, const char *key,
                                   bool *is_private)
 {
     SCOPED(bytes) index = {0};
-    enum ca_code code = find_key(history, key, is_private);
+    enum ca_code code = find_key(history, SPAN_TEXT(key), is_private);
     split_file_index_key(SPAN_TEXT(key), &index);
-    if (code != CA_OK || *is_private || index.size > CHANGE_KEY_MAX)
+    if (code != CA_OK || *is_private)
         return code;
-    return find_key(history, (const char *)index.data, is_private);
+    return find_key(history, bytes_span(&index), is_private);
 }
 
 void private_history_close(struct private_history *history)
 {
-    forget_keys(history);
+    string_table_close(&history->unmarked);
+    string_table_close(&history->listed);
     *history = (struct private_history){0};
 }

@@ -5,7 +5,7 @@
 #define DELIVERY_DIFF_PRIVATE_HISTORY_H
 
 #include "client/changeagent.h"
-#include "common/bytes.h"
+#include "common/string_table.h"
 
 /* Sets `*is_private` from the last value of the key. Returns an error of ca_history. */
 enum ca_code private_history_of_key(struct ca *ca, struct span key, bool *is_private);
@@ -15,15 +15,25 @@ enum ca_code private_history_of_key(struct ca *ca, struct span key, bool *is_pri
 enum ca_code private_history_of_file(struct ca *ca, const char *prefix, struct span key,
                                      bool *is_private);
 
-/* For many keys, most of which never existed. Set the first three members, and zero the rest. */
+enum { PRIVATE_HISTORY_BATCH = 64 };
+
+/* For many keys, most of which never existed. Zeroed is closed. */
 struct private_history {
     struct ca *ca;
     const char *prefix;
-    uint64_t key_count; /* at most this many keys are asked about */
-    uint64_t question_count;
-    char **keys; /* the deleted ones and the indexes, sorted; listed only after many questions */
-    size_t count;
+    struct string_table unmarked; /* keys whose history has shown that they were not private */
+    struct string_table listed;   /* deleted keys and indexes, up to the change `listed_to` */
+    uint64_t listed_to;
+    bool is_list_complete;
+    uint32_t question_count; /* since the last page of the list */
 };
+
+void private_history_open(struct private_history *history, struct ca *ca, const char *prefix);
+
+/* Asks about up to PRIVATE_HISTORY_BATCH keys together, which makes private_history_find faster for
+ * them. Returns an error of ca_list_keys or of key_probes.h. */
+enum ca_code private_history_prefetch(struct private_history *history, const char *const *keys,
+                                      uint32_t count);
 
 /* The same as private_history_of_key, for a key under the prefix. The index of a large file of that
  * name counts too. */

@@ -82,6 +82,19 @@ static void await_replies(struct ca *ca, const struct probing *probing)
         client_poll(ca, 1000);
 }
 
+/* Repeated together, these requests would exceed the client's limit again. */
+static void cancel_limited(struct ca *ca, const struct probing *probing)
+{
+    for (size_t i = 0; i < ca->table_size; i++) {
+        struct client_request *request = ca->table[i];
+        if (request != NULL && request->owner == probing &&
+            (request->attempt.error == ERR_BUSY || request->attempt.error == ERR_QUOTA)) {
+            attempt_fail(&request->attempt, ERR_LIMIT);
+            requests_finish(ca, request, NULL);
+        }
+    }
+}
+
 enum ca_code key_probes_read(struct ca *ca, struct key_probe *probes, uint32_t count)
 {
     struct probing probing = {.probes = probes, .code = CA_OK};
@@ -93,5 +106,18 @@ enum ca_code key_probes_read(struct ca *ca, struct key_probe *probes, uint32_t c
         if (probes[i].is_absent)
             ask_history(ca, &probing, SPAN_OF(probes[i].key));
     await_replies(ca, &probing);
+    return probing.code;
+}
+
+enum ca_code key_probes_read_histories(struct ca *ca, struct key_probe *probes, uint32_t count)
+{
+    struct probing probing = {.probes = probes, .code = CA_OK};
+    for (uint32_t i = 0; i < count; i++)
+        if (probes[i].key.size > 0)
+            ask_history(ca, &probing, SPAN_OF(probes[i].key));
+    while (probing.pending > 0) {
+        client_poll(ca, 1000);
+        cancel_limited(ca, &probing);
+    }
     return probing.code;
 }

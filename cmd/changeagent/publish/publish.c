@@ -45,6 +45,7 @@ struct publish {
     struct source_tree tree;
     struct differences keys; /* only the side `from` is read */
     struct private_history private_history;
+    size_t prefetched; /* the first file that prefetch_marks() has not seen */
     struct large_files large;
     struct bytes deletion_headers;
     struct bytes reported; /* the name of the last key that remains without a file */
@@ -385,6 +386,27 @@ static void plan_key_without_file(struct publish *publish, const struct ca_row *
     }
 }
 
+/* Asks about the files from `first` on that have no key, as far as the current page shows that. */
+static enum ca_code prefetch_marks(struct publish *publish, size_t first, bool has_keys)
+{
+    const struct ca_page *page = publish->keys.from.page;
+    const char *keys[PRIVATE_HISTORY_BATCH];
+    uint32_t count = 0, row = publish->keys.from.next;
+    size_t next = first;
+    while (next < publish->tree.count && count < PRIVATE_HISTORY_BATCH &&
+           (!has_keys || row < ca_page_count(page))) {
+        const struct source_file *file = &publish->tree.files[next];
+        int order =
+            has_keys ? span_compare(SPAN_OF(ca_page_row(page, row)->key), SPAN_TEXT(file->key)) : 1;
+        if (order > 0 && !file->is_private && !file->is_public)
+            keys[count++] = file->key;
+        row += order <= 0;
+        next += order >= 0;
+    }
+    publish->prefetched = next;
+    return private_history_prefetch(&publish->private_history, keys, count);
+}
+
 /* Merges the files with the keys, and collects the changes. */
 static int plan_keys(struct publish *publish)
 {
@@ -404,6 +426,9 @@ static int plan_keys(struct publish *publish)
             return report_newer_change(publish, row->id, false, SPAN_OF(row->key));
         if (order <= 0 && publish->release.stages[0] != '\0')
             release_fingerprint_add(&publish->release.fingerprint, row_for_digest(row));
+        if (order > 0 && next >= publish->prefetched &&
+            prefetch_marks(publish, next, row != NULL) != CA_OK)
+            return args_fail(ca_last_error(publish->target.ca));
         if (order < 0)
             plan_key_without_file(publish, row);
         else if (plan_file(publish, &tree->files[next++], order == 0 ? row : NULL) != CA_OK)
@@ -457,8 +482,7 @@ static int prepare(struct publish *publish)
 {
     publish->keys = (struct differences){
         .ca = publish->target.ca, .prefix = publish->prefix, .from.point.id = publish->target.id};
-    publish->private_history = (struct private_history){
-        .ca = publish->target.ca, .prefix = publish->prefix, .key_count = publish->tree.count};
+    private_history_open(&publish->private_history, publish->target.ca, publish->prefix);
     publish->large = (struct large_files){.target = &publish->target,
                                           .tree = &publish->tree,
                                           .options = &publish->options,

@@ -236,8 +236,23 @@ def test_a_file_that_returns_is_private_although_the_prefix_has_a_long_past(sand
         shell.write(*({"key": "app/%d.%d" % (part, number), "delete": True} for number in range(1000)))
     shell.put("app/l", "secret", "--mark-private")
     shell.run("delete", "app/l")
-    publish(shell, write_files(sandbox.dir + "/source", files), "app/")
+    gate = Gate(shell.node.places()["api"], lambda: False)
+    cli("publish", str(write_files(sandbox.dir + "/source", files)), "app/", "-e", gate.endpoint)
     same([key for key, row in shell.state().items() if "headers" in row], ["app/l"])
+    check(gate.reply_bytes < 50000, "it has read %d bytes for 12 files" % gate.reply_bytes)
+
+
+def test_marks_are_found_among_many_new_files(sandbox: Sandbox) -> None:
+    """The marked files come before, between and after the two pages of the list of the past."""
+    shell, marked = Shell(sandbox), ["app/%03d" % (first + kind) for first in (0, 300, 600) for kind in range(3)]
+    for part in range(5):
+        shell.write(*({"key": "app/%d.%d" % (part, number), "delete": True} for number in range(1000)))
+    for key, (suffix, deletions) in zip(marked, [("", 1), ("", 3), ("//index", 1)] * 3):
+        shell.put(key + suffix, "secret", "--mark-private")
+        for _ in range(deletions):
+            shell.write({"key": key + suffix, "delete": True})
+    publish(shell, write_files(sandbox.dir + "/source", {"%03d" % number: "" for number in range(610)}), "app/")
+    same(sorted(key for key, row in shell.state().items() if "headers" in row), marked)
 
 
 def test_a_long_diff_becomes_one_line_for_each_key(sandbox: Sandbox) -> None:

@@ -119,6 +119,15 @@ def test_private_marks_and_validate_need_only_permissions_by_key(sandbox: Any) -
     check("Private data differs" in node.run("ci", "publish", source, "t/"), "the mark was lost")
 
 
+def test_private_marks_are_found_by_a_client_that_may_send_one_read_at_a_time(sandbox: Any) -> None:
+    node = Node(sandbox, ["limit = pending_reads=1"])
+    cli("authority", "sign", node.authority.dir, "client", "ci", "--read-keys", "t/", "--write-keys", "t/")
+    node.run("ci", "put", "hunter", "--key", "t/z", "--mark-private")
+    node.run("ci", "delete", "t/z")
+    source = str(write_files(sandbox.dir + "/source", dict.fromkeys([*map(str, range(100)), "z"], "text")))
+    same(node.run("ci", "publish", source, "t/").count("Private data differs"), 1)
+
+
 def test_unmarked_secrets_are_hidden_and_cause_a_warning(sandbox: Any) -> None:
     shell = Shell(sandbox)
     source = write_files(sandbox.dir + "/source", {"key.pem": PEM % 1, ".env": "PASSWORD=hunter\n",
