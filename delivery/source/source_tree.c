@@ -74,6 +74,15 @@ static char *resolve(const char *directory, const char *name)
     return realpath(joined, real) != NULL ? string_copy(real) : NULL;
 }
 
+/* The directory has a real path, so a regular file in it needs no resolution. */
+static char *resolve_entry(const struct level *level, const struct dirent *entry)
+{
+    char joined[PATH_MAX + NAME_MAX + 2];
+    if (entry->d_type != DT_REG || strcmp(level->path, "/") == 0)
+        return resolve(level->path, entry->d_name);
+    return string_copy(path_join(joined, sizeof joined, level->path, entry->d_name));
+}
+
 /* Returns the rest of a path that is `directory` or lies in it, or NULL. Both are real paths. */
 static const char *path_below(const char *directory, const char *path)
 {
@@ -150,7 +159,7 @@ static void visit_target(struct walk *walk, const struct level *level, const cha
     const char *reason = check_target(walk, level, path);
     if (reason != NULL)
         reject(walk, reason);
-    else if (stat(path, &status) != 0)
+    else if (lstat(path, &status) != 0)
         reject(walk, strerror(errno));
     else if (S_ISDIR(status.st_mode)) {
         memcpy(walk->key + strlen(walk->key), "/", sizeof "/");
@@ -167,16 +176,16 @@ static void visit_target(struct walk *walk, const struct level *level, const cha
         add_file(walk, path, &status);
 }
 
-static void visit(struct walk *walk, const struct level *level, const char *name)
+static void visit(struct walk *walk, const struct level *level, const struct dirent *entry)
 {
     char *path = NULL;
     if (path_pattern_any_matches(&walk->options->excluded, walk->key + walk->prefix_size))
         return;
-    if (!utf8_is_valid(SPAN_TEXT(name)))
+    if (!utf8_is_valid(SPAN_TEXT(entry->d_name)))
         reject(walk, "its name is not valid UTF-8, which a key must be; rename it");
     else if (strlen(walk->key) > CHANGE_KEY_MAX)
         reject(walk, "its key would be longer than 1024 bytes; shorten the path or the prefix");
-    else if ((path = resolve(level->path, name)) == NULL)
+    else if ((path = resolve_entry(level, entry)) == NULL)
         reject(walk, errno == ENOENT ? "it is a symbolic link to a file that does not exist"
                                      : strerror(errno));
     else
@@ -213,7 +222,7 @@ static void list_directory(struct walk *walk, const struct level *level)
         if (is_skipped(entry->d_name) || (is_volume && strncmp(entry->d_name, "..", 2) == 0))
             continue;
         span_to_string(walk->key + size, sizeof walk->key - size, SPAN_TEXT(entry->d_name));
-        visit(walk, level, entry->d_name);
+        visit(walk, level, entry);
         walk->key[size] = '\0';
         count++;
     }
