@@ -29,6 +29,7 @@ struct update {
     bool is_trial;
     bool has_manifest; /* of the live version */
     uint64_t built_ns;
+    struct touched_names touched; /* of the candidate */
     /* For the render command. Both are in the temporary directory, which no other user can enter,
      * so a file is safe until the command has set its mode. */
     char source[PATH_MAX], output[PATH_MAX];
@@ -54,13 +55,14 @@ static void set_live(struct directory *directory, const struct version *live)
 static void log_edits(const struct directory *directory, const struct version *replaced)
 {
     struct edits edits;
-    (void)version_manifest_compare(replaced->path, &directory->ignored, true, &edits);
+    (void)version_manifest_compare(replaced->path, &directory->ignored, true, NULL, &edits);
 }
 
 /* A version must go live even if there is no room for its manifest. */
-static void record(const struct directory *directory, const struct version *version)
+static void record(const struct directory *directory, const struct version *version,
+                   const struct touched_names *touched)
 {
-    if (!version_manifest_write(version->path, directory->live.path))
+    if (!version_manifest_write(version->path, directory->live.path, touched))
         print_stderr(
             "sync: warning: edits will not be noticed: %s: cannot write %s" MANIFEST_SUFFIX,
             strerror(errno), version->path);
@@ -71,6 +73,25 @@ static void record(const struct directory *directory, const struct version *vers
 static bool has_source(const struct version *version, const struct state_digest *digest)
 {
     return version->has_source && state_digest_equal(&version->source, digest);
+}
+
+static void note_suspect(void *owner, const char *name, const struct stat *info)
+{
+    struct update *update = owner;
+    if (!version_tree_is_untouched(info, &update->modes, update->directory->verified_ns))
+        touched_names_add(&update->touched, name);
+}
+
+/* Finds the edits. Unless files are ignored, the build need not stat the live files again. */
+static void compare_manifest(struct update *update)
+{
+    struct directory *directory = update->directory;
+    const struct entry_visitor visitor = {note_suspect, update};
+    if (directory->render.command == NULL)
+        touched_names_open(&update->touched, directory->live.path);
+    update->touched.has_suspects = directory->ignored.count == 0;
+    update->has_manifest = version_manifest_compare(directory->live.path, &directory->ignored,
+                                                    false, &visitor, &directory->edits);
 }
 
 static bool has_foreign_entries(const struct version *live)
@@ -188,7 +209,8 @@ static enum err build(struct update *update)
     bool shares = directory->live.path[0] != '\0' && !directory->no_hard_links;
     const char *live = shares ? directory->live.path : NULL;
     if (directory->render.command == NULL)
-        return version_tree_build(update->copy, &update->modes, live, directory->verified_ns, path);
+        return version_tree_build(update->copy, &update->modes, live, directory->verified_ns, path,
+                                  &update->touched);
     if (rename(update->output, path) != 0 || !tree_walk_sync(path))
         return failure_set_errno(update->failure, "create", path);
     return ERR_NONE;
@@ -224,7 +246,7 @@ static enum err build_and_check(struct update *update)
         !shared_files_separate(update->candidate.path))
         return failure_set_errno(update->failure, "copy the files of", update->candidate.path);
     update->built_ns = clock_wall_ns(NULL);
-    record(directory, &update->candidate);
+    record(directory, &update->candidate, &update->touched);
     version_set_write_source(&update->candidate, &update->source_digest);
     return check(update);
 }
@@ -233,8 +255,10 @@ static enum err replace_live(struct update *update)
 {
     struct directory *directory = update->directory;
     enum err err = build_and_check(update);
+    if (directory->check.command != NULL) /* a file may have been replaced while it was running */
+        touched_names_close(&update->touched);
     if (err == ERR_NONE)
-        err = version_set_switch(directory->state, update->failure);
+        err = version_set_switch(directory->state, &update->touched, update->failure);
     version_set_discard(directory->state);
     TRY(err);
     directory->verified_ns = update->built_ns;
@@ -287,8 +311,7 @@ static enum err update_open(struct update *update, struct directory *directory,
         directory->is_compared && has_source(&directory->live, &update->source_digest);
     if (update->is_unchanged)
         return ERR_NONE;
-    update->has_manifest = version_manifest_compare(directory->live.path, &directory->ignored,
-                                                    false, &directory->edits);
+    compare_manifest(update);
     if (!update->has_manifest || directory->edits.count > 0)
         copy->all_changed = true;
     if (copy->all_changed)
@@ -299,6 +322,7 @@ static enum err update_open(struct update *update, struct directory *directory,
 
 static void update_close(struct update *update)
 {
+    touched_names_close(&update->touched);
     (void)tree_walk_remove(update->source);
     (void)tree_walk_remove(update->output);
 }
@@ -314,7 +338,7 @@ static enum err bring_to_copy(struct directory *directory, struct local_copy *co
         TRY(replace_live(&update));
     } else {
         if (!update.has_manifest)
-            record(directory, &directory->live);
+            record(directory, &directory->live, NULL);
         version_set_write_source(&directory->live, &update.source_digest);
     }
     directory->is_compared = true;
@@ -331,6 +355,7 @@ static enum err prepare(struct directory *directory, struct local_copy *copy, ui
         return failure_set(failure, ERR_IO, "another program has removed %s",
                            directory->state->target);
     update.is_trial = true;
+    touched_names_close(&update.touched); /* a trial replaces its links by copies */
     if (update.differs)
         TRY(build_and_check(&update));
     directory->prepared = update.candidate;
@@ -344,7 +369,7 @@ static enum err try_prepared(struct directory *directory, struct failure *failur
         return ERR_NONE;
     enum err err = version_set_mark_good(state, &directory->live, failure);
     if (err == ERR_NONE)
-        err = version_set_switch(state, failure);
+        err = version_set_switch(state, NULL, failure);
     version_set_discard(state);
     TRY(err);
     directory->before_trial = directory->live;
@@ -444,7 +469,8 @@ void directory_find_edits(struct directory *directory)
         return;
     keepalive_set(directory->keepalive, true);
     if (directory_is_intact(directory))
-        (void)version_manifest_compare(directory->live.path, &directory->ignored, false, edits);
+        (void)version_manifest_compare(directory->live.path, &directory->ignored, false, NULL,
+                                       edits);
     else
         *edits = (struct edits){
             .count = 1, .first = "the directory was removed or replaced", .has_own = true};

@@ -89,19 +89,25 @@ static bool is_equal_file(const struct pair *pair)
 
 /* Only files that the live version does not share are modified. A replaced version may share them,
  * and then shows the same bytes with another time. */
-static void visit_entry(struct pass *pass, const struct sorted_walk *walk)
+static void visit_name(struct pass *pass, const char *name)
 {
     struct pair pair;
-    pass->has_links |= S_ISLNK(walk->info.st_mode);
-    if (!read_pair(pass, walk->name, AT_SYMLINK_NOFOLLOW, &pair) || is_shared(&pair))
+    if (!read_pair(pass, name, AT_SYMLINK_NOFOLLOW, &pair) || is_shared(&pair))
         return;
     struct timespec seen = pair.live_info.st_mtim, own = pair.next_info.st_mtim;
     bool is_seen = own.tv_sec == seen.tv_sec && own.tv_nsec == seen.tv_nsec;
     if (!is_equal_file(&pair))
         set_time(pass, pair.next,
-                 S_ISDIR(walk->info.st_mode) ? pass->time : later_than(pass->time, seen.tv_sec));
+                 S_ISDIR(pair.next_info.st_mode) ? pass->time
+                                                 : later_than(pass->time, seen.tv_sec));
     else if (!is_seen)
         set_time(pass, pair.next, seen);
+}
+
+static void visit_entry(struct pass *pass, const struct sorted_walk *walk)
+{
+    pass->has_links |= S_ISLNK(walk->info.st_mode);
+    visit_name(pass, walk->name);
 }
 
 /* A rendered link shows the time of its target, which may be an unchanged file. */
@@ -124,14 +130,27 @@ static void visit_all(struct pass *pass, void (*visit)(struct pass *, const stru
             visit(pass, &walk);
 }
 
+static void visit_names(struct pass *pass, const struct string_table *names)
+{
+    char name[PATH_MAX];
+    for (uint32_t i = 0; i < names->count; i++) {
+        span_to_string(name, sizeof name, string_table_text(names, i));
+        visit_name(pass, name);
+    }
+}
+
 /* ---- the public functions -------------------------------------------------------------------- */
 
-void file_times_set(const struct state_dir *state, const char *next, const char *live)
+void file_times_set(const struct state_dir *state, const char *next, const char *live,
+                    const struct touched_names *touched)
 {
     uint64_t now_ns = clock_wall_ns(NULL);
     const struct timespec now = {(time_t)(now_ns / SECOND_NS), (long)(now_ns % SECOND_NS)};
     struct pass pass = {.next = next, .live = live, .time = later_than(now, read_last(state))};
-    visit_all(&pass, visit_entry);
+    if (touched_names_cover(touched, live))
+        visit_names(&pass, &touched->names);
+    else
+        visit_all(&pass, visit_entry);
     if (pass.has_links)
         visit_all(&pass, visit_link);
     write_last(&pass, state);

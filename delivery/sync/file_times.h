@@ -9,13 +9,16 @@
 #define DELIVERY_SYNC_FILE_TIMES_H
 
 #include "delivery/sync/state_dir.h"
+#include "delivery/sync/touched_names.h"
 
 #include <stdint.h>
 
 /* Gives each file of the tree `next` a new time, or that of the equal file in the tree `live`,
  * which may be missing. Directories always get a new one. This needs no free space, and can be
- * repeated after a crash. A failure must not prevent a revert, so it is only logged. */
-void file_times_set(const struct state_dir *state, const char *next, const char *live);
+ * repeated after a crash. A failure must not prevent a revert, so it is only logged. `touched`
+ * may be NULL. */
+void file_times_set(const struct state_dir *state, const char *next, const char *live,
+                    const struct touched_names *touched);
 
 /* Returns how far the last new time is ahead of the clock. */
 uint64_t file_times_lead_s(const struct state_dir *state);

@@ -64,17 +64,29 @@ void sorted_walk_close(struct sorted_walk *walk)
 
 bool sorted_walk_next(struct sorted_walk *walk)
 {
+    while (sorted_walk_next_name(walk))
+        if (sorted_walk_stat(walk))
+            return true;
+    return false;
+}
+
+bool sorted_walk_next_name(struct sorted_walk *walk)
+{
     if (walk->enters)
         push_entries(walk);
     walk->enters = false;
-    while (walk->stack.size > 0) {
-        pop_name(walk);
-        if (fstatat(walk->root_fd, walk->name, &walk->info, AT_SYMLINK_NOFOLLOW) == 0) {
-            walk->enters = S_ISDIR(walk->info.st_mode);
-            return true;
-        }
-    }
-    return false;
+    if (walk->stack.size == 0)
+        return false;
+    pop_name(walk);
+    return true;
+}
+
+bool sorted_walk_stat(struct sorted_walk *walk)
+{
+    if (fstatat(walk->root_fd, walk->name, &walk->info, AT_SYMLINK_NOFOLLOW) != 0)
+        return false;
+    walk->enters = S_ISDIR(walk->info.st_mode);
+    return true;
 }
 
 int sorted_walk_compare(const char *one, const char *other)

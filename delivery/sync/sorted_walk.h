@@ -26,6 +26,11 @@ void sorted_walk_close(struct sorted_walk *walk);
 /* Returns false at the end. Entries that cannot be read are left out. */
 bool sorted_walk_next(struct sorted_walk *walk);
 
+/* The two halves of sorted_walk_next: the first sets `name`, and the second sets `info` and
+ * `enters`, or returns false. A directory is entered only after the second. */
+bool sorted_walk_next_name(struct sorted_walk *walk);
+bool sorted_walk_stat(struct sorted_walk *walk);
+
 /* Compares two names by the order of the walk, like strcmp. */
 int sorted_walk_compare(const char *one, const char *other);
 

@@ -22,9 +22,15 @@ struct comparison {
     struct edits *edits;
     bool logs;
     uint64_t linked_ns;
+    const struct entry_visitor *visitor;
 };
 
 /* ---- records --------------------------------------------------------------------------------- */
+
+static const char *shown_name(const char *name)
+{
+    return name[1] == '/' ? name + 2 : name;
+}
 
 static uint64_t to_ns(struct timespec time)
 {
@@ -76,8 +82,8 @@ static void hash_content(const struct sorted_walk *walk, uint8_t hash[HASH_SIZE]
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void write_record(FILE *file, const struct sorted_walk *walk,
-                         struct manifest_reader *earlier)
+static struct manifest_record make_record(const struct sorted_walk *walk,
+                                          const struct manifest_reader *earlier)
 {
     const struct manifest_record *known = &earlier->record;
     struct manifest_record record = {.format = MANIFEST_FORMAT,
@@ -85,13 +91,25 @@ static void write_record(FILE *file, const struct sorted_walk *walk,
                                      .mode = walk->info.st_mode,
                                      .size = (uint64_t)walk->info.st_size};
     note_read(&record, &walk->info);
-    while (earlier->has_record && sorted_walk_compare(earlier->name, walk->name) < 0)
-        manifest_reader_next(earlier);
     if (earlier->has_record && known->size == record.size && !known->is_edited &&
         is_untouched(known, &walk->info, UINT64_MAX))
         memcpy(record.hash, known->hash, sizeof record.hash);
     else
         hash_content(walk, record.hash);
+    return record;
+}
+
+/* A file that was only linked keeps its record, so an edit since the last comparison stays one. */
+static void write_record(FILE *file, struct sorted_walk *walk, struct manifest_reader *earlier,
+                         const struct touched_names *touched)
+{
+    while (earlier->has_record && sorted_walk_compare(earlier->name, walk->name) < 0)
+        manifest_reader_next(earlier);
+    bool is_kept = touched != NULL && strcmp(earlier->name, walk->name) == 0 &&
+                   !touched_names_has(touched, shown_name(walk->name));
+    if (!is_kept && !sorted_walk_stat(walk))
+        return;
+    const struct manifest_record record = is_kept ? earlier->record : make_record(walk, earlier);
     (void)fwrite(&record, sizeof record, 1, file);
     (void)fputs(walk->name, file);
 }
@@ -108,11 +126,6 @@ static FILE *create_file(const char *path)
 }
 
 /* ---- comparing ------------------------------------------------------------------------------- */
-
-static const char *shown_name(const char *name)
-{
-    return name[1] == '/' ? name + 2 : name;
-}
 
 static bool is_ignored(const struct comparison *comparison, const char *name)
 {
@@ -160,6 +173,8 @@ static void compare_entry(const struct comparison *comparison)
     mode_t mode = walk->info.st_mode, recorded = (mode_t)comparison->reader->record.mode;
     if (is_ignored(comparison, walk->name))
         return;
+    if (comparison->visitor != NULL)
+        comparison->visitor->visit(comparison->visitor->owner, shown_name(walk->name), &walk->info);
     if ((mode & S_IFMT) != (recorded & S_IFMT) ||
         (!S_ISDIR(mode) && !has_recorded_content(comparison))) {
         note_edit(comparison, walk->name, "was changed");
@@ -213,7 +228,8 @@ static bool is_recorded(const struct manifest_reader *reader, const struct sorte
 
 /* ---- the public functions -------------------------------------------------------------------- */
 
-bool version_manifest_write(const char *version, const char *earlier)
+bool version_manifest_write(const char *version, const char *earlier,
+                            const struct touched_names *touched)
 {
     SCOPED(manifest_reader) reader = {0};
     SCOPED(sorted_walk) walk = {0};
@@ -223,8 +239,9 @@ bool version_manifest_write(const char *version, const char *earlier)
         sorted_walk_open(&walk, version) ? create_file(manifest_path(version, path)) : NULL;
     if (file == NULL)
         return false;
-    while (sorted_walk_next(&walk))
-        write_record(file, &walk, &reader);
+    bool is_covered = touched_names_cover(touched, earlier);
+    while (sorted_walk_next_name(&walk))
+        write_record(file, &walk, &reader, is_covered ? touched : NULL);
     if (ferror(file) == 0)
         (void)fwrite(&(struct manifest_record){.format = MANIFEST_FORMAT},
                      sizeof(struct manifest_record), 1, file);
@@ -233,7 +250,7 @@ bool version_manifest_write(const char *version, const char *earlier)
 }
 
 bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
-                              struct edits *edits)
+                              const struct entry_visitor *visitor, struct edits *edits)
 {
     SCOPED(manifest_reader) reader = {0};
     SCOPED(sorted_walk) walk = {0};
@@ -241,7 +258,8 @@ bool version_manifest_compare(const char *version, const struct source_list *ign
     manifest_reader_open(&reader, version);
     if (!sorted_walk_open(&walk, version))
         return false;
-    compare_all(&(struct comparison){&reader, &walk, ignored, edits, logs, last_linked_ns(&walk)});
+    compare_all(
+        &(struct comparison){&reader, &walk, ignored, edits, logs, last_linked_ns(&walk), visitor});
     if (logs && edits->count > LOGGED_MAX)
         print_stderr("sync: discarding %" PRIu64 " more edits", edits->count - LOGGED_MAX);
     if (!reader.is_complete)

@@ -8,16 +8,25 @@
 #include "delivery/source/manifest_reader.h"
 #include "delivery/source/source_options.h"
 #include "delivery/sync/edits.h"
+#include "delivery/sync/touched_names.h"
+
+#include <sys/stat.h>
+
+struct entry_visitor {
+    void (*visit)(void *owner, const char *name, const struct stat *info);
+    void *owner;
+};
 
 /* Records the tree `version`. Files that it shares with the version `earlier`, which may be the
- * same one or empty, are not read again. Returns false with errno set. */
-bool version_manifest_write(const char *version, const char *earlier);
+ * same one or empty, are not read again. `touched` may be NULL. Returns false with errno set. */
+bool version_manifest_write(const char *version, const char *earlier,
+                            const struct touched_names *touched);
 
 /* Compares the tree with its manifest, and reads a file only if its time has changed. With `logs`,
  * says on stderr that each edit is discarded. Returns false, with no edits, if the manifest or the
- * tree is missing. */
+ * tree is missing. The visitor, which may be NULL, sees each entry that is compared. */
 bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
-                              struct edits *edits);
+                              const struct entry_visitor *visitor, struct edits *edits);
 
 /* Returns true if `tree` has the names, modes, owners and contents that `version` was written with.
  */

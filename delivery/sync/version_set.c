@@ -139,13 +139,14 @@ enum err version_set_link_placeholder(const struct state_dir *state, struct vers
     return version_set_read_live(state, placeholder, failure);
 }
 
-enum err version_set_switch(const struct state_dir *state, struct failure *failure)
+enum err version_set_switch(const struct state_dir *state, const struct touched_names *touched,
+                            struct failure *failure)
 {
     char next[PATH_MAX];
     struct version live, candidate;
     TRY(version_set_read_live(state, &live, failure));
     if (read_own_link(state, "next", &candidate))
-        file_times_set(state, candidate.path, live.path);
+        file_times_set(state, candidate.path, live.path, touched);
     if (!file_sync(state->path)) /* the link itself must be on disk before it is DIR */
         return failure_set_errno(failure, "sync", state->path);
     if (live.path[0] != '\0' && utimensat(AT_FDCWD, live.path, NULL, 0) != 0 && errno != ENOENT)
@@ -209,7 +210,7 @@ enum err version_set_revert(const struct state_dir *state, struct failure *failu
     if (!read_own_link(state, "good", &good) || (access(good.path, F_OK) != 0 && errno == ENOENT) ||
         version_set_read_live(state, &live, failure) == ERR_DENIED)
         return version_set_drop_good(state, failure);
-    file_times_set(state, good.path, live.path);
+    file_times_set(state, good.path, live.path, NULL);
     (void)utimensat(AT_FDCWD, live.path, NULL, 0);
     if (rename(path_join(link, sizeof link, state->path, "good"), state->target) != 0)
         return failure_set_errno(failure, "replace", state->target);

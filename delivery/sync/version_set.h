@@ -17,6 +17,7 @@
 
 #include "delivery/format/state_digest.h"
 #include "delivery/sync/state_dir.h"
+#include "delivery/sync/touched_names.h"
 
 #include <stdint.h>
 
@@ -44,8 +45,10 @@ MUST_USE enum err version_set_link_placeholder(const struct state_dir *state,
                                                struct version *placeholder,
                                                struct failure *failure);
 
-/* Makes the candidate live, durably. Returns ERR_DENIED or ERR_IO; the switch may have happened. */
-MUST_USE enum err version_set_switch(const struct state_dir *state, struct failure *failure);
+/* Makes the candidate live, durably. Returns ERR_DENIED or ERR_IO; the switch may have happened.
+ * `touched` may be NULL. */
+MUST_USE enum err version_set_switch(const struct state_dir *state,
+                                     const struct touched_names *touched, struct failure *failure);
 
 /* Removes the candidate if there is one, also that of a process that has crashed. */
 void version_set_discard(const struct state_dir *state);

@@ -43,6 +43,7 @@ struct pass {
     bool is_temporary; /* not for the private group: cp would copy the mode, but not the group */
     int live_fd, new_fd;
     struct flush_list written;
+    struct touched_names *touched;
     /* The current key. `name` is its file, and is valid only if there is no `problem`. */
     struct span key;
     bool is_index; /* of a large file */
@@ -239,6 +240,7 @@ static enum err create_directories(struct pass *pass)
         if (mkdirat(pass->new_fd, name, pass->modes->directory) != 0)
             return fail_to_create(pass, name);
         flush_list_add(&pass->written, name);
+        touched_names_add(pass->touched, name);
         *slash = '/';
     }
     bytes_clear(&pass->directory);
@@ -284,13 +286,10 @@ static bool link_live_file(const struct pass *pass)
 static bool is_live_file_untouched(const struct pass *pass)
 {
     struct stat info;
-    if (fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) != 0)
-        return false;
-    uint64_t modified_ns =
-        (uint64_t)info.st_mtim.tv_sec * 1000000000 + (uint64_t)info.st_mtim.tv_nsec;
-    return modified_ns + FILE_TIME_LAG_NS < pass->verified_ns &&
-           (info.st_mode == (S_IFREG | pass->modes->plain) ||
-            info.st_mode == (S_IFREG | pass->modes->executable));
+    if (pass->touched->has_suspects)
+        return !touched_names_has(pass->touched, pass->name);
+    return fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) == 0 &&
+           version_tree_is_untouched(&info, pass->modes, pass->verified_ns);
 }
 
 /* If a link fails, for example because the live file was removed, the file is written again. */
@@ -303,6 +302,7 @@ static enum err add_file(struct pass *pass)
     bool has_live = pass->live_fd >= 0, has_changed = sqlite3_column_int(pass->keys, 1) != 0;
     if (has_live && !has_changed && is_live_file_untouched(pass) && link_live_file(pass))
         return ERR_NONE;
+    touched_names_add(pass->touched, pass->name);
     TRY(read_content(pass, &content));
     if (!content.exists)
         return sqlite_file_check(pass->database, SQLITE_CORRUPT);
@@ -326,6 +326,16 @@ static enum err add_files(struct pass *pass, const char *path)
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
+
+bool version_tree_is_untouched(const struct stat *info, const struct file_modes *modes,
+                               uint64_t verified_ns)
+{
+    uint64_t modified_ns =
+        (uint64_t)info->st_mtim.tv_sec * 1000000000 + (uint64_t)info->st_mtim.tv_nsec;
+    return modified_ns + FILE_TIME_LAG_NS < verified_ns &&
+           (info->st_mode == (S_IFREG | modes->plain) ||
+            info->st_mode == (S_IFREG | modes->executable));
+}
 
 enum err version_tree_count(struct local_copy *copy, uint64_t *files)
 {
@@ -362,15 +372,16 @@ enum err version_tree_differs(struct local_copy *copy, const struct file_modes *
 enum err version_tree_write(struct local_copy *copy, const struct file_modes *modes,
                             const char *path)
 {
-    SCOPED(pass) pass = {.is_temporary = true};
+    SCOPED(pass) pass = {.is_temporary = true, .touched = &(struct touched_names){0}};
     TRY(pass_open(&pass, copy, modes, NULL, all_keys_sql));
     return add_files(&pass, path);
 }
 
 enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
-                            const char *live, uint64_t verified_ns, const char *path)
+                            const char *live, uint64_t verified_ns, const char *path,
+                            struct touched_names *touched)
 {
-    SCOPED(pass) pass = {.verified_ns = verified_ns};
+    SCOPED(pass) pass = {.verified_ns = verified_ns, .touched = touched};
     TRY(pass_open(&pass, copy, modes, live, marked_keys_sql));
     TRY(add_files(&pass, path));
     flush_list_add(&pass.written, ".");

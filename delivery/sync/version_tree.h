@@ -8,10 +8,17 @@
 
 #include "delivery/source/source_options.h"
 #include "delivery/sync/local_copy.h"
+#include "delivery/sync/touched_names.h"
+
+#include <sys/stat.h>
 
 struct file_modes {
     mode_t plain, executable, directory;
 };
+
+/* Returns true if the live file of an unchanged key may be linked without a comparison. */
+bool version_tree_is_untouched(const struct stat *info, const struct file_modes *modes,
+                               uint64_t verified_ns);
 
 /* Counts the keys that become files. Returns the errors of sqlite_file.h, or ERR_ABORTED after a
  * stop signal. */
@@ -31,8 +38,10 @@ MUST_USE enum err version_tree_write(struct local_copy *copy, const struct file_
 /* Creates the tree `path` and syncs it to disk. Files that are equal in the tree `live`, which may
  * be NULL, become hard links. The file of an unchanged key is compared only if it was modified
  * after `verified_ns`. The umask must be 0. Returns ERR_CONFIG if a key cannot be a file or a large
- * file is corrupt, and otherwise the same errors; the caller then removes the tree. */
+ * file is corrupt, and otherwise the same errors; the caller then removes the tree. Adds to
+ * `touched`, if that is open. */
 MUST_USE enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
-                                     const char *live, uint64_t verified_ns, const char *path);
+                                     const char *live, uint64_t verified_ns, const char *path,
+                                     struct touched_names *touched);
 
 #endif

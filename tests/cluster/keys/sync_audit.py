@@ -176,6 +176,18 @@ def test_an_edit_that_keeps_size_and_time_is_found(sandbox):
     check((machine.files()["b"], machine.files()["d/c"]) == (b"two", b"three"), "the edits were kept")
 
 
+def test_an_edit_of_a_file_that_several_versions_have_linked_is_found(sandbox):
+    machine = Machine(sandbox)
+    for value in "234":
+        machine.deliver(FILES | {"a": value})
+    before = (machine.live / "b").stat()
+    (machine.live / "b").write_text("TWO")
+    os.utime(machine.live / "b", ns=(before.st_atime_ns, before.st_mtime_ns))
+    machine.wait_status(EDITED, "b")
+    machine.deliver(FILES)
+    check(machine.files()["b"] == b"two", "the edit was kept")
+
+
 def test_links_of_other_versions_do_not_make_it_read_the_files(sandbox):
     machine = Machine(sandbox, "--keep-old", "1s", "--health", "echo run >> runs", "--health-interval", "50ms")
     files = FILES | {"big": "x" * 900000}

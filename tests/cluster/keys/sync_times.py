@@ -68,6 +68,39 @@ def test_each_switch_gives_changed_files_a_later_second(sandbox):
     check_switches(sandbox)
 
 
+def start_with_linked_file(sandbox, *flags):
+    """Returns once `d/same` is old enough to be linked without a comparison."""
+    _, node, model = node_and_model(sandbox)
+    put_files(model, node, {"d/a": b"0", "d/same": b"s"})
+    target = Target(sandbox, node, "live").start(*flags)
+
+    def switch(value):
+        put_files(model, node, {"d/a": value})
+        target.wait_files({"d/a": value, "d/same": b"s"})
+    switch(b"0")
+    wait_for("an older file", lambda: os.stat(target.path + "/d/same").st_mtime < time.time() - 0.1)
+    switch(b"1")
+    return target, switch
+
+
+def test_a_running_sync_gives_the_same_times(sandbox):
+    target, switch = start_with_linked_file(sandbox)
+    observer = Observer(target.path).look()
+    for value in b"2", b"3", b"4":
+        switch(value)
+        observer.look("d/a", "d")
+    check("edit" not in text_of(target.log), text_of(target.log))
+
+
+def test_a_file_that_is_replaced_during_the_check_returns_with_a_later_time(sandbox):
+    edit = "if grep -q 2 $CHANGEAGENT_DIR/d/a; then sed -i s/s/x/ $(cat %s/edited); fi" % sandbox.dir
+    target, switch = start_with_linked_file(sandbox, "--check", edit)
+    write_file(sandbox.dir + "/edited", target.path + "/d/same")
+    observer = Observer(target.path).look()
+    switch(b"2")
+    observer.look("d/a", "d/same", "d")
+
+
 def test_rendered_files_get_the_same_times(sandbox):
     check_switches(sandbox, "--render", "cp -r $CHANGEAGENT_SOURCE/. $CHANGEAGENT_DIR")
 

@@ -1,0 +1,27 @@
+/* touched_names.h - the entries of a new version that its build creates or compares.
+ *
+ * Every other entry is a hard link to an unchanged file of the version `base`, so the later steps
+ * of an update need not look at it again. */
+#ifndef DELIVERY_SYNC_TOUCHED_NAMES_H
+#define DELIVERY_SYNC_TOUCHED_NAMES_H
+
+#include "common/string_table.h"
+
+/* Zeroed is closed, and then every entry counts as touched. */
+struct touched_names {
+    const char *base;          /* borrowed */
+    struct string_table names; /* relative to the version, whose root is "." */
+    bool has_suspects; /* `names` has each file of `base` that fails version_tree_is_untouched */
+};
+
+void touched_names_open(struct touched_names *touched, const char *base);
+void touched_names_close(struct touched_names *touched);
+
+/* To limit the memory, too many names close the list. */
+void touched_names_add(struct touched_names *touched, const char *name);
+bool touched_names_has(const struct touched_names *touched, const char *name);
+
+/* Returns true if the list, which may be NULL, has all differences from the version `base`. */
+bool touched_names_cover(const struct touched_names *touched, const char *base);
+
+#endif
