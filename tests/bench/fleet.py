@@ -42,6 +42,8 @@ These rows use no credentials:
             the TCP payload to one of those 4, the time, and the peak memory of the publisher
   reads     a read from a Python and a Node mirror of 1000 keys, beside the language's own dictionary
   switch    one changed file among 10,000, from the put until `sync` has switched, beside `cp -al` and sync(1)
+  switch-cpu  CPU of `sync` for one changed file among 20,000, against `cp -al`
+  long-past   CPU of a node for the 50th `publish --delete` of 2000 files, of which 200 have new names, against the 2nd
   memory    peak resident memory of `sync` for a million keys and one later change, beside one key. The directory needs
             about 4 GB of disk.
 
@@ -77,6 +79,7 @@ from pathlib import Path
 import fleet_builds
 import fleet_capacity
 import fleet_certificates
+import fleet_changes
 import fleet_connections
 import fleet_consumers
 import fleet_delivery
@@ -100,7 +103,8 @@ PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
               "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines,
-              "views": fleet_machines.views, "names": fleet_names.many_names}
+              "views": fleet_machines.views, "names": fleet_names.many_names,
+              "long-past": fleet_changes.long_past, "switch-cpu": fleet_changes.switch_cpu}
 CONTROLS = ["nginx", "etcd"]
 
 
