@@ -1,6 +1,7 @@
 #include "client/c/handle/client.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 
 #include <stdio.h>
 
@@ -11,7 +12,9 @@ static void log_reason(struct ca *ca, enum err error)
     char text[2 * CLIENT_TEXT_MAX - 16] = "", foreign[NODE_LIST_FOREIGN_MAX];
     size_t used = 0;
     if (error != ERR_NONE)
-        used = (size_t)snprintf(text, sizeof text, "%s: %s", err_name(error), err_sentence(error));
+        used = (size_t)snprintf(text, sizeof text, "%s: %s", err_name(error),
+                                ca->wait_log.detail[0] != 0 ? ca->wait_log.detail
+                                                            : err_sentence(error));
     if (ca->srv.failure != NULL && used < sizeof text)
         used += (size_t)snprintf(text + used, sizeof text - used, "%s%s: %s", used > 0 ? "; " : "",
                                  ca->srv.endpoint, ca->srv.failure);
@@ -39,6 +42,10 @@ void wait_log_note(struct ca *ca, const struct client_request *request)
         return;
     ca->wait_log.is_stuck = true;
     ca->wait_log.error = attempt->has_error ? attempt->error : ERR_NONE;
+    const struct ca_error *said = &request->result.error;
+    bool has_detail = strcmp(said->name, err_name(ca->wait_log.error)) == 0;
+    span_to_string(ca->wait_log.detail, sizeof ca->wait_log.detail,
+                   SPAN_TEXT(has_detail ? said->detail : ""));
 }
 
 /* Followers read a stream, and need no request while all is well. */

@@ -15,6 +15,7 @@ struct wait_log {
     bool has_timed_out; /* the last request; so having none is no progress */
     bool is_stuck;      /* since the last tick, a request was, */
     enum err error;     /* because of this */
+    char detail[256];   /* what its node has said, or empty */
 };
 
 /* A request is not done yet. */
