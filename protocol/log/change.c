@@ -511,6 +511,19 @@ void change_hash(const uint8_t previous[HASH_SIZE], uint64_t id, uint64_t ts,
     hash_end(&state, hash);
 }
 
+/* Does both wire_next and wire_take, but reads only an array or a map twice. */
+static bool take_value(struct span *rest, struct wire_value *value, struct span *whole)
+{
+    struct span after = *rest;
+    if (!wire_next(&after, value))
+        return false;
+    if (value->kind == WIRE_ARRAY || value->kind == WIRE_MAP)
+        return wire_take(rest, whole);
+    *whole = SPAN(rest->data, rest->size - after.size);
+    *rest = after;
+    return true;
+}
+
 enum err change_row_decode(struct span row, uint64_t *id, uint64_t *ts, struct span *hash,
                            struct change *change)
 {
@@ -522,11 +535,8 @@ enum err change_row_decode(struct span row, uint64_t *id, uint64_t *ts, struct s
     *id = *ts = 0;
     *hash = (struct span){0};
     for (uint64_t i = 0; i < map.number; i++) {
-        struct span whole, rest;
-        if (!wire_next(&row, &key) || !wire_take(&row, &whole))
-            return ERR_BAD_MESSAGE;
-        rest = whole;
-        if (key.kind != WIRE_TEXT || !wire_next(&rest, &value))
+        struct span whole;
+        if (!wire_next(&row, &key) || key.kind != WIRE_TEXT || !take_value(&row, &value, &whole))
             return ERR_BAD_MESSAGE;
         if (span_is(key.bytes, "id"))
             *id = value.number;
