@@ -6,7 +6,7 @@ and 250 watchers share a process. In these rows, 2000 watchers, each with its ow
 
   delivery  the cold start, and `publish --wait-for` of one more line in each file, beside nginx and etcd; the bytes
             sent, and the peak memory of a node. nginx serves the files compressed beforehand, and sends the update
-            over open connections. Its clients do not decompress them.
+            over open connections. Its clients do not decompress them. The update is repeated behind 1 Gbit/s.
             No other client writes during these comparisons. Both events are repeated on another cluster with two
             writers, for the bytes, the memory, and the slowest put of a client that stays connected and of one that
             connects for each put. The latter is repeated after all nodes were stopped for a second, from the moment
@@ -37,6 +37,7 @@ These rows use no credentials:
   rollout   2000 named watchers: `publish --wait-for` of a few bytes, beside one watcher. Then the same fleet idle:
             log entries a second and CPU of the busiest node, beside no watchers.
   stages    200 `sync` processes: three stages without a bake beside `publish --wait-for`, both less health intervals
+  release-bytes  the TCP payload to a machine for a release that adds a line to 900 KB, against its first download
   names     300,000 names, reported by a script: memory, disk, and the CPU of `storage` for a new name
   large-release  three stages with 100,000 machines, of which 4 are `sync` processes and scripts answer for the others:
             the TCP payload to one of those 4, the time, and the peak memory of the publisher
@@ -99,6 +100,7 @@ SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.c
                "connections": fleet_connections.connections, "signing": fleet_certificates.signing,
                "renewal": fleet_certificates.renewal}
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
+              "release-bytes": fleet_stages.release_bytes,
               "stages": fleet_stages.stages, "large-release": fleet_stages.large_release,
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
