@@ -1,5 +1,6 @@
 #include "api/core/shared_pages.h"
 
+#include "protocol/log/watch_position.h"
 #include "protocol/wire.h"
 
 #include <assert.h>
@@ -249,10 +250,26 @@ bool shared_pages_next_reader(struct shared_pages *pages, bool is_network_full, 
     page->result.cpu_us = 0;
     pages->was_paced = is_paced(page);
     pages->served = page;
-    page->uses++;
+    page->uses += result->ticket != 0;
     remove_first_reader(page);
     move_to_end(pages, page, page->readers.size > 0 ? SHARED_PAGE_READY : SHARED_PAGE_IDLE);
     return true;
+}
+
+void shared_pages_read_ahead(struct shared_pages *pages, uint64_t version)
+{
+    const struct shared_page *page = pages->served;
+    struct watch_position next;
+    struct message query;
+    if (page->uses > 1 || page->version != version ||
+        watch_position_decode(page->result.position, &next) != ERR_NONE || next.phase != WATCH_SCAN)
+        return;
+    enum err err = message_decode(bytes_span(&page->query), &query);
+    assert(err == ERR_NONE);
+    bool can_wait = query.read_watch.ticket != 0;
+    query.read_watch.ticket = 0;
+    query.read_watch.position = page->result.position;
+    shared_pages_add(pages, &query.read_watch, can_wait, version);
 }
 
 struct blob *shared_pages_lender(const struct shared_pages *pages, struct span bytes)

@@ -98,4 +98,9 @@ void shared_pages_shorten(struct shared_pages *pages, uint64_t bytes);
 /* Frees old results, and repeats queries that storage has not answered. */
 void shared_pages_expire(struct shared_pages *pages, uint64_t now_ms);
 
+/* Call this after shared_pages_next_reader. If that page is followed by another one of a scan, adds
+ * a reader with the ticket 0 for it, so that storage works while the client does. It does nothing
+ * while the log is changing, because the result would be outdated before its use. */
+void shared_pages_read_ahead(struct shared_pages *pages, uint64_t version);
+
 #endif

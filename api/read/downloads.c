@@ -308,6 +308,16 @@ static void send_large_page(struct api *api, download_reply *reply,
     api->downloads.new_bytes += bytes;
 }
 
+/* Nobody is charged for such a page, so it is only for a client that competes with no other. */
+static void read_ahead(struct api *api, const struct pending_read *pending)
+{
+    if (pending->query.limit_us > 0 || pending->query.read.limit < REQUEST_LIMIT_MAX ||
+        cpu_limits_is_competing(api, &pending->route))
+        return;
+    shared_pages_read_ahead(&api->downloads.pages, current_version(api));
+    downloads_start_due(api);
+}
+
 /* Returns false if no reader can be served. */
 static bool serve_reader(struct api *api, download_reply *reply)
 {
@@ -320,6 +330,8 @@ static bool serve_reader(struct api *api, download_reply *reply)
     downloads->served_ms = api_now_ms(api);
     if (pending == NULL)
         return true;
+    if (result.rows.size > SHARED_PAGES_SMALL_BYTES)
+        read_ahead(api, pending);
     const struct frontend_route route = pending->route; /* the reply may remove the read */
     if (!frontend_is_connected(&api->frontend, &route))
         pending_reads_remove(&api->pending_reads, pending);

@@ -1,6 +1,7 @@
 /* shared_pages_test.c - one query serves many readers, and none of them gets an older result than a
  * query of its own would have had. */
 #include "api/core/shared_pages.h"
+#include "protocol/log/watch_position.h"
 #include "tests/kit/test.h"
 
 static struct shared_pages pages;
@@ -59,6 +60,28 @@ TEST(a_reader_that_arrives_after_a_change_gets_a_new_result)
     CHECK(answer(2, 0, 10) == 1 && serve(2, 0).count == 2);
     add(3, "a", 3);
     CHECK(serve(3, 0).ticket == 0 && answer(3, 0, 10) == 1 && serve(3, 0).count == 3);
+    shared_pages_close(&pages);
+}
+
+TEST(the_next_page_of_a_scan_is_read_ahead_unless_the_log_has_changed)
+{
+    SCOPED(bytes) position = {0};
+    struct message query;
+    watch_position_encode(&(struct watch_position){.phase = WATCH_SCAN, .history = 1}, &position);
+    add(1, "a", 1);
+    CHECK(shared_pages_next_query(&pages, 1, 0, &query));
+    const struct message_watch_read first = {.ticket = query.read_watch.ticket,
+                                             .position = bytes_span(&position)};
+    shared_pages_on_result(&pages, &first, 0);
+    CHECK(serve(1, 0).ticket == 1);
+    shared_pages_read_ahead(&pages, 2);
+    CHECK(answer(2, 0, 10) == 0);
+    shared_pages_read_ahead(&pages, 1);
+    CHECK(answer(1, 0, sizeof rows) == 1 && serve(1, 0).ticket == 0 && serve(1, 0).ticket == 0);
+    const struct message_read_watch next = {
+        .ticket = 2, .prefix = SPAN_TEXT("a"), .bytes = MiB(1), .position = first.position};
+    shared_pages_add(&pages, &next, true, 1);
+    CHECK(answer(1, 0, 10) == 0 && serve(1, 0).ticket == 2);
     shared_pages_close(&pages);
 }
 
