@@ -136,7 +136,7 @@ static void print_lines(const char *lines)
 int main(int argc, char **argv)
 {
     printf(".TH CHANGEAGENT 1 \"%s\" \"changeagent %s\"\n", argc > 1 ? argv[1] : "", version_text);
-    printf(".SH NAME\nchangeagent \\- write, read and follow a replicated log of changes\n");
+    printf(".SH NAME\nchangeagent \\- deliver files and data through a replicated log\n");
     printf(".SH SYNOPSIS\n.B changeagent\n\\fICOMMAND\\fR [\\fIFLAGS\\fR]\n");
     printf(".SH DESCRIPTION\nThis program reads and writes the log of a changeagent cluster, "
            "and manages the cluster.\n"

@@ -11,30 +11,32 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { FLAG_INDENT = 27, VERB_INDENT = 13, NARROWEST = 60, WIDEST = 100 };
+enum { FLAG_INDENT = 27, NARROWEST = 60, WIDEST = 100 };
 
 /* The first verb of each group in the list of all. */
 static const struct {
     const char *verb, *title;
 } groups[] = {
-    {"put", "Write and read"},
-    {"watch", "Keys, locks and directories"},
-    {"status", "Nodes and members"},
-    {"checkpoint", "Copies of the log"},
-    {"cluster", "Settings of the cluster"},
-    {"client", "Access control"},
-    {"bench", "Others"},
+    {"publish", "Deliver files"},        {"put", "Write and read"},
+    {"watch", "Keys and locks"},         {"status", "Nodes and members"},
+    {"checkpoint", "Copies of the log"}, {"cluster", "Settings of the cluster"},
+    {"client", "Access control"},        {"bench", "Others"},
 };
 
 const char help_start[] =
-    "  changeagent put lamp/7 '{\"color\":\"blue\"}'            write a change\n"
-    "  changeagent get lamp/7 --raw                         read the value of a key\n"
-    "  changeagent follow                                   print all changes, then wait for more\n"
-    "  changeagent doctor                                   check the cluster for problems\n";
+    "  changeagent publish ./web web/ --delete          publish a directory\n"
+    "  changeagent sync web/ live --consumer edge.1     keep a copy on this machine\n"
+    "  changeagent machines                             show each machine's state\n"
+    "  changeagent doctor                               check the cluster\n";
 
 static const char daily[] =
-    "changeagent COMMAND [FLAGS] - write, read and follow a replicated log of changes\n"
+    "changeagent COMMAND [FLAGS] - deliver files and data through a replicated log\n"
     "\n"
+    "Files:\n"
+    "  publish DIR PREFIX        write a directory to the keys under a prefix\n"
+    "  sync PREFIX DIR           mirror the keys under a prefix into a directory\n"
+    "  machines                  show the state and the version of each machine\n"
+    "  rollback PREFIX --to -1h  return the keys under a prefix to an earlier point\n"
     "Keys:\n"
     "  put KEY VALUE             write a value\n"
     "  get KEY                   read a value\n"
@@ -45,10 +47,6 @@ static const char daily[] =
     "The log:\n"
     "  list --since -1h          list changes in the order of the log\n"
     "  follow                    print all changes, then wait for more\n"
-    "Files:\n"
-    "  publish DIR PREFIX        write a directory to the keys under a prefix\n"
-    "  sync PREFIX DIR           mirror the keys under a prefix into a directory\n"
-    "  rollback PREFIX --to -1h  return the keys under a prefix to an earlier point\n"
     "The cluster:\n"
     "  status                    show the state of a node\n"
     "  doctor                    check the cluster for problems\n"
@@ -204,14 +202,13 @@ static void print_verb(const struct verb_row *verb, const struct verb_row *actio
 static void print_all(void)
 {
     size_t group = 0;
-    printf("changeagent COMMAND [FLAGS] - write, read and follow a replicated log of changes\n\n%s",
+    printf("changeagent COMMAND [FLAGS] - deliver files and data through a replicated log\n\n%s",
            help_start);
     for (const struct verb_row *verb = verb_next(verb_table); verb != NULL;
          verb = verb_next(verb)) {
         if (group < COUNT_OF(groups) && strcmp(verb->name, groups[group].verb) == 0)
             printf("\n%s:\n", groups[group++].title);
-        printf("  %-10s ", verb->name);
-        print_wrapped(verb->sentence, VERB_INDENT);
+        printf("  %-10s %.*s\n", verb->name, (int)strcspn(verb->sentence, ";"), verb->sentence);
     }
     printf("\nchangeagent help COMMAND shows the flags of a command, with examples.\n\n");
     print_flags(verb_table, "Flags of every command:\n");

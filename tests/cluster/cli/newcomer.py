@@ -97,6 +97,13 @@ def test_help_fits_the_terminal_and_groups_the_verbs(_sandbox):
         check(len(lines) > 10 and max(map(len, lines)) <= 100, "%s: %r" % (words[0], max(lines, key=len)))
 
 
+def test_help_begins_with_delivery_and_has_one_line_for_each_command(_sandbox):
+    listing = run("127.0.0.1", "--help")[1].decode().split("\nchangeagent help COMMAND")[0]
+    check(listing.split("\n\n")[2].startswith("Deliver files:\n  publish "), listing)
+    for line in listing.splitlines():
+        check(len(line) <= 80 and not line.startswith("   "), line)
+
+
 def test_three_shells_complete_verbs_actions_and_flags(_sandbox):
     def fish(typed):
         return execute("fish", "-c", "%s completion fish | source; complete -C '%s %s'" % (CHANGEAGENT, CHANGEAGENT,
