@@ -56,7 +56,7 @@ void consumers_request(struct api *api, const struct frontend_route *route,
     if (refusal.err == ERR_NONE && is_page && !api->state.has_consumer_pages)
         refusal = (struct refusal){
             .err = ERR_UNSUPPORTED,
-            .detail = "the storage process of this node runs an earlier release; restart the node"};
+            .detail = "the storage process of this node runs version 0.2.0; restart the node"};
     query.keys.prefix = asked.name;
     if (is_page) {
         query.keys.after = page->after;

@@ -132,7 +132,7 @@ const char *release_rules_reason(const struct release_report *report)
     if (report->failure != NULL)
         return report->failure;
     if (lacks_flags(report) && !report->is_silent)
-        return "its sync is too old for a release of this many machines";
+        return "a release of this many machines needs sync 0.5.0 or later";
     return report->is_silent ? "the cluster no longer hears from it" : "no answer";
 }
 

@@ -159,7 +159,7 @@ static void on_unproven(void *owner, bool is_rejected)
     const char *text = is_rejected
                            ? "the server at this address does not list our key"
                            : "the server at this address does not have the key that is listed for "
-                             "it here, or runs an earlier release and does not list our key";
+                             "it here, or runs 0.2.0 or earlier and does not list our key";
     LOG_AT(
         is_usual ? LOG_INFO : LOG_WARN, "key_not_proven", kv_text("endpoint", peer->endpoint),
         kv_u64("times", peer->dialer.unproven), kv_text("text", text),

@@ -45,21 +45,28 @@ static const char *advice_for(enum message_type type)
 {
     switch (type) {
     case MESSAGE_WATCH_KEYS:
-        return "no reachable server supports watches; upgrade the servers";
+        return "no reachable server supports watches; upgrade the servers to 0.3.0 or later";
     case MESSAGE_SCAN_AT:
-        return "no reachable server supports reads at a point in the past; upgrade the servers";
+        return "no reachable server supports reads at a point in the past; upgrade the servers to "
+               "0.3.0 or later";
     case MESSAGE_KEY_HISTORY:
-        return "no reachable server supports the history of a key; upgrade the servers";
+        return "no reachable server supports the history of a key; upgrade the servers to 0.3.0 or "
+               "later";
     case MESSAGE_WRITER_NAME:
-        return "no reachable server knows the names of writers; upgrade the servers";
+        return "no reachable server knows the names of writers; upgrade the servers to 0.4.0 or "
+               "later";
     case MESSAGE_CONSUMER_PAGE:
-        return "no reachable server can tell which consumers have a change; upgrade the servers";
+        return "no reachable server can tell which consumers have a change; upgrade the servers to "
+               "0.3.0 or later";
     case MESSAGE_PRESENCE_PAGE:
-        return "this server does not record which watchers are running; upgrade it";
+        return "this server does not record which watchers are running; upgrade it to 0.5.0 or "
+               "later";
     case MESSAGE_HEAD:
-        return "no reachable server can find the newest change of a prefix; upgrade the servers";
+        return "no reachable server can find the newest change of a prefix; upgrade the servers to "
+               "0.4.0 or later";
     default:
-        return "no reachable server supports filters by key or prefix; upgrade the servers";
+        return "no reachable server supports filters by key or prefix; upgrade the servers to "
+               "0.3.0 or later";
     }
 }
 

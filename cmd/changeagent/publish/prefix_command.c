@@ -121,7 +121,7 @@ static bool check_level(struct prefix_command *command)
         !prefix_write_needs_marker(&write))
         return true;
     print_stderr("%s: nothing was written, because --large needs feature level %d for several "
-                 "puts; upgrade all servers",
+                 "puts; upgrade all servers to 0.4.0 or later",
                  name_of(command), SETTINGS_LEVEL_LARGE_PREFIXES);
     return false;
 }

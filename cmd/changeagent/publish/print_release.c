@@ -100,7 +100,7 @@ static int print_end(const struct prefix_command *command, const struct release_
                      "--include-unhealthy");
     if (plan->cause == RELEASE_CAUSE_UNTESTED)
         print_stderr("release: repair the machines that are left out, upgrade sync on those with "
-                     "an older version, or remove machines that no longer exist with changeagent "
+                     "0.4.0 or earlier, or remove machines that no longer exist with changeagent "
                      "consumer remove NAME; changeagent consumer list also shows those that have "
                      "signed off");
     if (command->args->output != OUTPUT_TABLE)

@@ -72,9 +72,8 @@ static void warn_of_older_cluster(struct ca *ca)
     for (uint32_t i = 0; i < settings.count; i++)
         if (strcmp(settings.at[i].name, "cluster.feature_level") == 0 &&
             settings.at[i].value < SETTINGS_LEVEL_FLEETS)
-            print_stderr(
-                "warning: below feature level 7, the cluster does not list consumers that are "
-                "starting or whose reports it rejects; give --expect, or upgrade all servers");
+            print_stderr("warning: until all servers run 0.4.0 or later, the cluster does not list "
+                         "consumers that are starting or whose reports it rejects; give --expect");
 }
 
 static void advise_rollback(const struct rollout_wait *wait, struct ca *ca)

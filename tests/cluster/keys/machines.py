@@ -231,7 +231,7 @@ def test_members_of_an_earlier_release_make_no_machine_silent(sandbox):
     canary.start()
     for name in ("edge.new", "edge.old"):
         wait_state(fleet, name, "ok")
-    check({"member": "n1", "reason": "runs an earlier release"} in listing(fleet)["unanswered"], repr(listing(fleet)))
+    check({"member": "n1", "reason": "runs 0.4.0 or earlier"} in listing(fleet)["unanswered"], repr(listing(fleet)))
     fleet.publish(version("v2"), "--stages", "edge.old", "--bake", "0s", "--no-promote", "--expect", "2")
     canary.process.send_signal(signal.SIGSTOP)
     rollback = ["rollback", fleet.prefix, "--to", "2", "--yes", "--wait-for", "edge.*", "--wait"]

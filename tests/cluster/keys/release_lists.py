@@ -116,7 +116,7 @@ def test_earlier_programs_can_only_abort_a_large_release(sandbox: Sandbox) -> No
         fleet.program = CHANGEAGENT
         publisher = fleet.start_publisher(V2, *flags("edge.*"), "--no-promote")
         said = fleet.finish(scripts.serve(publisher), 0)
-        check("old.a is left out: its sync is too old" in said, said)
+        check("old.a is left out: a release of this many machines needs sync 0.5.0" in said, said)
         fleet.shorten_wait(4)
         fleet.program = earlier
         fleet.publish(version("v3"), "--stages", "1", code=10)

@@ -221,7 +221,7 @@ def test_reports_before_and_after_the_upgrade_to_level_7(sandbox: Sandbox) -> No
         NamedWatch(sandbox, node, name, "app/", "3600").run(b"flush", b"next 1", b"live 1", b"flush", b"ack", b"flush")
     check(try_report(new, "edge.x", prefix="", expire_s=60)["error"] == "E_UNSUPPORTED", "below level 7")
     done = run(tool.BIN, old, "rollout", "1", "--prefix", "app/")
-    check(done.stdout == "2 of 2 have change 1\n" and "below feature level 7" in done.stderr, "%r" % done)
+    check(done.stdout == "2 of 2 have change 1\n" and "run 0.4.0 or later" in done.stderr, "%r" % done)
     rows = consumer_rows(new)
     old.stop()
     old.start()
