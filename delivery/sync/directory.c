@@ -55,7 +55,7 @@ static void set_live(struct directory *directory, const struct version *live)
 static void log_edits(const struct directory *directory, const struct version *replaced)
 {
     struct edits edits;
-    (void)version_manifest_compare(replaced->path, &directory->ignored, true, NULL, &edits);
+    (void)version_manifest_compare(replaced->path, &directory->ignored, true, &edits);
 }
 
 /* A version must go live even if there is no room for its manifest. */
@@ -73,25 +73,6 @@ static void record(const struct directory *directory, const struct version *vers
 static bool has_source(const struct version *version, const struct state_digest *digest)
 {
     return version->has_source && state_digest_equal(&version->source, digest);
-}
-
-static void note_suspect(void *owner, const char *name, const struct stat *info)
-{
-    struct update *update = owner;
-    if (!version_tree_is_untouched(info, &update->modes, update->directory->verified_ns))
-        touched_names_add(&update->touched, name);
-}
-
-/* Finds the edits. Unless files are ignored, the build need not stat the live files again. */
-static void compare_manifest(struct update *update)
-{
-    struct directory *directory = update->directory;
-    const struct entry_visitor visitor = {note_suspect, update};
-    if (directory->render.command == NULL)
-        touched_names_open(&update->touched, directory->live.path);
-    update->touched.has_suspects = directory->ignored.count == 0;
-    update->has_manifest = version_manifest_compare(directory->live.path, &directory->ignored,
-                                                    false, &visitor, &directory->edits);
 }
 
 static bool has_foreign_entries(const struct version *live)
@@ -255,7 +236,7 @@ static enum err replace_live(struct update *update)
 {
     struct directory *directory = update->directory;
     enum err err = build_and_check(update);
-    if (directory->check.command != NULL) /* a file may have been replaced while it was running */
+    if (directory->check.command != NULL || touched_names_has_base_changed(&update->touched))
         touched_names_close(&update->touched);
     if (err == ERR_NONE)
         err = version_set_switch(directory->state, &update->touched, update->failure);
@@ -311,7 +292,10 @@ static enum err update_open(struct update *update, struct directory *directory,
         directory->is_compared && has_source(&directory->live, &update->source_digest);
     if (update->is_unchanged)
         return ERR_NONE;
-    compare_manifest(update);
+    if (directory->render.command == NULL)
+        touched_names_open(&update->touched, directory->live.path);
+    update->has_manifest = version_manifest_compare(directory->live.path, &directory->ignored,
+                                                    false, &directory->edits);
     if (!update->has_manifest || directory->edits.count > 0)
         copy->all_changed = true;
     if (copy->all_changed)
@@ -469,8 +453,7 @@ void directory_find_edits(struct directory *directory)
         return;
     keepalive_set(directory->keepalive, true);
     if (directory_is_intact(directory))
-        (void)version_manifest_compare(directory->live.path, &directory->ignored, false, NULL,
-                                       edits);
+        (void)version_manifest_compare(directory->live.path, &directory->ignored, false, edits);
     else
         *edits = (struct edits){
             .count = 1, .first = "the directory was removed or replaced", .has_own = true};

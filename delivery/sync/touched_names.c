@@ -2,11 +2,16 @@
 
 #include "common/clock.h"
 
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
 enum { TEXT_BYTES_MAX = KiB(256) };
 
 void touched_names_open(struct touched_names *touched, const char *base)
 {
     touched->base = base;
+    clock_gettime(CLOCK_REALTIME_COARSE, &touched->opened); /* the clock of file times */
     random_fill(touched->names.key, sizeof touched->names.key);
     touched_names_add(touched, ".");
 }
@@ -34,4 +39,21 @@ bool touched_names_has(const struct touched_names *touched, const char *name)
 bool touched_names_cover(const struct touched_names *touched, const char *base)
 {
     return touched != NULL && touched->base != NULL && strcmp(touched->base, base) == 0;
+}
+
+bool touched_names_has_base_changed(const struct touched_names *touched)
+{
+    for (uint32_t i = 0; i < touched->names.count; i++) {
+        struct span name = string_table_text(&touched->names, i);
+        char path[2 * PATH_MAX];
+        struct stat info;
+        snprintf(path, sizeof path, "%s/%.*s", touched->base, (int)name.size, name.data);
+        if (lstat(path, &info) != 0 || !S_ISDIR(info.st_mode))
+            continue;
+        struct timespec changed = info.st_ctim, opened = touched->opened;
+        if (changed.tv_sec != opened.tv_sec ? changed.tv_sec > opened.tv_sec
+                                            : changed.tv_nsec >= opened.tv_nsec)
+            return true;
+    }
+    return false;
 }

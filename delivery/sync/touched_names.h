@@ -7,11 +7,13 @@
 
 #include "common/string_table.h"
 
+#include <time.h>
+
 /* Zeroed is closed, and then every entry counts as touched. */
 struct touched_names {
     const char *base;          /* borrowed */
     struct string_table names; /* relative to the version, whose root is "." */
-    bool has_suspects; /* `names` has each file of `base` that fails version_tree_is_untouched */
+    struct timespec opened;
 };
 
 void touched_names_open(struct touched_names *touched, const char *base);
@@ -23,5 +25,9 @@ bool touched_names_has(const struct touched_names *touched, const char *name);
 
 /* Returns true if the list, which may be NULL, has all differences from the version `base`. */
 bool touched_names_cover(const struct touched_names *touched, const char *base);
+
+/* Returns true if a file of `base` may have been replaced since the list was opened. That changes
+ * its directory, and all directories are in the list. */
+bool touched_names_has_base_changed(const struct touched_names *touched);
 
 #endif

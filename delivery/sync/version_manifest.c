@@ -22,7 +22,6 @@ struct comparison {
     struct edits *edits;
     bool logs;
     uint64_t linked_ns;
-    const struct entry_visitor *visitor;
 };
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -173,8 +172,6 @@ static void compare_entry(const struct comparison *comparison)
     mode_t mode = walk->info.st_mode, recorded = (mode_t)comparison->reader->record.mode;
     if (is_ignored(comparison, walk->name))
         return;
-    if (comparison->visitor != NULL)
-        comparison->visitor->visit(comparison->visitor->owner, shown_name(walk->name), &walk->info);
     if ((mode & S_IFMT) != (recorded & S_IFMT) ||
         (!S_ISDIR(mode) && !has_recorded_content(comparison))) {
         note_edit(comparison, walk->name, "was changed");
@@ -250,7 +247,7 @@ bool version_manifest_write(const char *version, const char *earlier,
 }
 
 bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
-                              const struct entry_visitor *visitor, struct edits *edits)
+                              struct edits *edits)
 {
     SCOPED(manifest_reader) reader = {0};
     SCOPED(sorted_walk) walk = {0};
@@ -258,8 +255,7 @@ bool version_manifest_compare(const char *version, const struct source_list *ign
     manifest_reader_open(&reader, version);
     if (!sorted_walk_open(&walk, version))
         return false;
-    compare_all(
-        &(struct comparison){&reader, &walk, ignored, edits, logs, last_linked_ns(&walk), visitor});
+    compare_all(&(struct comparison){&reader, &walk, ignored, edits, logs, last_linked_ns(&walk)});
     if (logs && edits->count > LOGGED_MAX)
         print_stderr("sync: discarding %" PRIu64 " more edits", edits->count - LOGGED_MAX);
     if (!reader.is_complete)

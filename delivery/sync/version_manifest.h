@@ -10,13 +10,6 @@
 #include "delivery/sync/edits.h"
 #include "delivery/sync/touched_names.h"
 
-#include <sys/stat.h>
-
-struct entry_visitor {
-    void (*visit)(void *owner, const char *name, const struct stat *info);
-    void *owner;
-};
-
 /* Records the tree `version`. Files that it shares with the version `earlier`, which may be the
  * same one or empty, are not read again. `touched` may be NULL. Returns false with errno set. */
 bool version_manifest_write(const char *version, const char *earlier,
@@ -24,9 +17,9 @@ bool version_manifest_write(const char *version, const char *earlier,
 
 /* Compares the tree with its manifest, and reads a file only if its time has changed. With `logs`,
  * says on stderr that each edit is discarded. Returns false, with no edits, if the manifest or the
- * tree is missing. The visitor, which may be NULL, sees each entry that is compared. */
+ * tree is missing. */
 bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
-                              const struct entry_visitor *visitor, struct edits *edits);
+                              struct edits *edits);
 
 /* Returns true if `tree` has the names, modes, owners and contents that `version` was written with.
  */

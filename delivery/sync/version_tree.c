@@ -286,10 +286,13 @@ static bool link_live_file(const struct pass *pass)
 static bool is_live_file_untouched(const struct pass *pass)
 {
     struct stat info;
-    if (pass->touched->has_suspects)
-        return !touched_names_has(pass->touched, pass->name);
-    return fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) == 0 &&
-           version_tree_is_untouched(&info, pass->modes, pass->verified_ns);
+    if (fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) != 0)
+        return false;
+    uint64_t modified_ns =
+        (uint64_t)info.st_mtim.tv_sec * 1000000000 + (uint64_t)info.st_mtim.tv_nsec;
+    return modified_ns + FILE_TIME_LAG_NS < pass->verified_ns &&
+           (info.st_mode == (S_IFREG | pass->modes->plain) ||
+            info.st_mode == (S_IFREG | pass->modes->executable));
 }
 
 /* If a link fails, for example because the live file was removed, the file is written again. */
@@ -326,16 +329,6 @@ static enum err add_files(struct pass *pass, const char *path)
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
-
-bool version_tree_is_untouched(const struct stat *info, const struct file_modes *modes,
-                               uint64_t verified_ns)
-{
-    uint64_t modified_ns =
-        (uint64_t)info->st_mtim.tv_sec * 1000000000 + (uint64_t)info->st_mtim.tv_nsec;
-    return modified_ns + FILE_TIME_LAG_NS < verified_ns &&
-           (info->st_mode == (S_IFREG | modes->plain) ||
-            info->st_mode == (S_IFREG | modes->executable));
-}
 
 enum err version_tree_count(struct local_copy *copy, uint64_t *files)
 {

@@ -10,15 +10,9 @@
 #include "delivery/sync/local_copy.h"
 #include "delivery/sync/touched_names.h"
 
-#include <sys/stat.h>
-
 struct file_modes {
     mode_t plain, executable, directory;
 };
-
-/* Returns true if the live file of an unchanged key may be linked without a comparison. */
-bool version_tree_is_untouched(const struct stat *info, const struct file_modes *modes,
-                               uint64_t verified_ns);
 
 /* Counts the keys that become files. Returns the errors of sqlite_file.h, or ERR_ABORTED after a
  * stop signal. */

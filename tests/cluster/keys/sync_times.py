@@ -1,6 +1,8 @@
 """Every switch of `changeagent sync` gives the changed files a later second, and leaves the others alone."""
 import contextlib
+import glob
 import os
+import signal
 import pathlib
 import signal
 import time
@@ -90,6 +92,28 @@ def test_a_running_sync_gives_the_same_times(sandbox):
         switch(value)
         observer.look("d/a", "d")
     check("edit" not in text_of(target.log), text_of(target.log))
+
+
+def test_files_that_are_replaced_during_a_build_return_with_a_later_time(sandbox):
+    _, node, model = node_and_model(sandbox)
+    for part in "mno":
+        put_files(model, node, {"%s/%d" % (part, number): b"" for number in range(1000)} | {"b": b"s", "z": b"s"})
+    target = Target(sandbox, node, "live").start()
+    for value in "012":
+        change = put_files(model, node, {"a": value.encode()})
+        if value != "2":
+            wait_for("the switch", lambda: text_of(target.path + "/a") == value)
+    wait_for("the build", lambda: glob.glob("%s/versions/%d*/m" % (target.state, change)), every=0.001)
+    target.process.send_signal(signal.SIGSTOP)
+    is_in_time = not glob.glob("%s/versions/%d*/o/999" % (target.state, change))
+    for name in "bz" * is_in_time:
+        write_file(sandbox.dir + "/new", "edited")
+        os.rename(sandbox.dir + "/new", target.path + "/" + name)
+    edited = os.stat(target.path + "/b").st_mtime
+    target.process.send_signal(signal.SIGCONT)
+    wait_for("the switch", lambda: text_of(target.path + "/a") == "2")
+    check([text_of(target.path + "/" + name) for name in "bz"] == ["s", "s"], "an edit has entered the version")
+    check(os.stat(target.path + "/b").st_mtime >= edited, "the time has gone backwards")
 
 
 def test_a_file_that_is_replaced_during_the_check_returns_with_a_later_time(sandbox):
