@@ -19,12 +19,9 @@ static enum ca_code list_next_page(struct private_history *history)
     struct ca_page_info info;
     struct ca_page *page;
     enum ca_code code = ca_list_keys(history->ca, &query, &filter, &page);
-    if (code == CA_TRUNCATED && ca_last_error(history->ca)->first_id > query.since + 1) {
-        history->listed_to = ca_last_error(history->ca)->first_id - 1;
-        return CA_OK;
-    }
+    history->is_trimmed = code == CA_TRUNCATED;
     if (code != CA_OK)
-        return code;
+        return history->is_trimmed ? CA_OK : code;
     for (uint32_t i = 0; i < ca_page_count(page); i++) {
         const struct ca_row *row = ca_page_row(page, i);
         struct span name;
@@ -47,6 +44,12 @@ static bool needs_question(const struct private_history *history, struct span ke
             string_table_find(&history->listed, key) != STRING_TABLE_NONE);
 }
 
+/* A deletion that names its tags does not inherit the mark. */
+static bool decides_mark(const struct ca_row *row)
+{
+    return !row->removes || row_is_private(row);
+}
+
 /* Returns false also if the probe has failed, or if its page ends before the last value. */
 static bool shows_no_mark(const struct key_probe *probe)
 {
@@ -54,7 +57,7 @@ static bool shows_no_mark(const struct key_probe *probe)
     if (!probe->is_known)
         return false;
     for (uint32_t i = 0; i < ca_page_count(probe->page); i++)
-        if (!ca_page_row(probe->page, i)->removes)
+        if (decides_mark(ca_page_row(probe->page, i)))
             return !row_is_private(ca_page_row(probe->page, i));
     ca_page_info(probe->page, &info);
     return info.at_end;
@@ -92,7 +95,7 @@ static enum ca_code take_newer_mark(struct ca *ca, struct span key, uint64_t *id
             return code;
         for (uint32_t i = 0; !is_done && i < ca_page_count(page); i++) {
             const struct ca_row *row = ca_page_row(page, i);
-            is_done = !row->removes;
+            is_done = decides_mark(row);
             if (is_done && row->id > *id) {
                 *id = row->id;
                 *is_private = row_is_private(row);
@@ -145,7 +148,8 @@ enum ca_code private_history_prefetch(struct private_history *history, const cha
         split_file_index_key(questions[i], &indexes[i]);
         questions[count + i] = bytes_span(&indexes[i]);
     }
-    bool lists = !history->is_list_complete && history->question_count >= QUESTIONS_PER_PAGE;
+    bool lists = !history->is_trimmed && !history->is_list_complete &&
+                 history->question_count >= QUESTIONS_PER_PAGE;
     enum ca_code code = lists ? list_next_page(history) : CA_OK;
     if (code == CA_OK)
         code = ask_together(history, questions, 2 * count);

@@ -1,6 +1,6 @@
 /* private_history.h - finds out whether a key that no longer exists was private.
  *
- * The answer comes from the log, so the mark is forgotten when its changes are trimmed. */
+ * The answer comes from the history of the key, so the mark is forgotten with its deletion. */
 #ifndef DELIVERY_DIFF_PRIVATE_HISTORY_H
 #define DELIVERY_DIFF_PRIVATE_HISTORY_H
 
@@ -25,6 +25,7 @@ struct private_history {
     struct string_table listed;   /* deleted keys and indexes, up to the change `listed_to` */
     uint64_t listed_to;
     bool is_list_complete;
+    bool is_trimmed;         /* the log lacks deletions, so no list can be complete */
     uint32_t question_count; /* since the last page of the list */
 };
 

@@ -1,5 +1,6 @@
 #include "storage/reads/read_past.h"
 
+#include "protocol/log/private_mark.h"
 #include "common/clock.h"
 #include "storage/index/filter_scan.h"
 
@@ -196,6 +197,24 @@ static bool add_to_history(struct past_query *query, struct span row)
     return fits;
 }
 
+/* A trimmed deletion keeps the private mark of its key, which a publisher must know. */
+static enum err find_private_deletion(struct past_query *query, struct span *row)
+{
+    struct state_writer *writer = query->service->writer;
+    struct state_key newest;
+    struct change change;
+    struct span hash;
+    uint64_t id, ts;
+    TRY(collection_find(&writer->buffer.collection, &state_writer_readable(writer)->keys,
+                        query->request->key, &newest));
+    bool is_marked = newest.removed && newest.id <= query->point &&
+                     newest.id > writer->buffer.at.forgotten_id &&
+                     change_row_decode(newest.row, &id, &ts, &hash, &change) == ERR_NONE &&
+                     private_mark_is_in(change.headers);
+    *row = is_marked ? newest.row : (struct span){0};
+    return ERR_NONE;
+}
+
 /* The last row is the value that the key had when the log begins, if that is known. */
 static enum err end_history(struct past_query *query)
 {
@@ -210,7 +229,9 @@ static enum err end_history(struct past_query *query)
         query->point > 0 ? find_at_point(query, query->request->key, &row) : ERR_TRUNCATED;
     if (err != ERR_TRUNCATED)
         TRY(err);
-    if (err == ERR_NONE && row.size > 0)
+    if (err == ERR_TRUNCATED || row.size == 0)
+        TRY(find_private_deletion(query, &row));
+    if (row.size > 0)
         TRY(change_row_decode(row, &id, &ts, &hash, &change));
     query->reply->at_end = id == 0 || id >= query->reply->id || add_to_history(query, row);
     return ERR_NONE;

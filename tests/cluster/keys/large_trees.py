@@ -103,9 +103,8 @@ def test_large_file_that_shrinks_stays_private_after_a_trim(sandbox: Sandbox) ->
     trim(shell.node)
     write_files(source, {"db": "secret", **many_files("1", 20)})
     check("secret" not in shell.run("publish", source, "app/", "--large", "--dry-run"), "the value was printed")
-    write_files(source, many_files("1", 400))  # with this many, publish relies on a list of the log
-    shell.fails(1, "replaces a private large file", "publish", source, "app/", "--large")
-    publish(shell, source, "app/", "--large", "--private", "db")
+    write_files(source, many_files("1", 400))  # with this many, publish tries to list the log
+    publish(shell, source, "app/", "--large")
     check("changeagent-private" in shell.state()["app/db"]["headers"], "the mark is lost")
 
 

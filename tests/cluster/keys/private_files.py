@@ -18,6 +18,7 @@ from kit.files import write_files
 from kit.harness import ROOT, check, tool
 from kit.keys import trim
 from kit.node_library import NODE_LIBRARY, need_library
+from kit.nodes import wait_level
 from kit.python_library import LIBRARY
 from kit.shell import Shell, publish, same
 
@@ -212,6 +213,18 @@ def test_a_renewal_that_would_lock_its_machine_out_is_not_published(sandbox: Any
     renew("--read", "*", code=0)
     renew("--read", "", code=1)
     renew("--read-keys", "app/", "--read-keys", "certs/", code=0)
+
+
+def test_a_file_that_returns_after_a_trim_is_private_again(sandbox: Any) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", dict.fromkeys(["0", "a", "z"], "hunter1"))
+    wait_level(shell.node, 9)
+    publish(shell, source, "t/", "--private", "0", "--private", "z")
+    publish(shell, write_files(sandbox.dir + "/other", {"b": ""}), "t/", "--delete")
+    shell.put("other", "")
+    trim(shell.node)
+    write_files(source, {"m%d" % number: "" for number in range(600)})  # so many that publish tries to list the log
+    same(shell.run("publish", source, "t/").count("hunter1"), 1)
+    same(private_keys(shell), ["t/0", "t/z"])
 
 
 def test_two_asterisks_match_any_depth(sandbox: Any) -> None:
