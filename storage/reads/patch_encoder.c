@@ -1,6 +1,7 @@
 #include "storage/reads/patch_encoder.h"
 
 #include "common/clock.h"
+#include "common/cpu_budget.h"
 #include "common/string_table.h"
 #include "protocol/log/value_patch.h"
 #include "protocol/wire.h"
@@ -10,6 +11,8 @@
 
 enum {
     VALUE_BYTES_MIN = 512,
+    /* A short query has time for one base at most, whose whole put must be read. */
+    SHORT_QUERY_VALUE_BYTES_MIN = 64 << 10,
     SHRINK_FACTOR_MIN = 4, /* plain compression reaches about as much */
     /* The usual search remembers too few positions of a larger base. */
     LONG_DISTANCE_BYTES = 32 << 10,
@@ -103,7 +106,8 @@ static bool append_patched(struct patch_encoder *encoder, struct span row, struc
         return false;
     struct base base = swap_base(encoder, change.key, base_of(id, &change));
     size_t size = change.data.size, map_at = out->size;
-    if (size < VALUE_BYTES_MIN || change.removes)
+    bool is_short = encoder->scan.timer->limit_us <= CPU_SHORT_QUERY_US;
+    if (size < (is_short ? SHORT_QUERY_VALUE_BYTES_MIN : VALUE_BYTES_MIN) || change.removes)
         return false;
     if (base.id == 0)
         base = read_base(encoder, change.key, id);
