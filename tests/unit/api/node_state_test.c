@@ -23,6 +23,7 @@ void feed_pause(struct feed *feed) {}
 void feed_publish(struct feed *feed, const struct effect *effect) {}
 void read_barrier_retry(struct api *api) {}
 void reads_check_keys(struct api *api) {}
+void tenant_stream_check(void *owner) {}
 void reads_on_effect(struct api *api, const struct effect *effect) {}
 uint64_t status_contact_ms(const struct api *api) { return 0; }
 void status_on_consensus_lost(struct api *api) {}
