@@ -170,7 +170,9 @@ def lose_node(sandbox, cluster, lose, complaint):
         if reader in alone:
             return re.search(complaint, reader.said())
         # Each thread of a gateway connects when it is first needed, and stays with the cluster that replies first.
-        return reader.has("banana") or (reader.name == "gateway-watch-2" and "E_HISTORY" in reader.said())
+        # A SUB socket may reconnect before the hello, and a follower must end if its stream shows another history.
+        may_end = not re.match(r"(c|python|node)-(prefix|watch|mirror)|sync", reader.name)
+        return reader.has("banana") or (may_end and re.search("E_HISTORY|log was replaced", reader.said()))
     expect("move on, or say what is wrong", alone + moving, has_noticed)
     return alone
 
