@@ -12,6 +12,14 @@
 #include "delivery/sync/touched_names.h"
 
 #include <stdint.h>
+#include <time.h>
+
+/* Returns true if the time of a file is certainly earlier, although its clock lags by a tick. */
+static inline bool file_time_is_before(struct timespec time, uint64_t wall_ns)
+{
+    enum { LAG_NS = 20000000 };
+    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec + LAG_NS < wall_ns;
+}
 
 /* Gives each file of the tree `next` a new time, or that of the equal file in the tree `live`,
  * which may be missing. Directories always get a new one. This needs no free space, and can be

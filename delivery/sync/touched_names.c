@@ -1,6 +1,7 @@
 #include "delivery/sync/touched_names.h"
 
 #include "common/clock.h"
+#include "delivery/sync/file_times.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -11,7 +12,7 @@ enum { TEXT_BYTES_MAX = KiB(256) };
 void touched_names_open(struct touched_names *touched, const char *base)
 {
     touched->base = base;
-    clock_gettime(CLOCK_REALTIME_COARSE, &touched->opened); /* the clock of file times */
+    touched->opened_ns = clock_wall_ns(NULL);
     random_fill(touched->names.key, sizeof touched->names.key);
     touched_names_add(touched, ".");
 }
@@ -48,11 +49,8 @@ bool touched_names_has_base_changed(const struct touched_names *touched)
         char path[2 * PATH_MAX];
         struct stat info;
         snprintf(path, sizeof path, "%s/%.*s", touched->base, (int)name.size, name.data);
-        if (lstat(path, &info) != 0 || !S_ISDIR(info.st_mode))
-            continue;
-        struct timespec changed = info.st_ctim, opened = touched->opened;
-        if (changed.tv_sec != opened.tv_sec ? changed.tv_sec > opened.tv_sec
-                                            : changed.tv_nsec >= opened.tv_nsec)
+        if (lstat(path, &info) == 0 && S_ISDIR(info.st_mode) &&
+            !file_time_is_before(info.st_ctim, touched->opened_ns))
             return true;
     }
     return false;

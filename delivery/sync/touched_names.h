@@ -7,13 +7,11 @@
 
 #include "common/string_table.h"
 
-#include <time.h>
-
 /* Zeroed is closed, and then every entry counts as touched. */
 struct touched_names {
     const char *base;          /* borrowed */
     struct string_table names; /* relative to the version, whose root is "." */
-    struct timespec opened;
+    uint64_t opened_ns;
 };
 
 void touched_names_open(struct touched_names *touched, const char *base);

@@ -3,6 +3,7 @@
 #include "client/program/stop_signal.h"
 #include "delivery/source/path_pattern.h"
 #include "delivery/sync/file_name.h"
+#include "delivery/sync/file_times.h"
 #include "delivery/sync/flush_list.h"
 #include "delivery/sync/joined_file.h"
 #include "delivery/sync/overlay.h"
@@ -15,9 +16,6 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-/* The time of a file comes from a clock that lags by up to one tick of the kernel. */
-enum { FILE_TIME_LAG_NS = 20000000 };
 
 /* Stores such as Consul mark a folder with an empty key that ends in a slash. It has no file. */
 #define IS_FILE "(substr(CAST(key AS BLOB), -1) != x'2f' OR length(data) > 0)"
@@ -288,9 +286,7 @@ static bool is_live_file_untouched(const struct pass *pass)
     struct stat info;
     if (fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) != 0)
         return false;
-    uint64_t modified_ns =
-        (uint64_t)info.st_mtim.tv_sec * 1000000000 + (uint64_t)info.st_mtim.tv_nsec;
-    return modified_ns + FILE_TIME_LAG_NS < pass->verified_ns &&
+    return file_time_is_before(info.st_mtim, pass->verified_ns) &&
            (info.st_mode == (S_IFREG | pass->modes->plain) ||
             info.st_mode == (S_IFREG | pass->modes->executable));
 }

@@ -2,7 +2,6 @@
 import contextlib
 import glob
 import os
-import signal
 import pathlib
 import signal
 import time
