@@ -70,8 +70,8 @@ static void note_level(struct checkpointer *self)
 {
     if (!self->level_is_too_low)
         log_warn("level_too_low", kv_text("reason", ca_last_error(self->context.ca)->detail),
-                 kv_text("advice",
-                         "upgrade all servers; this program then starts working automatically"));
+                 kv_text("advice", "upgrade all servers to 0.2.0 or later; this program then "
+                                   "starts working automatically"));
     self->level_is_too_low = true;
 }
 

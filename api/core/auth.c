@@ -13,7 +13,7 @@ static const char operators_only[] =
 
 static const char name_too_new[] =
     "a certificate whose name has a dot or more than 32 characters needs cluster.feature_level 9; "
-    "upgrade all servers, or sign another name";
+    "upgrade all servers to 0.5.0 or later, or sign another name";
 
 static __attribute__((format(printf, 2, 3))) struct refusal deny(char detail[AUTH_DETAIL_MAX],
                                                                  const char *format, ...)

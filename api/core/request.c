@@ -27,11 +27,12 @@ static struct refusal check_consumer_body(uint64_t feature_level, struct span bo
     struct consumer_report report;
     enum err err = table_check(&consumer_reports_table, body, &detail);
     if (consumer_reports_parse(body, &report) == ERR_NONE && feature_level < report.feature_level)
-        return REFUSED(
-            ERR_UNSUPPORTED,
-            report.feature_level == SETTINGS_LEVEL_STATUS
-                ? "flags, detail: need cluster.feature_level 9; upgrade all servers"
-                : "live, expire_s, starting: need cluster.feature_level 7; upgrade all servers");
+        return REFUSED(ERR_UNSUPPORTED,
+                       report.feature_level == SETTINGS_LEVEL_STATUS
+                           ? "flags, detail: need cluster.feature_level 9; upgrade all servers to "
+                             "0.5.0 or later"
+                           : "live, expire_s, starting: need cluster.feature_level 7; upgrade all "
+                             "servers to 0.4.0 or later");
     if (feature_level >= consumer_reports_table.feature_level)
         return REFUSED(err, detail);
     enum err earlier_err = table_check(&consumers_table, body, &detail);
@@ -56,12 +57,13 @@ static struct refusal check_table_body(const struct node_state *state, const str
                                           : table_parse(def, body, &request, &detail);
     if (err == ERR_NONE && settings.feature_level < request.feature_level &&
         request.feature_level == SETTINGS_LEVEL_LONG_NAMES)
-        return REFUSED(ERR_UNSUPPORTED,
-                       "url: more than 255 bytes for a validator, or 96 for a "
-                       "checkpoint, need cluster.feature_level 9; upgrade all servers");
+        return REFUSED(
+            ERR_UNSUPPORTED,
+            "url: more than 255 bytes for a validator, or 96 for a "
+            "checkpoint, need cluster.feature_level 9; upgrade all servers to 0.5.0 or later");
     if (err == ERR_NONE && settings.feature_level < request.feature_level)
-        return REFUSED(ERR_UNSUPPORTED, "prefix: needs cluster.feature_level 4, which is reached "
-                                        "when all servers are upgraded");
+        return REFUSED(ERR_UNSUPPORTED, "prefix: needs cluster.feature_level 4; upgrade all "
+                                        "servers to 0.3.0 or later");
     return REFUSED(err, detail);
 }
 
@@ -106,8 +108,9 @@ struct refusal request_outcome(const struct node_state *state,
     if (outcome->born == 0)
         return REFUSED(ERR_BAD_REQUEST, "born: must have the same value as in the put");
     if (outcome->abort && state->ts != 0 && state->settings.feature_level < 2)
-        return REFUSED(ERR_UNSUPPORTED,
-                       "abort: needs cluster.feature_level 2; upgrade all servers");
+        return REFUSED(
+            ERR_UNSUPPORTED,
+            "abort: needs cluster.feature_level 2; upgrade all servers to 0.2.0 or later");
     *entry = (struct entry){.kind = ENTRY_ABORT, .born = outcome->born};
     memcpy(entry->txid, outcome->txid.data, TXID_SIZE);
     return check_node(state);

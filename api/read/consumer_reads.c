@@ -83,7 +83,7 @@ static void finish(struct api *api, struct pending_read *pending,
     else if (!read->at_end && may_look_for_position(pending))
         answer_failed(&api->state, ERR_LIMIT,
                       "the positions of more than 1024 followers do not fit into one reply; "
-                      "upgrade this client, or remove consumers",
+                      "upgrade this client to 0.3.0 or later, or remove consumers",
                       &reply);
     else
         answer(api, pending->verb, read, &reply);

@@ -62,8 +62,9 @@ static const struct ca_error *check_inheritance(struct put_thread *thread, struc
     static const struct ca_error denied = {
         .code = CA_REFUSED,
         .name = "E_DENIED",
-        .detail = "this token may delete a key without naming tags only when cluster.feature_level "
-                  "is at least 3; add the tags of the key, or upgrade all servers"};
+        .detail =
+            "this token may delete a key without naming tags only when cluster.feature_level "
+            "is at least 3; add the tags of the key, or upgrade all servers to 0.3.0 or later"};
     struct ca_settings settings;
     if (thread->inherits)
         return NULL;

@@ -38,10 +38,11 @@ static void explain_unsupported(const struct http_request *request, struct ca_er
     if (has_cursor(params))
         snprintf(error->detail, sizeof error->detail,
                  "a condition with a cursor needs cluster.feature_level 8; upgrade all "
-                 "servers, or send only an id");
+                 "servers to 0.5.0 or later, or send only an id");
     else if (needs_level)
         snprintf(error->detail, sizeof error->detail,
-                 "a TTL and if-prefix need cluster.feature_level 4; upgrade all servers");
+                 "a TTL and if-prefix need cluster.feature_level 4; upgrade all servers to 0.3.0 "
+                 "or later");
 }
 
 /* A node does not say which of the causes it was. */

@@ -370,8 +370,9 @@ int tokens_print_new(int argc, char **argv)
     bytes_append_span(&keys, bytes_span(&limits));
     int code = print_token(name, bytes_span(&read), bytes_span(&write), bytes_span(&keys));
     if (code == 0 && has_keys)
-        fputs("changeagent-gateway: note: upgrade all nodes and gateways before you add this line. "
-              "A gateway that does not know these permissions rejects the whole file.\n",
+        fputs("changeagent-gateway: note: upgrade all nodes and gateways to 0.5.0 or later (1.0.0 "
+              "for --monitor) before you add this line. A gateway that does not know these "
+              "permissions rejects the whole file.\n",
               stderr);
     return code;
 }

@@ -76,7 +76,8 @@ static enum err change_parts_find(struct span body, const struct change_limits *
         bool is_deadline = span_is(key.bytes, "deadline"), is_expect = span_is(key.bytes, "expect");
         if ((is_deadline || is_expect) && !conditional)
             return fail(ERR_UNSUPPORTED, detail,
-                        "deadline, expect: need cluster.feature_level 2; upgrade all servers");
+                        "deadline, expect: need cluster.feature_level 2; upgrade all servers to "
+                        "0.2.0 or later");
         bool is_inherit = conditional && span_is(key.bytes, "inherit");
         bool is_level = span_is(key.bytes, "feature_level");
         if (!is_deadline && !is_expect && !is_inherit && !is_level &&

@@ -14,7 +14,8 @@ const char *member_role_name(enum member_role role)
 }
 
 const char members_long_endpoint_rule[] =
-    "an address of more than 127 characters needs cluster.feature_level 9; upgrade all servers";
+    "an address of more than 127 characters needs cluster.feature_level 9; upgrade all servers to "
+    "0.5.0 or later";
 
 bool members_has_long_endpoint(struct span operation)
 {

@@ -378,9 +378,8 @@ const char *consumer_reports_explain(enum err err, uint64_t feature_level)
         return table_explain(&consumers_table, err);
     if (feature_level < SETTINGS_LEVEL_MANY_CONSUMERS)
         return "this client has reached its limit of consumers, or the cluster has 10000; remove "
-               "some, or sign the certificate with --limit consumers=N; more than 10000 need "
-               "cluster.feature_level 10, so upgrade all servers, and start or remove those that "
-               "are down";
+               "some, or sign the certificate with --limit consumers=N; for more than 10000, "
+               "upgrade all servers to 0.5.0 or later, and start or remove those that are down";
     return "this client has reached its limit of consumers, or the cluster has 500000; remove some "
            "(`consumer list` shows which have been silent), or sign the certificate with --limit "
            "consumers=N";
@@ -442,7 +441,7 @@ const struct table_def consumer_reports_table = {
     .kind = ENTRY_CONSUMER,
     .feature_level = SETTINGS_LEVEL_CONSUMER_SET,
     .unsupported = "a consumer with a prefix, or with a name of more than 32 characters, needs "
-                   "cluster.feature_level 5; upgrade all servers",
+                   "cluster.feature_level 5; upgrade all servers to 0.3.0 or later",
     .columns = columns,
     .body_max = 2048,
     .rule = "body: must be a msgpack map {name, position, history, hold_s, move, prefix, failure, "

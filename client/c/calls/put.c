@@ -86,12 +86,13 @@ static const char *upgrade_advice(const struct ca_put_options *put_options,
                      (options != NULL ? options->expect_count : 0);
     for (uint64_t i = 0; cursors != NULL && i < count; i++)
         if (cursors[i] != NULL)
-            return "a condition with a cursor needs cluster.feature_level 8; upgrade all servers, "
-                   "or give an id";
+            return "a condition with a cursor needs cluster.feature_level 8; upgrade all servers "
+                   "to 0.5.0 or later, or give an id";
     if (options != NULL && options->ttl_s > 0)
-        return "a TTL needs cluster.feature_level 4; upgrade all servers";
+        return "a TTL needs cluster.feature_level 4; upgrade all servers to 0.3.0 or later";
     if (options != NULL && options->expect_count > 0)
-        return "a condition on a prefix needs cluster.feature_level 4; upgrade all servers";
+        return "a condition on a prefix needs cluster.feature_level 4; upgrade all servers to "
+               "0.3.0 or later";
     return NULL;
 }
 

@@ -275,9 +275,9 @@ static bool has_deadline(struct ca *ca, struct client_request *request)
     if (age_ms > TOO_OLD_MS)
         return false;
     if (ca->log_now == 0) {
-        client_describe_error(
-            &request->result.error, ERR_UNSUPPORTED,
-            "deadline: this server is too old for deadlines; upgrade all servers");
+        client_describe_error(&request->result.error, ERR_UNSUPPORTED,
+                              "deadline: this server is too old for deadlines; upgrade all servers "
+                              "to 0.2.0 or later");
         attempt_fail(&request->attempt, ERR_UNSUPPORTED);
         return false;
     }

@@ -191,7 +191,8 @@ static void on_rejected(struct watch_report *report, const struct ca_error *erro
     report->not_before_ms = clock_now_ms() + REJECTED_MS;
     if (is_too_new(error))
         client_set_error(&report->rejection, CA_REFUSED, ERR_UNSUPPORTED,
-                         "reports of watchers need cluster.feature_level 5; upgrade all servers");
+                         "reports of watchers need cluster.feature_level 5; upgrade all servers to "
+                         "0.3.0 or later");
     if (is_error(error, ERR_HISTORY))
         return; /* the watch is about to learn of the restore */
     snprintf(about, sizeof about, "%s: the report was not stored: %s", report->name,

@@ -53,8 +53,8 @@ export class Request {
   queued = false;
   /** It was denied, and tried again with another certificate. */
   renewed = false;
-  /** What a put uses that older clusters reject, for the error message. */
-  feature = "";
+  /** What a put uses that older clusters reject, and the first version that accepts it, for the error message. */
+  feature: [name: string, version: string] | null = null;
   /** The slots of the nodes that turned out to be too old for this request. */
   outdated: Set<number> | undefined;
   /** See stale.ts. */
@@ -93,7 +93,8 @@ function ignoresFilter({ verb, fields }: Request, reply: Fields): boolean {
   return (fields.key ?? "") !== (reply.key ?? "") || (fields.prefix ?? "") !== (reply.prefix ?? "");
 }
 
-const needsUpgrade = (feature: string): string => `the servers are too old for ${feature}; upgrade all of them`;
+const needsUpgrade = (feature: string, version: string): string =>
+  `the servers are too old for ${feature}; upgrade all of them to ${version} or later`;
 
 export type Log = (event: string, about: string) => void;
 export type Send = [slot: number, body: Buffer];
@@ -260,7 +261,7 @@ export class Engine {
     } else if (reply.verb === "failed" && reply.error === "E_UNKNOWN_VERB" && NEWER_VERBS[request.verb]) {
       this.#onOutdated(request, send, slot, NEWER_VERBS[request.verb]!);
     } else if (reply.verb === "failed") {
-      if (reply.error === "E_UNSUPPORTED" && request.feature) reply.detail = `${needsUpgrade(request.feature)} (${reply.detail})`;
+      if (reply.error === "E_UNSUPPORTED" && request.feature) reply.detail = `${needsUpgrade(...request.feature)} (${reply.detail})`;
       this.#onFailed(request, send, reply, nowMs);
     } else if (reply.verb === REPLIES[request.verb] && ignoresFilter(request, reply)) {
       this.#onOutdated(request, send, slot, "a filter by key or prefix");
@@ -324,7 +325,7 @@ export class Engine {
   #onOutdated(request: Request, send: number, slot: number, feature: string): void {
     const outdated = (request.outdated ??= new Set()).add(slot);
     const retryable = this.nodes.some((node, other) => node.state !== "foreign" && !node.isObsolete && !outdated.has(other));
-    const detail = needsUpgrade(feature) + this.#unreachable(request);
+    const detail = needsUpgrade(feature, "0.3.0") + this.#unreachable(request);
     this.#onFailed(request, send, { error: "E_UNSUPPORTED", detail, retryable }, this.nowMs);
   }
 

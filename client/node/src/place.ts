@@ -134,7 +134,7 @@ export class Place {
     this.#acked = undefined;
     this.#sending = position;
     const request = new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) });
-    if (this.name.length > SHORT_NAME_MAX) request.feature = `consumer names of more than ${SHORT_NAME_MAX} characters`;
+    if (this.name.length > SHORT_NAME_MAX) request.feature = [`consumer names of more than ${SHORT_NAME_MAX} characters`, "0.3.0"];
     this.#start(request, nowMs, (reply, error) => (reply ? this.#onStored(position, reply) : this.#onNotStored(error)));
   }
 

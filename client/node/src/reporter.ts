@@ -157,7 +157,8 @@ export class Reporter {
       this.engine.log(event, error.detail);
       return;
     }
-    this.engine.warn(event, TOO_OLD.includes(error.code) ? `the servers are too old for it; upgrade all of them (${error.detail})`
+    this.engine.warn(event, TOO_OLD.includes(error.code)
+      ? `the servers are too old for it; upgrade all of them to 0.3.0 or later (${error.detail})`
       : error.message);
     this.#earliestMs = nowMs() + this.#pauseMs;
     this.#pauseMs = Math.min(4 * this.#pauseMs, RETRY_MAX_MS);

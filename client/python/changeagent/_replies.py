@@ -123,7 +123,8 @@ def is_from_older_node(request: Request, reply: Reply) -> bool:
 def upgrade_needed(request: Request, is_retryable: bool) -> Reply:
     """The failure that stands for the reply of an older node."""
     return {"error": "E_UNSUPPORTED", "retryable": is_retryable,
-            "detail": "no node that replied supports %s; upgrade the servers" % NEWER_FEATURES[request.verb]}
+            "detail": "no node that replied supports %s; upgrade the servers to 0.3.0 or later"
+                      % NEWER_FEATURES[request.verb]}
 
 
 def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) -> bool:

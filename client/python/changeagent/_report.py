@@ -169,5 +169,5 @@ class Reporter:
         if isinstance(error, Refused):
             self._pause_ms = min(2 * self._pause_ms, REJECTED_MS_MAX)
             self._send_ms = engine.now_ms + self._pause_ms
-        advice = "; a named mirror needs feature level 5, so upgrade the servers" if error.name in TOO_OLD else ""
+        advice = "; for a named mirror, upgrade the servers to 0.3.0 or later" if error.name in TOO_OLD else ""
         engine.log("the report of consumer %s was not stored:" % self._consumer.name, error.detail + advice)

@@ -161,7 +161,8 @@ static int require_ttl_level(struct load *load)
         return code;
     return refuse(load, ERR_UNSUPPORTED,
                   "this key has a TTL, and would never expire because cluster.feature_level is "
-                  "below 4; upgrade and start all servers, then repeat the command to continue");
+                  "below 4; upgrade all servers to 0.3.0 or later and start them, then repeat the "
+                  "command to continue");
 }
 
 /* Sends the complete puts. */

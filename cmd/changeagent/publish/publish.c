@@ -461,8 +461,8 @@ static bool check_key_count(const struct publish *publish)
         publish->key_count <= CONDITIONS_PREFIX_KEYS_MAX)
         return true;
     print_stderr("publish: nothing was written, because there are %" PRIu64 " keys and files, and "
-                 "the condition on a prefix covers at most %d; upgrade all servers, or publish "
-                 "subdirectories separately",
+                 "the condition on a prefix covers at most %d; upgrade all servers to 0.4.0 or "
+                 "later, or publish subdirectories separately",
                  publish->key_count, CONDITIONS_PREFIX_KEYS_MAX);
     return false;
 }
