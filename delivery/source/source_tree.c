@@ -141,6 +141,7 @@ static void add_file(struct walk *walk, const char *path, const struct stat *sta
         path_pattern_any_matches(&walk->options->public_files, walk->key + walk->prefix_size);
     bool was_private =
         string_table_find(&walk->synced_private, SPAN_TEXT(path)) != STRING_TABLE_NONE;
+    tree->has_world_readable = tree->has_world_readable || (status->st_mode & S_IROTH) != 0;
     tree->files[tree->count++] =
         (struct source_file){.key = string_copy(walk->key),
                              .path = string_copy(path),

@@ -24,6 +24,7 @@ struct source_file {
 struct source_tree {
     struct source_file *files; /* in the byte order of their keys */
     size_t count, capacity;
+    bool has_world_readable; /* every user can read at least one of the files */
 };
 
 /* Lists the files that the options select. Returns false if an entry cannot be published; the first

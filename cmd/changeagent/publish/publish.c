@@ -161,18 +161,32 @@ static void add_difference(void *owner, const struct difference *difference, boo
     prefix_command_add(&publish->command, difference, &change, looks_secret);
 }
 
+/* Returns why a file looks secret, or NULL. If no file is world-readable, the umask may be the
+ * cause, so a file that its group can read is then an ordinary one. */
+static const char *sign_of_secret(const struct source_tree *tree, const struct source_file *file,
+                                  const struct ca_row *row)
+{
+    mode_t readers = file->status.st_mode & (S_IRGRP | S_IROTH);
+    if (readers == 0)
+        return "is readable only by its owner";
+    if (readers == S_IRGRP && tree->has_world_readable)
+        return "is readable only by its owner and group";
+    return row_is_secret(row) ? "contains a private key" : NULL;
+}
+
 /* Returns true, and warns, if a file that is written looks secret but is not marked. */
 static bool check_unmarked(struct publish *publish, const struct source_file *file,
                            const struct ca_row *row)
 {
-    bool is_owner_only = (file->status.st_mode & (S_IRGRP | S_IROTH)) == 0;
-    if (row_is_private(row) || file->is_public || !(is_owner_only || row_is_secret(row)))
+    if (row_is_private(row) || file->is_public)
+        return false;
+    const char *sign = sign_of_secret(&publish->tree, file, row);
+    if (sign == NULL)
         return false;
     if (++publish->unmarked_count <= KEYS_SHOWN)
         print_stderr("publish: warning: %s %s, but is not private, so sync gives it the same "
                      "permissions as all other files; choose --private or --public for it",
-                     file->key + strlen(publish->prefix),
-                     is_owner_only ? "is readable only by its owner" : "contains a private key");
+                     file->key + strlen(publish->prefix), sign);
     return true;
 }
 

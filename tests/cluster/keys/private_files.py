@@ -146,6 +146,17 @@ def test_unmarked_secrets_are_hidden_and_cause_a_warning(sandbox: Any) -> None:
     check("-hunter1" in shell.run("diff", "t/", "--from", last - 1, "--show-secrets"), "the flag has no effect")
 
 
+def test_a_file_for_a_group_looks_secret_unless_all_files_are_like_it(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"db.conf": "password=hunter\n", "motd": "hello\n"})
+    (source / "db.conf").chmod(0o640)
+    (source / "motd").chmod(0o644)
+    check_hidden(shell, "publish", source, "t/", "--dry-run")
+    check("db.conf is readable only by its owner and group" in shell.err, shell.err)
+    (source / "motd").chmod(0o640)  # as in a checkout with the umask 027
+    check("+hello" in shell.run("publish", source, "t/") and "warning" not in shell.err, shell.err)
+
+
 def test_dumps_with_private_values_are_readable_only_by_their_owner(sandbox: Any) -> None:
     shell, top = Shell(sandbox), Path(sandbox.dir)
     os.umask(0o022)
