@@ -84,6 +84,7 @@ def test_the_recipe_for_values_of_each_host(sandbox):
     node = enter_machine(sandbox, "envsubst")
     publish, sync = recipe("Values for each host")
     run(publish)
+    run("changeagent put app/conf.d/plain.conf unchanged")
     write_file("/etc/app/host.env", "")
     done = execute("sh", "-ec", sync.rstrip() + " --once")
     check(done.returncode != 0 and "ADDRESS: is missing" in done.stderr, done.stderr)
@@ -91,6 +92,7 @@ def test_the_recipe_for_values_of_each_host(sandbox):
         write_file("/etc/app/host.env", line % address)
         process, wanted = start(sandbox, sync), "listen = %s:8080\n" % address
         wait_for(wanted, lambda wanted=wanted: text_of("/etc/app/live/app.conf") == wanted)
+        check(text_of("/etc/app/live/conf.d/plain.conf") == "unchanged", "a file that is not a template is missing")
         process.terminate()
         process.wait(PATIENCE_S)
         node.kill()  # the second start is offline
