@@ -1,5 +1,8 @@
 """Packets that vanish: no connection ends, nobody is told, and the promises hold."""
+import itertools
+
 from kit.harness import check, has_long_form, longest_gap, now_us, status, wait_for, wait_leader
+from kit.network import ip
 
 ELECTION_MAX_MS = 1000  # consensus/election_max_ms
 
@@ -16,6 +19,13 @@ def wait_step_down(node):
     wait_for("%s to step down" % node.name, lambda: status(node).get("role") != "leader")
 
 
+def has_stalled_connection(between, nodes):
+    """After a partition has healed, a connection carries nothing until TCP's next retransmission."""
+    return any("backoff:" in ip("netns", "exec", between.space(source), "ss", "-tinH", "state", "established",
+                                "dst", between.address(target)).stdout
+               for source, target in itertools.permutations(names(nodes), 2))
+
+
 @has_long_form
 def test_a_leader_cut_off_without_a_farewell(sandbox):
     cluster, between = sandbox.cluster_apart()
@@ -26,6 +36,7 @@ def test_a_leader_cut_off_without_a_farewell(sandbox):
         leader = wait_leader(cluster.nodes)
         load.wait_progress(bytes_more=20000)
         rest = others_of(cluster, leader)
+        wait_for("the other two to reach each other", lambda: not has_stalled_connection(between, rest))
         begin = now_us()
         between.part(names([leader]), names(rest))
         wait_leader(rest)
