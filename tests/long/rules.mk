@@ -1,4 +1,4 @@
-# make long       Run the long tests that this machine supports, in two hours. It resumes; LONG="row …" repeats some.
+# make long       Run the long tests that this machine supports, which takes hours. It resumes; LONG="row …" repeats some.
 # make platforms  Do the same for the packages, real services, other compilers and other systems.
 .PHONY: long platforms
 long:
