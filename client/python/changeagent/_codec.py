@@ -217,11 +217,11 @@ def describe_needs(body: bytes) -> str:
     """The end of the error message for a put that the cluster does not support."""
     fields = msgpack.unpackb(body)
     if any("history" in row for row in fields.get("expect", ())):
-        return "; a condition with a cursor needs servers of 0.5.0 or later"
+        return "; a condition with a cursor needs upgraded servers (0.5.0 or later)"
     if "feature_level" in fields:
-        return "; a TTL needs servers of 0.3.0 or later"
+        return "; a TTL needs upgraded servers (0.3.0 or later)"
     has_prefix = any("prefix" in row for row in fields.get("expect", ()))
-    return "; a condition on a prefix needs servers of 0.3.0 or later" if has_prefix else ""
+    return "; a condition on a prefix needs upgraded servers (0.3.0 or later)" if has_prefix else ""
 
 
 def set_deadline(body: bytes, log_time: int) -> bytes:

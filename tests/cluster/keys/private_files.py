@@ -233,7 +233,7 @@ def test_a_file_that_returns_after_a_trim_is_private_again(sandbox: Any) -> None
     publish(shell, write_files(sandbox.dir + "/other", {"b": ""}), "t/", "--delete")
     shell.put("other", "")
     trim(shell.node)
-    write_files(source, {"m%d" % number: "" for number in range(600)})  # with this many new names, publish lists the log
+    write_files(source, {"m%d" % number: "" for number in range(600)})  # enough to make publish list the log
     same(shell.run("publish", source, "t/").count("hunter1"), 1)
     same(private_keys(shell), ["t/0", "t/z"])
 
