@@ -314,6 +314,11 @@ class StagedScenario:
             check(not missing, "an earlier resume has skipped the rounds of %s" % sorted(missing))
         return code
 
+    def has_plan_without_body(self) -> bool:
+        plan = self.fleet.document(self.fleet.plan_key)
+        return plan.get("state") == "calling" and self.fleet.value(
+            ".release/%s/body/%d" % (self.fleet.prefix, plan["slices"] - 1)) is None
+
     def take_over(self, flags: list[str]) -> Optional[int]:
         """Continues after the death of the publisher. Returns the exit code, or None after an abort."""
         action = self.random.choice(["resume", "resume", "publish", "abort"] +
@@ -400,7 +405,7 @@ class StagedScenario:
                 self.notes.append("the publisher is killed")
                 publisher.kill()
                 gate.close()
-                self.drawn.may_lack_body = steps <= 1 + self.drawn.supersedes  # the body follows the plan
+                self.drawn.may_lack_body = steps <= 1 + self.drawn.supersedes or self.has_plan_without_body()
                 code = self.take_over(flags)
             else:
                 gate.open()
