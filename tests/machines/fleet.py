@@ -26,6 +26,7 @@ class Fleet:
         self.servers, self.seed, self.random, self.name = servers, seed, random.Random(seed), "s%d" % seed
         self.home, self.prefix = pathlib.Path(servers.sandbox.dir, self.name), self.name + "/"
         self.hosts: list[Host] = []
+        self.clone_numbers = itertools.count(1)
         self.versions: dict[str, dict[str, bytes]] = {}
         self.current: dict[str, str] = {}  # the version of each prefix
         self.absent: set[str] = set()  # the names that had no live host at some time of this round
@@ -159,8 +160,9 @@ class Fleet:
     def clone(self) -> None:
         original = self.random.choice([host for host in self.hosts
                                        if host.kind in ("sync", "python", "node") and not host.is_old])
-        clone = dataclasses.replace(original, home=self.home / ("%s-clone%d" % (original.name, len(self.hosts))),
-                                    group_id=next(group_ids), process=None, is_paused=False, is_cut=False)
+        home = self.home / ("%s-clone%d" % (original.name, next(self.clone_numbers)))
+        clone = dataclasses.replace(original, home=home, group_id=next(group_ids), process=None, is_paused=False,
+                                    is_cut=False)
         is_brief = self.seed % 3 == 0  # the clone writes the last report, which must not hide the original's fault
         if is_brief:
             self.note("%s loses its service" % original.home.name)
@@ -179,6 +181,7 @@ class Fleet:
             self.note("%s is removed" % host.home.name)
             host.end()
             self.hosts.remove(host)
+            self.absent |= self.names_without_live_host()
             return
         self.note("%s is repaired" % host.home.name)
         for fault in "check-fails", "reload-fails", "down":
@@ -193,7 +196,7 @@ class Fleet:
             host.start()
 
     def play_round(self, is_first: bool) -> None:
-        self.absent = set(self.names()) - {host.name for host in self.hosts if host.is_live()}
+        self.absent = self.names_without_live_host()
         for host in list(self.hosts):
             if not is_first and host.kind != "once" and self.random.random() < 0.6:
                 self.repair(host)
@@ -215,6 +218,9 @@ class Fleet:
     def names(self) -> dict[str, Host]:
         """The first host of each name."""
         return {host.name: host for host in reversed(self.hosts)}
+
+    def names_without_live_host(self) -> set[str]:
+        return set(self.names()) - {host.name for host in self.hosts if host.is_live()}
 
     def is_busy(self) -> bool:
         return any(host.has("busy") for host in self.hosts)
