@@ -174,6 +174,16 @@ def shares_of_a_core(nodes, seconds):
     return [100.0 * (cpu_ticks(node) - was) / os.sysconf("SC_CLK_TCK") / seconds for node, was in zip(nodes, before)]
 
 
+def wakeups_of(node):
+    """How often the threads of a node have slept. Unlike processor time, this hardly depends on the machine."""
+    total = 0
+    for process in node.processes().values():
+        for path in glob.glob("/proc/%d/task/*/status" % process["pid"]):
+            with open(path) as file:
+                total += sum(int(line.split()[1]) for line in file if line.startswith("voluntary_ctxt_switches:"))
+    return total
+
+
 def sizes_of(nodes):
     return {path: os.path.getsize(path) for node in nodes for home, _, names in os.walk(node.data)
             for path in (os.path.join(home, name) for name in names)}
@@ -185,14 +195,18 @@ def test_an_idle_cluster_sleeps(sandbox):
     wait_leader(cluster.nodes)
     put_until_done(cluster.nodes[0].places()["api"], "the last one")
     wait_for("its way into all files", lambda: all(map(is_written, cluster.nodes)))
-    seconds, limit = sandbox.times((2, 3.0), (20, 1.0))  # a short look on a busy machine is a rough one
+    seconds, wakeups_max = sandbox.times((2, 300), (20, 150))  # a short look on a busy machine is a rough one
     # The start and the write have left something to do.
     wait_for("the nodes to come to rest", lambda: max(shares_of_a_core(cluster.nodes, 0.5)) < 3.0)
-    sizes = sizes_of(cluster.nodes)
+    sizes, begin = sizes_of(cluster.nodes), time.monotonic()
+    wakeups = {node: wakeups_of(node) for node in cluster.nodes}
     shares = shares_of_a_core(cluster.nodes, seconds)
+    per_s = max(wakeups_of(node) - count for node, count in wakeups.items()) / (time.monotonic() - begin)
     check(sizes_of(cluster.nodes) == sizes, "a file of an idle node grows")
     sandbox.say("percent of a core for each idle node: %s" % " ".join("%.2f" % share for share in shares))
-    check(max(shares) < limit, "an idle node uses %.2f %% of a core" % max(shares))
+    sandbox.say("the busiest node wakes %d times per second" % per_s)
+    check(per_s < wakeups_max, "an idle node wakes %d times per second" % per_s)
+    check(max(shares) < 3.0, "an idle node uses %.2f %% of a core" % max(shares))  # a busy loop never sleeps
 
 
 LOG_BYTES, CHANGE_BYTES = 56 << 20, 900000
