@@ -386,12 +386,14 @@ static inline const struct message_page *kit_read(struct kit_threads *threads,
     ask.read = read;
     if (tag != NULL)
         ask.read.tags.at[ask.read.tags.count++] = SPAN_TEXT(tag);
-    /* On a busy machine, a page can end early because its 250 ms have passed. */
+    /* On a busy machine, a page can end early because its time has passed. Storage reports this
+     * only for a request that has a limit, which it lowers to its own. */
+    ask.read.limit_us = UINT32_MAX;
     for (int attempt = 0; attempt < 20; attempt++) {
-        uint64_t before = threads->pages, begin_us = clock_now_us();
+        uint64_t before = threads->pages;
         assert(link_send(&threads->to_state, 0, &ask) == ERR_NONE);
         KIT_WAIT(threads, threads->pages > before);
-        if (clock_now_us() - begin_us < 250000)
+        if (!threads->page.page.is_late)
             break;
     }
     threads->page.page.rows = bytes_span(&threads->page_rows);

@@ -8,6 +8,8 @@ TSAN_CLUSTER_TESTS := gateway_long_polls_and_streams_begin_at_once gateway_write
 
 # Small segments are filled, sealed and trimmed sooner.
 build/tsan/%.o: CFLAGS_ALL += -DSEGMENT_MIB=8
+# The unit tests expect thousands of changes in one page, which can take this sanitizer longer than a query may run.
+build/tsan/storage/%.o: CFLAGS_ALL += -DQUERY_TIME_MS=20000
 
 .PHONY: tsan tsan-programs
 tsan-programs:
