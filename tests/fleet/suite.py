@@ -68,11 +68,12 @@ class Fleet(Suite):
         help_text = subprocess.run([PROGRAMS / "changeagent", "help", "sync"], capture_output=True, text=True).stdout
         self.has_new_flags = "--no-hard-links" in help_text
         if subprocess.run([*NAMESPACES, "true"], capture_output=True).returncode != 0:
-            print("skipped: the simulated fleet: it needs root, to create namespaces")
+            self.skip("the simulated fleet", seeds, "it needs root, to create namespaces")
             yield []
         elif not EARLIER_PROGRAMS.exists():
-            print("skipped: the seeds with an earlier release: tests/cluster/build-older has not built it")
-            yield [seed for seed in seeds if not any("earlier" in step for step in self.steps_of(seed))]
+            mixed = [seed for seed in seeds if any("earlier" in step for step in self.steps_of(seed))]
+            self.skip("the simulated fleet", mixed, "tests/cluster/build-older has not built the earlier release")
+            yield [seed for seed in seeds if seed not in mixed]
         else:
             yield seeds
 

@@ -31,7 +31,7 @@ class Rollouts(Suite):
         try:
             older_programs(LEVEL7)
         except harness.Skipped as reason:
-            print("skipped: the seeds with mixed releases: %s" % reason)
+            self.skip("staged releases", [seed for seed in seeds if mixes_releases(seed)], str(reason))
             seeds = [seed for seed in seeds if not mixes_releases(seed)]
         yield seeds
 

@@ -27,8 +27,14 @@ class Suite:
 
     @contextlib.contextmanager
     def prepare(self, seeds: list[int]) -> Iterator[list[int]]:
-        """Sets up what all workers share, and yields the seeds that can be played. The others count as skipped."""
+        """Sets up what all workers share, and yields the seeds that can be played. It passes the others to skip()."""
         yield seeds
+
+    @staticmethod
+    def skip(title: str, seeds: list[int], reason: str) -> None:
+        """scripts/test requires one line for each test that counts as skipped."""
+        for seed in seeds:
+            print("skipped: %s: seed %d: %s" % (title, seed, reason), flush=True)
 
     def play(self, seed: int) -> Result:
         """Runs in a worker process."""
