@@ -62,8 +62,7 @@ class Combinations(Suite):
                              if entry.client and not choices.is_missing(product, ("credentials", name))})
             playable = [seed for seed in seeds if choices.is_playable(product, choices.draw(seed))]
             yield playable
-        for seed in sorted(set(seeds) - set(playable)):
-            print("skipped: combinations: seed %d: this checkout lacks one of its choices" % seed)
+        self.skip("combinations", sorted(set(seeds) - set(playable)), "this checkout lacks one of its choices")
 
     def play(self, seed: int) -> Result:
         scenario = choices.draw(seed)
