@@ -204,8 +204,8 @@ bool difference_is_private(const struct difference *difference)
 
 bool difference_is_secret(const struct difference *difference)
 {
-    return difference->keeps_mark || row_is_secret(difference->from) ||
-           row_is_secret(difference->to);
+    return difference->keeps_mark || difference->may_be_private ||
+           row_is_secret(difference->from) || row_is_secret(difference->to);
 }
 
 static bool is_text(struct span data)

@@ -23,7 +23,8 @@ struct difference {
     struct span key;
     const struct ca_row *from, *to; /* NULL: the key is absent at that point */
     unsigned parts;                 /* that differ; only DIFFERENCE_DATA if one row is NULL */
-    bool keeps_mark; /* the key is private, and stays so although `to` is not marked */
+    bool keeps_mark;     /* the key is private, and stays so although `to` is not marked */
+    bool may_be_private; /* the key is added, and may have been meant to be private */
 };
 
 struct differences_side {
@@ -80,8 +81,8 @@ struct span difference_data(const struct ca_row *row);
 /* Returns true if the key is private on either side. */
 bool difference_is_private(const struct difference *difference);
 
-/* Returns true if it is, or if either side contains a private key. Its hunks must then not be shown
- * unless the user asks for them. */
+/* Returns true if it is or may be, or if either side contains a private key. Its hunks must then
+ * not be shown unless the user asks for them. */
 bool difference_is_secret(const struct difference *difference);
 
 /* Appends the hunks of a unified diff of the data. Returns false if it differs and is not text. */

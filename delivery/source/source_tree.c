@@ -33,7 +33,6 @@ struct walk {
     size_t prefix_size;
     char key[CHANGE_KEY_MAX + NAME_MAX + 2]; /* of the current entry; a directory's ends in / */
     struct cause causes[CAUSES_MAX];         /* the last one also counts all further causes */
-    bool has_matched[SOURCE_LIST_MAX];       /* for each pattern of --private */
     struct string_table synced_private;      /* real paths that `sync` has written as private */
     size_t rejected_count;
 };
@@ -107,19 +106,6 @@ static const char *check_target(const struct walk *walk, const struct level *lev
     return NULL;
 }
 
-/* A link to a private file is a copy of it, so the name of the target counts too. */
-static bool match_private(struct walk *walk, const char *path)
-{
-    const struct source_list *patterns = &walk->options->private_files;
-    const char *inside = path_below(walk->root, path);
-    bool is_private = false;
-    for (uint32_t i = 0; i < patterns->count; i++)
-        if (path_pattern_matches(patterns->at[i], walk->key + walk->prefix_size) ||
-            path_pattern_matches(patterns->at[i], inside != NULL ? inside : strrchr(path, '/') + 1))
-            is_private = walk->has_matched[i] = true;
-    return is_private;
-}
-
 static char *copy_target_key(const struct walk *walk, const char *path)
 {
     char key[CHANGE_KEY_MAX + 1];
@@ -147,7 +133,7 @@ static void add_file(struct walk *walk, const char *path, const struct stat *sta
                              .path = string_copy(path),
                              .target_key = copy_target_key(walk, path),
                              .is_executable = (status->st_mode & S_IXUSR) != 0,
-                             .is_private = match_private(walk, path) || (was_private && !is_public),
+                             .is_private = was_private && !is_public,
                              .is_public = is_public,
                              .status = *status};
 }
@@ -293,18 +279,47 @@ static bool check_count(const struct walk *walk)
     return false;
 }
 
-static void report_result(const struct walk *walk)
+/* Marks the files that match, and returns false if there are none. A link to a private file is a
+ * copy of it, so the name of the target counts too. */
+static bool mark_private(const struct walk *walk, const char *pattern)
 {
-    const struct source_list *patterns = &walk->options->private_files;
-    if (walk->rejected_count > 0)
-        print_stderr("publish: nothing was written, because %zu %s cannot be published; fix the "
-                     "errors above, or use --exclude PATTERN",
-                     walk->rejected_count, walk->rejected_count == 1 ? "entry" : "entries");
-    for (uint32_t i = 0; walk->rejected_count == 0 && i < patterns->count; i++)
-        if (!walk->has_matched[i])
-            print_stderr("publish: warning: --private '%s' matches no file; a pattern is a name, "
-                         "or a path inside %s",
-                         patterns->at[i], walk->directory);
+    bool has_matched = false;
+    for (size_t i = 0; i < walk->tree->count; i++) {
+        struct source_file *file = &walk->tree->files[i];
+        const char *inside = path_below(walk->root, file->path);
+        if (path_pattern_matches(pattern, file->key + walk->prefix_size) ||
+            path_pattern_matches(pattern, inside != NULL ? inside : strrchr(file->path, '/') + 1))
+            file->is_private = has_matched = true;
+    }
+    return has_matched;
+}
+
+/* If a pattern begins with any path of the published directory, returns a pattern for the same
+ * files inside it. Otherwise returns the pattern itself. */
+static const char *strip_directory(const struct walk *walk, const char *pattern)
+{
+    char start[PATH_MAX], real[PATH_MAX];
+    for (size_t size = strlen(pattern); size > 0; size--)
+        if ((pattern[size] == '/' || pattern[size] == '\0') &&
+            span_to_string(start, sizeof start, SPAN(pattern, size)) &&
+            realpath(start, real) != NULL && strcmp(real, walk->root) == 0)
+            return pattern[size] == '/' ? pattern + size : "*";
+    return pattern;
+}
+
+static void apply_private_patterns(const struct walk *walk)
+{
+    for (uint32_t i = 0; i < walk->options->private_files.count; i++) {
+        const char *written = walk->options->private_files.at[i];
+        bool has_matched = mark_private(walk, written);
+        walk->tree->private_patterns[i] = has_matched ? written : strip_directory(walk, written);
+        if (has_matched || mark_private(walk, walk->tree->private_patterns[i]))
+            continue;
+        walk->tree->has_unmatched_pattern = true;
+        print_stderr("publish: warning: --private '%s' matches no file; a pattern is a name, or a "
+                     "path inside %s",
+                     written, walk->directory);
+    }
 }
 
 bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix,
@@ -321,11 +336,16 @@ bool source_tree_open(struct source_tree *tree, const char *directory, const cha
         manifest_reader_list_private(walk.root, &walk.synced_private);
         list_directory(&walk, &(struct level){NULL, walk.root});
     }
+    if (walk.rejected_count == 0)
+        apply_private_patterns(&walk);
+    else
+        print_stderr("publish: nothing was written, because %zu %s cannot be published; fix the "
+                     "errors above, or use --exclude PATTERN",
+                     walk.rejected_count, walk.rejected_count == 1 ? "entry" : "entries");
     string_table_close(&walk.synced_private);
     bytes_free(walk.root);
     if (tree->count > 0)
         qsort(tree->files, tree->count, sizeof *tree->files, compare_files);
-    report_result(&walk);
     return walk.rejected_count == 0 && check_count(&walk);
 }
 

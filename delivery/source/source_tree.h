@@ -25,6 +25,10 @@ struct source_tree {
     struct source_file *files; /* in the byte order of their keys */
     size_t count, capacity;
     bool has_world_readable; /* every user can read at least one of the files */
+    /* The patterns of --private as they were applied. One that matches no file as it is written
+     * loses the path of the directory, if it begins with that. */
+    const char *private_patterns[SOURCE_LIST_MAX];
+    bool has_unmatched_pattern; /* one of them still matches no file */
 };
 
 /* Lists the files that the options select. Returns false if an entry cannot be published; the first

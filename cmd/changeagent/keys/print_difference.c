@@ -48,8 +48,9 @@ static void print_table(FILE *file, const struct difference *difference, const s
     print_side(file, "---", difference->key, difference->from);
     print_side(file, "+++", difference->key, difference->to);
     if (is_hidden && (difference->parts & DIFFERENCE_DATA) != 0)
-        fputs(difference_is_private(difference)
-                  ? "Private data differs\n"
+        fputs(difference_is_private(difference) ? "Private data differs\n"
+              : difference->may_be_private
+                  ? "Data is hidden because it may be private; --show-secrets shows it\n"
                   : "Data differs and looks secret; --show-secrets shows it\n",
               file);
     else if (!is_hidden && hunks == NULL)

@@ -22,8 +22,8 @@ struct difference_printer {
 
 /* OUTPUT_TABLE prints a unified diff with control characters escaped, or only the sizes if a value
  * is not text. The other formats print one line of JSON. The data of a private key is never shown.
- * Without --show-secrets, neither is a PEM private key, nor data of which the caller says that it
- * `looks_secret`. */
+ * Without --show-secrets, neither is any other that difference_is_secret, nor data of which the
+ * caller says that it `looks_secret`. */
 void print_difference(struct difference_printer *printer, const struct difference *difference,
                       bool looks_secret);
 

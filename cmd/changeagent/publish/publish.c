@@ -156,9 +156,11 @@ static void add_difference(void *owner, const struct difference *difference, boo
 {
     struct publish *publish = owner;
     const struct prefix_put put = {.deletion_headers = bytes_span(&publish->deletion_headers)};
+    struct difference shown = *difference;
     struct change change;
+    shown.may_be_private = difference->from == NULL && publish->tree.has_unmatched_pattern;
     prefix_put_change(&put, difference, &change);
-    prefix_command_add(&publish->command, difference, &change, looks_secret);
+    prefix_command_add(&publish->command, &shown, &change, looks_secret);
 }
 
 /* Returns why a file looks secret, or NULL. If no file is world-readable, the umask may be the
@@ -635,6 +637,7 @@ static bool read_tree(struct publish *publish)
     const struct args *args = publish->args;
     if (!source_tree_open(&publish->tree, args->words[0], publish->prefix, &publish->options))
         return false;
+    publish->options.private_files.at = publish->tree.private_patterns;
     if (publish->tree.count > 0 || publish->flags->allow_empty)
         return true;
     print_stderr("publish: nothing was written, because %s has no files; to delete all keys under "

@@ -81,6 +81,46 @@ def test_new_links_and_deletions_of_private_files_are_in_no_diff(sandbox: Any) -
     same(private_keys(shell), [])
 
 
+def test_a_private_pattern_may_begin_with_the_published_directory(sandbox: Any) -> None:
+    shell, top = Shell(sandbox), Path(sandbox.dir)
+    source = write_files(top / "conf", {"secrets/db": "hunter\n", "app/secrets/list": "visible\n"})
+    (top / "alias").symlink_to("conf")
+
+    def hidden(cwd: Path, directory: Any, *flags: str) -> list[str]:
+        lines = shell.run("publish", directory, "t/", *flags, "--dry-run", "--show-secrets", "-o", "ndjson", cwd=cwd)
+        same(shell.err, "")
+        return [row["key"] for row in map(json.loads, lines.splitlines()) if row.get("hidden")]
+
+    for directory in "conf", "./conf", "conf/", source, "alias":
+        for pattern in "conf/secrets/*", "./conf//secrets/", "%s/secrets/db" % source:
+            same(hidden(top, directory, "--private", pattern), ["t/secrets/db"])
+    for pattern in "../conf/secrets", "%s/secrets/*" % source:
+        same(hidden(source, ".", "--private", pattern), ["t/secrets/db"])
+    for pattern in "conf", "conf/", "conf/*":
+        same(hidden(top, "conf", "--private", pattern), ["t/app/secrets/list", "t/secrets/db"])
+    same(hidden(top, "conf", "--private", "db", "--exclude", "conf/secrets"), ["t/secrets/db"])
+
+    shell.run("publish", "conf", "t/", "--private", "conf/secrets/*", cwd=top)
+    shell.run("publish", "conf", "t/", "--public", "conf/secrets/*", cwd=top)
+    same(private_keys(shell), ["t/secrets/db"])
+    write_files(source, {"conf/app/own": "text"})
+    same(hidden(top, "conf", "--private", "conf/app"), ["t/conf/app/own"])
+
+
+def test_a_private_pattern_without_a_match_hides_added_files(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"motd": "hello\n"})
+    publish(shell, source, "t/")
+    write_files(source, {"motd": "visible\n", "secrets/db": "hunter\n"})
+    for pattern in "secret/*", "%s/secret/*" % source, "":
+        check_hidden(shell, "publish", source, "t/", "--private", pattern, "--dry-run")
+        check("'%s' matches no file" % pattern in shell.err, shell.err)
+    check("+hunter" in shell.run("publish", source, "t/", "--private", "*.key", "--dry-run", "--show-secrets"), "hidden")
+    shown = shell.run("publish", source, "t/", "--private", "*.key")
+    check("+visible" in shown and "hunter" not in shown and "--show-secrets" in shown, shown)
+    same(private_keys(shell), [])
+
+
 def test_private_mark_stays_until_it_is_removed(sandbox: Any) -> None:
     shell = Shell(sandbox)
     source = write_files(sandbox.dir + "/source", {"z": "hunter1"})
