@@ -3,6 +3,7 @@
 #include "common/utf8.h"
 #include "delivery/format/row_header.h"
 #include "delivery/diff/unified_diff.h"
+#include "protocol/log/change.h"
 
 enum { PAGE_ROWS = 10000 };
 
@@ -158,13 +159,49 @@ enum ca_code differences_next_key(struct differences *differences, struct differ
     return CA_OK;
 }
 
+/* Looks at the keys after `key`. The side `to` is read only as far as `from` has private keys. */
+static enum ca_code find_private_deletion(struct differences *differences, struct span key)
+{
+    char after[CHANGE_KEY_MAX + 1];
+    SCOPED(differences)
+    ahead = {.ca = differences->ca,
+             .prefix = differences->prefix,
+             .after = after,
+             .from.point = differences->from.point,
+             .to.point = differences->to.point};
+    struct difference next;
+    const struct ca_row *from;
+    enum ca_code code = CA_OK;
+    span_to_string(after, sizeof after, key);
+    while (code == CA_OK && !differences->deletes_private &&
+           (code = differences_peek(&ahead, &ahead.from, &from)) == CA_OK && from != NULL)
+        if (!row_is_private(from))
+            ahead.from.next++;
+        else if ((code = differences_next_key(&ahead, &next)) == CA_OK)
+            differences->deletes_private = next.to == NULL;
+    return code;
+}
+
+enum ca_code differences_check_move(struct differences *differences, struct difference *difference)
+{
+    enum ca_code code = CA_OK;
+    differences->deletes_private |= difference->to == NULL && row_is_private(difference->from);
+    if (difference->from != NULL)
+        return CA_OK;
+    if (!differences->is_key && !differences->has_looked_ahead)
+        code = find_private_deletion(differences, difference->key);
+    differences->has_looked_ahead = true;
+    difference->may_be_private = differences->deletes_private;
+    return code;
+}
+
 enum ca_code differences_next(struct differences *differences, struct difference *difference)
 {
     enum ca_code code;
     do
         code = differences_next_key(differences, difference);
     while (code == CA_OK && difference->parts == 0);
-    return code;
+    return code == CA_OK ? differences_check_move(differences, difference) : code;
 }
 
 void differences_close(struct differences *differences)

@@ -41,6 +41,7 @@ struct differences {
     bool is_key;       /* `prefix` is exactly one key */
     const char *after; /* only keys after this one; NULL: all */
     struct differences_side from, to;
+    bool has_looked_ahead, deletes_private; /* see differences_check_move */
 };
 
 /* Returns the parts in which two rows differ. One of them may be NULL. The mark and the message of
@@ -64,9 +65,14 @@ enum ca_code differences_find_head(struct ca *ca, struct ca_point *point);
  * last one, or an error of ca_scan_at. */
 enum ca_code differences_next(struct differences *differences, struct difference *difference);
 
-/* The same, but it also returns the keys that do not differ, so that the caller can limit its work.
- */
+/* The same, but it also returns the keys that do not differ, and does not call
+ * differences_check_move, so that the caller can limit its work. */
 enum ca_code differences_next_key(struct differences *differences, struct difference *difference);
+
+/* Sets `may_be_private` for an added key if any private key is deleted, because that file may have
+ * been moved. Call it for each difference. For the first added key, it may read the rest of the
+ * prefix. Returns an error of ca_scan_at. */
+enum ca_code differences_check_move(struct differences *differences, struct difference *difference);
 void differences_close(struct differences *differences);
 
 /* Returns the name of the part 1 << bit. */

@@ -388,6 +388,22 @@ bool source_tree_digest(const struct source_tree *tree, bool deletes_missing, ch
     return true;
 }
 
+bool source_file_sha256(const struct source_file *file, uint8_t hash[HASH_SIZE])
+{
+    uint8_t buffer[KiB(64)];
+    struct sha256_state state;
+    ssize_t size;
+    int fd = open(file->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    sha256_begin(&state);
+    while ((size = read(fd, buffer, sizeof buffer)) > 0)
+        sha256_add(&state, SPAN(buffer, (size_t)size));
+    sha256_end(&state, hash);
+    close(fd);
+    return size == 0;
+}
+
 const struct source_file *source_tree_find_modified(const struct source_tree *tree)
 {
     for (size_t i = 0; i < tree->count; i++)

@@ -6,7 +6,7 @@
 #define DELIVERY_SOURCE_SOURCE_TREE_H
 
 #include "delivery/source/source_options.h"
-#include "common/bytes.h"
+#include "common/hash.h"
 
 #include <sys/stat.h>
 
@@ -42,6 +42,9 @@ bool source_tree_has_key(const struct source_tree *tree, struct span key);
 /* Reads all files, and writes a digest of their keys, contents and flags as 64 hex digits. Returns
  * false, after a message on stderr, if a file cannot be read. */
 bool source_tree_digest(const struct source_tree *tree, bool deletes_missing, char hex[65]);
+
+/* Reads a file. Returns false if that fails. */
+bool source_file_sha256(const struct source_file *file, uint8_t hash[HASH_SIZE]);
 
 /* Returns a file that was modified, replaced or removed since it was listed, or NULL. */
 const struct source_file *source_tree_find_modified(const struct source_tree *tree);

@@ -13,6 +13,7 @@
 #include "cmd/changeagent/publish/release_start.h"
 #include "delivery/source/renewal_check.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/clock.h"
 #include "common/time_parse.h"
 #include "common/json_out.h"
 #include "common/progress.h"
@@ -45,7 +46,9 @@ struct publish {
     struct source_tree tree;
     struct differences keys; /* only the side `from` is read */
     struct private_history private_history;
-    size_t prefetched; /* the first file that prefetch_marks() has not seen */
+    size_t prefetched;                   /* the first file that prefetch_marks() has not seen */
+    struct string_table deleted_private; /* the SHA-256 of each private file that is deleted */
+    bool has_looked_ahead;               /* so that table is complete */
     struct large_files large;
     struct bytes deletion_headers;
     struct bytes reported; /* the name of the last key that remains without a file */
@@ -158,7 +161,8 @@ static void add_difference(void *owner, const struct difference *difference, boo
     const struct prefix_put put = {.deletion_headers = bytes_span(&publish->deletion_headers)};
     struct difference shown = *difference;
     struct change change;
-    shown.may_be_private = difference->from == NULL && publish->tree.has_unmatched_pattern;
+    shown.may_be_private = difference->from == NULL && (publish->tree.has_unmatched_pattern ||
+                                                        publish->deleted_private.count > 0);
     prefix_put_change(&put, difference, &change);
     prefix_command_add(&publish->command, &shown, &change, looks_secret);
 }
@@ -201,14 +205,66 @@ static bool key_matches(const struct publish *publish, const struct source_list 
     return path_pattern_any_matches(patterns, name + strlen(publish->prefix));
 }
 
-/* Unless a flag decides, a file keeps the mark of its key, and a link gets that of its target. */
+/* Returns true if --delete does not delete this key. */
+static bool is_spared(const struct publish *publish, const struct ca_row *row)
+{
+    return row_is_lock(row) || key_matches(publish, &publish->options.excluded, SPAN_OF(row->key));
+}
+
+/* With --delete, notes a key if it is private and is deleted. An index stands for its file. */
+static void note_private_deletion(struct publish *publish, const struct ca_row *row)
+{
+    SCOPED(split_index) index = {0};
+    struct sha256_state state;
+    struct span key = SPAN_OF(row->key), name = split_file_name(key, strlen(publish->prefix));
+    if (source_tree_has_key(&publish->tree, name) || is_spared(publish, row) ||
+        !(row_is_private(row) || key_matches(publish, &publish->options.private_files, key)))
+        return;
+    if (span_equal(name, key) || !split_index_decode(SPAN_OF(row->data), &index)) {
+        sha256_begin(&state);
+        sha256_add(&state, SPAN_OF(row->data));
+        sha256_end(&state, index.sha256);
+    }
+    (void)string_table_add(&publish->deleted_private, SPAN(index.sha256, HASH_SIZE));
+}
+
+/* A new file may come from a key that sorts after it, so the first one reads the remaining keys. */
+static enum ca_code look_ahead(struct publish *publish, const char *after)
+{
+    SCOPED(differences)
+    ahead = {.ca = publish->target.ca,
+             .prefix = publish->prefix,
+             .after = after,
+             .from.point = publish->keys.from.point};
+    const struct ca_row *row;
+    enum ca_code code;
+    if (!publish->flags->deletes_missing || publish->has_looked_ahead)
+        return CA_OK;
+    publish->has_looked_ahead = true;
+    for (; (code = differences_peek(&ahead, &ahead.from, &row)) == CA_OK && row != NULL;
+         ahead.from.next++)
+        note_private_deletion(publish, row);
+    return code;
+}
+
+static bool is_moved_private_file(const struct publish *publish, const struct source_file *file)
+{
+    uint8_t hash[HASH_SIZE];
+    return publish->deleted_private.count > 0 && file->status.st_size > 0 &&
+           source_file_sha256(file, hash) &&
+           string_table_find(&publish->deleted_private, SPAN(hash, HASH_SIZE)) != STRING_TABLE_NONE;
+}
+
+/* Unless a flag decides, a file keeps the mark of its key, also if it was moved, and a link gets
+ * that of its target. */
 static enum ca_code find_mark(struct publish *publish, const struct source_file *file,
                               const struct ca_row *current, bool *is_private)
 {
     *is_private = file->is_private || (!file->is_public && row_is_private(current));
     if (*is_private || file->is_public)
         return CA_OK;
-    enum ca_code code = current == NULL
+    *is_private = current == NULL && is_moved_private_file(publish, file);
+    enum ca_code code = current == NULL && !*is_private
                             ? private_history_find(&publish->private_history, file->key, is_private)
                             : CA_OK;
     if (code != CA_OK || *is_private || file->target_key == NULL ||
@@ -281,7 +337,9 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
             report_lock(publish, file, current);
         return CA_OK;
     }
-    enum ca_code code = find_mark(publish, file, current, &is_private);
+    enum ca_code code = current == NULL ? look_ahead(publish, file->key) : CA_OK;
+    if (code == CA_OK)
+        code = find_mark(publish, file, current, &is_private);
     if (code != CA_OK)
         return code;
     const char *fault = file_row_open(&row, file, is_private, current, &publish->options,
@@ -364,7 +422,7 @@ static bool is_reported(struct publish *publish, struct span name)
     return false;
 }
 
-static void report_remaining_key(struct publish *publish, const struct ca_row *row, bool is_spared)
+static void report_remaining_key(struct publish *publish, const struct ca_row *row)
 {
     struct span key = SPAN_OF(row->key), name = split_file_name(key, strlen(publish->prefix));
     size_t conflict_size = source_tree_find_conflict(&publish->tree, key);
@@ -377,8 +435,8 @@ static void report_remaining_key(struct publish *publish, const struct ca_row *r
                          "delete the %s %.*s%s%s",
                          (int)conflict_size, (const char *)key.data,
                          is_split ? "keys under" : "key", (int)name.size, (const char *)name.data,
-                         is_split ? "//" : "", is_spared ? "" : ", or give --delete");
-    } else if ((is_lock || !is_spared) && ++publish->kept_count <= KEYS_SHOWN) {
+                         is_split ? "//" : "", is_spared(publish, row) ? "" : ", or give --delete");
+    } else if ((is_lock || !is_spared(publish, row)) && ++publish->kept_count <= KEYS_SHOWN) {
         print_stderr("publish: keeping %.*s, which has no file%s%s", (int)name.size,
                      (const char *)name.data, is_lock ? ", because " : "; --delete would delete it",
                      is_lock ? row_lock_reason(row) : "");
@@ -392,13 +450,13 @@ static void plan_key_without_file(struct publish *publish, const struct ca_row *
     if (prefix_markers_note(&publish->target.markers, key, row->id, SPAN_OF(row->data)) ||
         large_files_take_key(&publish->large, row))
         return;
-    bool is_spared = row_is_lock(row) || key_matches(publish, &publish->options.excluded, key);
-    if (publish->flags->deletes_missing && !is_spared) {
+    if (publish->flags->deletes_missing && !is_spared(publish, row)) {
         struct difference deletion = {.key = key, .from = row, .parts = DIFFERENCE_DATA};
         deletion.keeps_mark = key_matches(publish, &publish->options.private_files, key);
+        note_private_deletion(publish, row);
         add_difference(publish, &deletion, false);
     } else {
-        report_remaining_key(publish, row, is_spared);
+        report_remaining_key(publish, row);
     }
 }
 
@@ -499,6 +557,7 @@ static int prepare(struct publish *publish)
     publish->keys = (struct differences){
         .ca = publish->target.ca, .prefix = publish->prefix, .from.point.id = publish->target.id};
     private_history_open(&publish->private_history, publish->target.ca, publish->prefix);
+    random_fill(publish->deleted_private.key, sizeof publish->deleted_private.key);
     publish->large = (struct large_files){.target = &publish->target,
                                           .tree = &publish->tree,
                                           .options = &publish->options,
@@ -650,6 +709,7 @@ static void publish_close(struct publish *publish)
 {
     bytes_close(&publish->deletion_headers);
     bytes_close(&publish->reported);
+    string_table_close(&publish->deleted_private);
     large_files_close(&publish->large);
     private_history_close(&publish->private_history);
     differences_close(&publish->keys);

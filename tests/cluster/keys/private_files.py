@@ -121,6 +121,41 @@ def test_a_private_pattern_without_a_match_hides_added_files(sandbox: Any) -> No
     same(private_keys(shell), [])
 
 
+def test_a_moved_file_stays_private(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    files = {"m/%d" % number: "hunter%d\n" % number for number in range(4)}
+    large = {"m/large": "hunter\n" * 200000, "m/empty": "", "b": bytes(1 << 20), "c": bytes(1 << 20)}
+    source = write_files(sandbox.dir + "/source", {**files, **large})
+    publish(shell, source, "t/", "--private", "m", "--large")
+    for old, new in ("0", "a"), ("1", "z"), ("2", "public"), ("large", "large"), ("empty", "empty"):
+        (source / "m" / old).rename(source / new)
+    write_files(source, {"copy": files["m/3"]})
+    for flags in [], ["--delete", "--exclude", "m"]:
+        shown = shell.run("publish", source, "t/", "--large", "--dry-run", *flags)
+        check("+hunter0" in shown and "+hunter1" in shown, shown)
+    shown = shell.run("publish", source, "t/", "--large", "--delete", "--public", "public")
+    check("hunter" not in shown, shown)
+    same({key.split("//")[0] for key in private_keys(shell)}, {"t/a", "t/large", "t/m/3", "t/z"})
+
+
+def test_a_diff_that_deletes_a_private_key_hides_added_files(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    pages = {"b": bytes(1 << 20), "c": bytes(1 << 20)}  # the deletion is not on the first page of a scan
+    source = write_files(sandbox.dir + "/source", {"k": "hunter0\n", "m": "hunter1\n", "motd": "hello\n", **pages})
+    first = publish(shell, source, "t/", "--private", "[km]")
+    (source / "m").unlink()
+    write_files(source, {"a": "hunter1\nedited\n", "z": "hunter1\nedited too\n", "motd": "visible\n"})
+    for flags in [], ["--large"], ["--full-diff"], ["--stages", "100%", "--wait-for", "edge.*"]:
+        check_hidden(shell, "publish", source, "t/", "--delete", "--dry-run", *flags)
+    moved = publish(shell, source, "t/", "--delete")
+    same(private_keys(shell), ["t/k"])
+    check_hidden(shell, "diff", "t/", "--from", first)
+    check("+visible" in shell.run("diff", "t/", "--from", first), "a changed file is hidden")
+    same(shell.run("diff", "t/", "--from", first, "--show-secrets").count("hunter"), 2)
+    publish(shell, write_files(source, {"d": "visible\n"}), "t/", "--delete")
+    check("+visible" in shell.run("diff", "t/", "--from", moved), "no private key is deleted")
+
+
 def test_private_mark_stays_until_it_is_removed(sandbox: Any) -> None:
     shell = Shell(sandbox)
     source = write_files(sandbox.dir + "/source", {"z": "hunter1"})
