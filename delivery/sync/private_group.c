@@ -12,9 +12,10 @@
 #define NO_GROUP ((gid_t) - 1)
 
 static gid_t group = NO_GROUP;
+static bool is_unknown; /* a group was named, but not found, so it may be that of any file */
 
 /* The static program cannot load the modules of getgrnam. */
-static bool find_group(const char *name)
+static gid_t find_group(const char *name)
 {
 #ifdef STATIC_BUILD
     FILE *file = fopen("/etc/group", "re");
@@ -26,17 +27,18 @@ static bool find_group(const char *name)
 #else
     const struct group *found = getgrnam(name);
 #endif
-    group = found != NULL ? found->gr_gid : NO_GROUP;
-    return found != NULL;
+    return found != NULL ? found->gr_gid : NO_GROUP;
 }
 
 bool private_group_set(const char *name)
 {
     uint64_t number;
-    if (!parse_u64(SPAN_TEXT(name), &number))
-        return find_group(name);
-    group = number < NO_GROUP ? (gid_t)number : NO_GROUP;
-    return group != NO_GROUP;
+    if (parse_u64(SPAN_TEXT(name), &number))
+        group = number < NO_GROUP ? (gid_t)number : NO_GROUP;
+    else
+        group = find_group(name);
+    is_unknown = group == NO_GROUP;
+    return !is_unknown;
 }
 
 mode_t private_group_mode(mode_t mode)
@@ -52,7 +54,7 @@ bool private_group_owns(const struct stat *info)
 
 mode_t private_group_public_mode(const struct stat *info)
 {
-    bool is_only_group = info->st_gid == group && (info->st_mode & S_IROTH) == 0;
+    bool is_only_group = (is_unknown || info->st_gid == group) && (info->st_mode & S_IROTH) == 0;
     return is_only_group ? info->st_mode & ~(mode_t)S_IRWXG : info->st_mode;
 }
 

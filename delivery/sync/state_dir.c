@@ -99,7 +99,7 @@ enum err state_dir_open(struct state_dir *state, struct failure *failure)
     if (!tree_walk_remove(state->temporary) || mkdir(state->temporary, 0700) != 0 ||
         !find_allowed_modes(state))
         return failure_set_errno(failure, "create", state->temporary);
-    if (!set_mode(state->path, state->mode & state->allowed))
+    if (state->mode != 0 && !set_mode(state->path, state->mode & state->allowed))
         return failure_set_errno(failure, "set the mode of", state->path);
     return ERR_NONE;
 }

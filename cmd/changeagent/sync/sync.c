@@ -143,7 +143,7 @@ static int read_settings(const struct args *args, struct settings *settings)
         return args_usage(args, "--expire needs --consumer");
     if (flags->expire != NULL &&
         (!parse_time(flags->expire, &settings->expire_s) || settings->expire_s < EXPIRE_MIN_S))
-        return args_usage(args, "--expire needs a duration from 3s to 30d, such as 1m");
+        return args_usage(args, "--expire needs a duration from 3s to 30d, such as 15m");
     return read_health_settings(args, settings);
 }
 
@@ -261,25 +261,44 @@ static int run(const struct args *args, const struct settings *settings, struct 
     return sync_loop_run(&options);
 }
 
-/* The trial of an earlier process must end, even if this one cannot reach the cluster. The
- * commands need a handle, but it sends no request. */
-static int revert_and_fail(const struct args *args, const struct settings *settings)
+/* The trial of an earlier process must end, even if this one cannot start. Any setting may be
+ * wrong, so only those of the reload are used. It needs a handle, which sends no request. */
+static int revert_and_fail(const struct args *args, const struct settings *settings, int exit)
 {
-    const char *path =
-        args->credentials != NULL ? args->credentials : getenv("CHANGEAGENT_CREDENTIALS");
-    bool may_appear = args->sync.instance != NULL && path != NULL && access(path, F_OK) != 0;
-    int exit = may_appear ? EXIT_SYSTEM : EXIT_USAGE; /* systemd restarts it after the first */
+    static const char *const nowhere[] = {"ipc:///dev/null"};
+    const char *reload = args->sync.reload;
+    struct args own = *args;
     struct state_dir state = {0};
     struct failure unused;
     struct ca *ca;
     if (args->sync.check_config || args->word_count < 2 ||
         state_dir_locate(&state, args->words[1], &unused) != ERR_NONE ||
-        !version_set_has_good(&state) ||
-        ca_open(args->endpoints.at, args->endpoints.count, NULL, &ca) != CA_OK)
+        !version_set_has_good(&state) || ca_open(nowhere, 1, NULL, &ca) != CA_OK)
         return exit;
-    exit = run(args, settings, ca, exit);
+    bool is_invalid = hook_url_is_meant(reload) && !hook_url_is_valid(reload);
+    own.sync = (struct sync_args){.reload = is_invalid ? NULL : reload};
+    (void)run(&own,
+              &(struct settings){.command_timeout_s = settings->command_timeout_s,
+                                 .keep_s = HOLD_MAX_S,
+                                 .health_interval_ms = HEALTH_INTERVAL_DEFAULT_MS},
+              ca, exit);
     ca_close(ca);
     return exit;
+}
+
+static bool awaits_credentials(const struct args *args)
+{
+    const char *path =
+        args->credentials != NULL ? args->credentials : getenv("CHANGEAGENT_CREDENTIALS");
+    return args->sync.instance != NULL && path != NULL && access(path, F_OK) != 0;
+}
+
+static int set_private_group(const struct args *args)
+{
+    const char *name = args->sync.private_group;
+    if (name != NULL && !private_group_set(name))
+        return args_usage(args, "--private-group: this machine has no group '%s'", name);
+    return EXIT_OK;
 }
 
 static int check_and_run(const struct args *args)
@@ -289,21 +308,19 @@ static int check_and_run(const struct args *args)
                                 .keep_s = KEEP_DEFAULT_S,
                                 .health_interval_ms = HEALTH_INTERVAL_DEFAULT_MS};
     struct ca *ca;
-    int exit = read_settings(args, &settings);
+    int group_exit = set_private_group(args), exit = read_settings(args, &settings);
     if (exit == EXIT_OK)
         exit = check_urls(args);
-    if (exit != EXIT_OK)
-        return exit;
-    if (flags->private_group != NULL && !private_group_set(flags->private_group))
-        return args_usage(args, "--private-group: this machine has no group '%s'",
-                          flags->private_group);
+    if (exit != EXIT_OK || group_exit != EXIT_OK)
+        return revert_and_fail(args, &settings, EXIT_USAGE);
     /* sh does not set $HOSTNAME, and machines that share a name count as one in a rollout. */
     if (flags->consumer != NULL && flags->consumer[strlen(flags->consumer) - 1] == '.')
         print_stderr("sync: warning: the consumer name '%s' ends in a dot; if the host name is "
                      "missing, use $(hostname)",
                      flags->consumer);
     if (args_open(args, &(struct ca_options){.log = args_log_waits}, &ca) != CA_OK)
-        return revert_and_fail(args, &settings);
+        return revert_and_fail(args, &settings,
+                               awaits_credentials(args) ? EXIT_SYSTEM : EXIT_USAGE);
     log_commands(args);
     exit = flags->check_config ? EXIT_OK : run(args, &settings, ca, 0);
     ca_close(ca);

@@ -94,6 +94,24 @@ def test_health_reverts_at_a_stop_and_at_the_start_after_a_crash(sandbox):
     machine.wait_idle("12131")
 
 
+def test_health_reverts_at_a_start_that_fails(sandbox):
+    group = "--mode", "0600", "--private-group", str(os.getegid())
+    machine, empty = Machine(sandbox, *group), os.path.join(sandbox.dir, "empty.cred")
+    machine.command("put", "hunter2", "--key", PREFIX + "key", "--header", "changeagent-private=true")
+    machine.wait_idle("11")
+    write_file(empty, "")
+    for wrong in ("--private-group", "not-yet"), ("--credentials", empty), ("--mode", "0777"), ("--endpoints", "x://"):
+        reloads, mode = machine.reloads(), os.stat(machine.state).st_mode
+        machine.stage({"a": "2"}, "--no-promote")
+        machine.kill()
+        said = execute(*machine.argv(*FLAGS, *group, *wrong, "--reload", "cat $CHANGEAGENT_DIR/key"), code=2,
+                       cwd=sandbox.dir).stderr
+        check(machine.files()["a"] == b"1" and machine.reloads() == reloads + "21", "%r: %s" % (wrong, said))
+        check("*******" in said and os.stat(machine.state).st_mode == mode, "%r: %s" % (wrong, said))
+        machine.start(*FLAGS, *group)
+        machine.command("release", "abort", PREFIX)
+
+
 def test_health_is_still_checked_after_a_pass_and_never_after_the_promotion(sandbox):
     machine, sick = Machine(sandbox), os.path.join(sandbox.dir, "sick")
     machine.stage({"a": "2"}, "--no-promote")

@@ -118,6 +118,8 @@ def test_the_packaged_unit_with_a_shared_certificate_and_with_one_for_the_host(s
     port = re.search(r"endpoints = [^,]*:(\d+)", read_text(ROOT, "docs/sync.md")).group(1)
     check(port == "7603", "the sample pairs credentials with port " + port)
     check("\nRestart=always\n" in unit, "the service stays down after SIGHUP")
+    check("RestartPrevent" not in unit, "the service stays down after a group or its credentials were late")
+    check(re.search(r"^After=.*dbus.service", unit, re.M), "with User=, the service cannot sign off")
     name = re.search(r"^Environment=SYNC_CONSUMER=(.*)", unit, re.M).group(1).replace("%i", "edge")
     command = re.search(r"^ExecStart=/usr/bin(.*)", unit, re.M).group(1)
     node.run("operator", "put", "x", "--key", "app/a")
