@@ -7,6 +7,7 @@
 #include "delivery/sync/private_group.h"
 #include "delivery/sync/sync_loop.h"
 #include "delivery/sync/trial.h"
+#include "cmd/changeagent/args_file.h"
 #include "cmd/changeagent/sync/consumer_name.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/quantity.h"
@@ -181,9 +182,15 @@ static enum err open_target(const struct args *args, struct state_dir *state,
     return ERR_NONE;
 }
 
-static const char *consumer_name(const char *given, const char *certificate, char name[NAME_MAX])
+static const char *consumer_name(const struct args *args, const char *certificate,
+                                 char name[NAME_MAX])
 {
-    if (given == NULL || certificate == NULL || !consumer_name_adapt(given, certificate, name))
+    const char *given = args->sync.consumer;
+    bool is_default = false;
+    for (size_t i = 0; i < args->given.count; i++)
+        is_default |= args_file_is_unit_default(&args->given.at[i]);
+    if (given == NULL || certificate == NULL ||
+        !consumer_name_adapt(given, is_default, certificate, name))
         return given;
     print_stderr("sync: reporting as %s, because the certificate %s does not permit the name %s",
                  name, certificate, given);
@@ -239,7 +246,7 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .ca = ca,
         .state = &state,
         .watch = {.prefix = args->words[0],
-                  .consumer = consumer_name(flags->consumer, credentials_name(ca), name),
+                  .consumer = consumer_name(args, credentials_name(ca), name),
                   .expire_s = (uint32_t)settings->expire_s,
                   .announce = true,
                   .hold_s = (uint32_t)settings->hold_s},

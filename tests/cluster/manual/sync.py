@@ -131,5 +131,9 @@ def test_the_packaged_unit_with_a_shared_certificate_and_with_one_for_the_host(s
             os.environ, CHANGEAGENT_ENDPOINTS=node.api, CHANGEAGENT_CREDENTIALS=node.authority.file(certificate),
             SYNC_CONSUMER=name.replace("%%H", host), SYNC_ARGUMENTS="app/ %s --once" % host))
         check(("expires" in done.stderr) == (certificate == "edge"), "%s: %s" % (certificate, done.stderr))
+    execute("sh", "-c", tool.BIN + command, code=0, cwd=sandbox.dir, env=dict(
+        os.environ, CHANGEAGENT_ENDPOINTS=node.api, CHANGEAGENT_CREDENTIALS=node.authority.file("edge"),
+        SYNC_CONSUMER="second.web1", SYNC_ARGUMENTS="app/ second --once"))
     found = {row["name"]: row["position"] for row in node.operator.ask("consumer_page")["consumers"]}
-    check(found == dict.fromkeys(["edge.web1", "web2.edge", "web3.edge", "edge.web4"], 1), "%r" % found)
+    check(found == dict.fromkeys(["edge.web1", "web2.edge", "web3.edge", "edge.web4", "edge.web1.second"], 1),
+          "%r" % found)
