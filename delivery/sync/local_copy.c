@@ -47,13 +47,15 @@ static const char find_value_sql[] =
 static const char about_sql[] =
     "SELECT (SELECT value FROM about WHERE name = 'prefix'),"
     " (SELECT value FROM about WHERE name = 'cursor'),"
-    " (SELECT value FROM about WHERE name = 'rows'), user_version FROM pragma_user_version";
+    " (SELECT value FROM about WHERE name = 'rows'), user_version,"
+    " (SELECT value FROM about WHERE name = 'checksum') FROM pragma_user_version";
 
 static const char put_about_sql[] =
     "INSERT OR REPLACE INTO about VALUES ('prefix', ?1), ('cursor', ?2), ('cluster', "
     "lower(hex(?3))),"
     " ('history', printf('%016x', ?4)), ('id', ?5), ('hash', lower(hex(?6))), ('rows', ?7),"
-    " ('scope', '*'), ('ts', coalesce((SELECT ts FROM changes ORDER BY id DESC LIMIT 1), 0))";
+    " ('checksum', ?8), ('scope', '*'),"
+    " ('ts', coalesce((SELECT ts FROM changes ORDER BY id DESC LIMIT 1), 0))";
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
@@ -144,6 +146,8 @@ static enum err read_about(struct local_copy *copy, struct failure *failure)
         cursor_parse(cursor, &parsed) == ERR_NONE)
         span_to_string(copy->cursor, sizeof copy->cursor, cursor);
     copy->rows = (uint64_t)sqlite3_column_int64(about, 2);
+    copy->has_checksum = sqlite3_column_type(about, 4) != SQLITE_NULL;
+    copy->checksum = (uint64_t)sqlite3_column_int64(about, 4);
     return sqlite_file_check(&copy->database, sqlite3_reset(about));
 }
 
@@ -202,22 +206,36 @@ static enum err apply_staged_row(struct local_copy *copy)
     return sqlite_file_execute(database, copy->insert);
 }
 
+/* Adds or removes the stored rows of the staged keys. An edit thus remains a difference between the
+ * checksum and the rows, even if its row is replaced. */
+static enum err update_checksum(struct local_copy *copy, int sign)
+{
+    static const char sql[] = DATABASE_CHECKSUM " WHERE key IN (SELECT key FROM staged)";
+    uint64_t sum = 0;
+    if (!copy->options.is_private)
+        TRY(sqlite_file_number(&copy->database, copy->has_reset ? DATABASE_CHECKSUM : sql, &sum));
+    copy->checksum += sign > 0 ? sum : -sum;
+    return ERR_NONE;
+}
+
 /* Row by row, because a single DELETE may keep the ids of all its rows in memory. */
 static enum err apply_staged(struct local_copy *copy)
 {
     struct sqlite_file *database = &copy->database;
     if (copy->has_reset) {
         TRY(sqlite_file_run(database, "DELETE FROM changes"));
-        copy->rows = 0;
+        copy->rows = copy->checksum = 0;
         copy->digests = (struct state_digests){0};
         copy->all_changed = true;
     } else {
         TRY(local_copy_digest(copy, copy->staged_rows, -1, &copy->digests));
+        TRY(update_checksum(copy, -1));
     }
     for (bool has_row = true; has_row;) {
         TRY(sqlite_file_next(database, copy->each_staged, &has_row));
         TRY(has_row ? apply_staged_row(copy) : ERR_NONE);
     }
+    TRY(update_checksum(copy, 1));
     if (!copy->is_draft) /* a draft is opened again */
         TRY(local_copy_digest(copy, copy->has_reset ? copy->all_rows : copy->staged_rows, 1,
                               &copy->digests));
@@ -239,6 +257,7 @@ static enum err put_about(struct local_copy *copy, const char *text)
     result |= sqlite3_bind_int64(put, 5, (sqlite3_int64)cursor.id);
     result |= sqlite3_bind_blob(put, 6, cursor.hash, sizeof cursor.hash, SQLITE_STATIC);
     result |= sqlite3_bind_int64(put, 7, (sqlite3_int64)copy->rows);
+    result |= sqlite3_bind_int64(put, 8, (sqlite3_int64)copy->checksum);
     TRY(sqlite_file_check(&copy->database, result));
     return sqlite_file_execute(&copy->database, put);
 }
@@ -375,6 +394,7 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
     TRY(put_about(copy, cursor));
     TRY(sqlite_file_run(database, "COMMIT"));
     span_to_string(copy->cursor, sizeof copy->cursor, SPAN_TEXT(cursor));
+    copy->has_checksum |= copy->has_reset;
     copy->has_staged = copy->has_reset = copy->has_private = false;
     if (copy->is_draft)
         return publish_draft(copy);

@@ -39,6 +39,8 @@ struct local_copy {
     struct bytes tags, headers, value;
     char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
     uint64_t rows;
+    uint64_t checksum;            /* of the rows that `sync` has written, unless it is private */
+    bool has_checksum;            /* an earlier release has stored none */
     struct state_digests digests; /* of the stored state, with `options.is_private` */
     bool is_draft;                /* the file is still in the temporary directory */
     bool has_staged;              /* events that are not committed */

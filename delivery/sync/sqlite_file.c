@@ -1,5 +1,7 @@
 #include "delivery/sync/sqlite_file.h"
 
+#include "common/hash.h"
+
 /* A writer that waits for one slow reader keeps all new readers out, so it does not wait long. */
 enum { BUSY_WAIT_MS = 500 };
 
@@ -10,6 +12,18 @@ static void packed_header(sqlite3_context *context, int count, sqlite3_value **v
     const struct ca_row row = {.headers = {packed, (size_t)sqlite3_value_bytes(values[0])}};
     struct span value = row_header(&row, (const char *)sqlite3_value_text(values[1]));
     sqlite3_result_text(context, (const char *)value.data, (int)value.size, SQLITE_TRANSIENT);
+}
+
+static void row_checksum(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    uint32_t crc = 0;
+    for (int i = 0; i < count; i++) {
+        const uint8_t type = (uint8_t)sqlite3_value_type(values[i]);
+        const void *data = sqlite3_value_blob(values[i]);
+        crc = hash_crc32c(crc, SPAN(&type, 1));
+        crc = hash_crc32c(crc, SPAN(data, (size_t)sqlite3_value_bytes(values[i])));
+    }
+    sqlite3_result_int64(context, crc);
 }
 
 enum err sqlite_file_open(struct sqlite_file *database, const char *path, const char *temporary,
@@ -25,6 +39,9 @@ enum err sqlite_file_open(struct sqlite_file *database, const char *path, const 
     TRY(sqlite_file_check(database, sqlite3_create_function(database->db, "packed_header", 2,
                                                             SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL,
                                                             packed_header, NULL, NULL)));
+    TRY(sqlite_file_check(database, sqlite3_create_function(database->db, "row_checksum", -1,
+                                                            SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL,
+                                                            row_checksum, NULL, NULL)));
     return sqlite_file_check(database, sqlite3_busy_timeout(database->db, BUSY_WAIT_MS));
 }
 

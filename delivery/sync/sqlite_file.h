@@ -17,6 +17,9 @@
 #define DATABASE_IS_PRIVATE    DATABASE_HEADER(PRIVATE_HEADER) " IS 'true'"
 #define DATABASE_IS_EXECUTABLE DATABASE_HEADER(MODE_HEADER) " IS '" MODE_EXECUTABLE "'"
 
+/* A query for the checksum of all rows. It is a sum, so a write needs only the rows it replaces. */
+#define DATABASE_CHECKSUM "SELECT sum(row_checksum(" CHECKPOINT_COLUMNS ")) FROM changes"
+
 /* Zeroed is closed. */
 struct sqlite_file {
     sqlite3 *db;

@@ -14,8 +14,8 @@
 struct state_dir {
     char parent[PATH_MAX], target[PATH_MAX], path[PATH_MAX], temporary[PATH_MAX];
     const char *name; /* the last component of `path` */
-    mode_t mode;    /* 0: the directory exists, and keeps its permissions */
-    mode_t allowed; /* the permissions that a default ACL leaves to new files */
+    mode_t mode;      /* 0: the directory exists, and keeps its permissions */
+    mode_t allowed;   /* the permissions that a default ACL leaves to new files */
     int lock_fd;
     bool is_locked;
 };

@@ -11,6 +11,7 @@ enum {
     CURSOR_SAVE_MS = 60000, /* while no key changes */
     STALE_QUIET_MS = 10000, /* a stale node that stands still for this long is not catching up */
     HOLD_MAX_MS = 60000,    /* nor is one that stays stale for this long */
+    COMPARE_SHARE = 50,     /* looking for edits takes at most this fraction of the time */
 };
 
 /* ---- the local copy -------------------------------------------------------------------------- */
@@ -44,6 +45,30 @@ static void open_again(struct state_feed *feed)
 {
     local_copy_close(&feed->copy);
     feed->open.due_ms = clock_now_ms();
+}
+
+/* The data version changes only if another program writes to the file. An earlier release has
+ * stored no checksum, so its rows are fetched again, but not reported as edited. */
+static enum err find_edits(struct state_feed *feed)
+{
+    struct local_copy *copy = &feed->copy;
+    uint64_t version, sum, begin_ms = clock_now_ms();
+    if (!state_feed_has_copy(feed) || copy->options.is_private || copy->is_draft ||
+        !sqlite3_get_autocommit(copy->database.db) || begin_ms < feed->compare_ms)
+        return ERR_NONE;
+    TRY(sqlite_file_number(&copy->database, "PRAGMA main.data_version", &version));
+    if (version == feed->data_version)
+        return ERR_NONE;
+    TRY(sqlite_file_number(&copy->database, DATABASE_CHECKSUM, &sum));
+    bool is_edited = copy->has_checksum && sum != copy->checksum;
+    if (is_edited && feed->edits.count == 0)
+        print_stderr("sync: warning: %s was edited, and a start or the next change undoes that",
+                     copy->options.path);
+    feed->edits = (struct edits){.count = is_edited, .first = "the table changes"};
+    feed->must_refetch |= feed->data_version == 0 && sum != copy->checksum;
+    feed->data_version = version;
+    feed->compare_ms = begin_ms + COMPARE_SHARE * (clock_now_ms() - begin_ms);
+    return ERR_NONE;
 }
 
 static void save_download(struct state_feed *feed)
@@ -83,7 +108,12 @@ static enum err store_state(struct state_feed *feed, const struct ca_watch_event
     TRY(local_copy_check_files(&feed->copy));
     if (feed->copy.has_staged ||
         (has_moved && (!feed->is_synced || clock_now_ms() >= feed->save_ms))) {
+        bool replaces_all = feed->copy.has_reset;
         TRY(commit(feed, event->cursor));
+        if (replaces_all) {
+            feed->edits.count = 0;
+            feed->must_refetch = feed->is_refetching = false;
+        }
         download_remove(&feed->download, feed->options->state);
         feed->save_ms = clock_now_ms() + CURSOR_SAVE_MS;
     }
@@ -153,12 +183,26 @@ static void warn_of_empty_cluster(const struct state_feed *feed, const struct ca
                      "if the cluster should have data, run `changeagent doctor`");
 }
 
+/* Only a watch without a cursor returns all keys. The event shows that the node is current, and
+ * belongs to the cluster of the stored cursor. */
+static bool begins_refetch(struct state_feed *feed, const struct ca_watch_event *event)
+{
+    feed->must_refetch |= feed->edits.count > 0 && feed->copy.has_staged;
+    if (!feed->must_refetch || event->stale || feed->copy.has_reset)
+        return false;
+    feed->is_refetching = true;
+    download_remove(&feed->download, feed->options->state);
+    open_again(feed);
+    return true;
+}
+
 static void on_synced(struct state_feed *feed, const struct ca_watch_event *event)
 {
     feed->is_resetting = false;
     note_history(feed, event->cursor);
     warn_of_empty_cluster(feed, event);
-    if (holds_back(feed, event) || (state_feed_has_copy(feed) && is_behind_marker(feed, event)))
+    if (holds_back(feed, event) || (state_feed_has_copy(feed) &&
+                                    (is_behind_marker(feed, event) || begins_refetch(feed, event))))
         return;
     enum err err = state_feed_has_copy(feed) ? store_state(feed, event) : ERR_NONE;
     if (err != ERR_NONE)
@@ -211,10 +255,10 @@ void state_feed_open(struct state_feed *feed)
         return;
     ca_watch_close(feed->watch);
     feed->is_synced = feed->is_current = feed->is_announced = false;
-    feed->held_ms = 0;
+    feed->held_ms = feed->data_version = feed->compare_ms = 0;
     if (feed->history == 0)
         note_history(feed, feed->copy.cursor);
-    watch.cursor = feed->copy.cursor[0] != '\0' ? feed->copy.cursor : NULL;
+    watch.cursor = feed->copy.cursor[0] != '\0' && !feed->is_refetching ? feed->copy.cursor : NULL;
     feed->is_continued = feed->copy.has_staged;
     if (ca_watch_open(feed->options->ca, &watch, &feed->watch) != CA_OK) {
         feed->exit = feed->options->report_error(ca_last_error(feed->options->ca));
@@ -236,6 +280,9 @@ bool state_feed_read(struct state_feed *feed)
 {
     const struct ca_watch_event *event;
     enum ca_code code;
+    enum err err = find_edits(feed);
+    if (err != ERR_NONE && err != ERR_BUSY)
+        state_feed_drop_copy(feed, err);
     while ((code = ca_watch_next(feed->watch, 0, &event)) == CA_OK) {
         bool is_synced = event->kind == CA_WATCH_SYNCED;
         feed->is_continued = false;

@@ -36,12 +36,17 @@ struct state_feed {
     uint64_t held_id; /* of the last synced event of a stale node */
     uint64_t held_ms; /* since when the node has been at held_id; 0: nothing is held back */
     uint64_t hold_began_ms;
-    uint64_t resets;   /* counts them */
-    bool is_continued; /* this watch began at a saved download, and has had no event */
-    bool is_synced;    /* this watch has had a synced event */
-    bool is_current;   /* and it was not stale */
-    bool is_resetting; /* it has had a reset, and no synced event since */
-    bool is_announced; /* cleared when the watch is opened or reset */
+    struct edits edits;    /* of the file of --sqlite */
+    uint64_t data_version; /* of that file when it was last compared; 0: not since it was opened */
+    uint64_t compare_ms;   /* it is not compared again before this time */
+    bool must_refetch;     /* all keys, as soon as the node is current */
+    bool is_refetching;    /* the watch is opened without a cursor */
+    uint64_t resets;       /* counts them */
+    bool is_continued;     /* this watch began at a saved download, and has had no event */
+    bool is_synced;        /* this watch has had a synced event */
+    bool is_current;       /* and it was not stale */
+    bool is_resetting;     /* it has had a reset, and no synced event since */
+    bool is_announced;     /* cleared when the watch is opened or reset */
 };
 
 /* Opens the copy and the watch, also after either has failed. */

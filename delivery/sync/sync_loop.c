@@ -171,7 +171,7 @@ static void report(struct sync_loop *loop)
         .certificate = credentials_rejection(loop->options->ca, certificate) ? certificate : NULL,
         .is_verifying = audit->is_verifying,
         .health = &audit->shown_health,
-        .edits = &audit->shown_edits,
+        .edits = loop->directory != NULL ? &audit->shown_edits : &feed->edits,
         .release =
             release == SYNC_RELEASE_NONE && loop->has_reverted ? SYNC_RELEASE_REVERTED : release,
         .release_id = loop->trial.rules.joined.release});

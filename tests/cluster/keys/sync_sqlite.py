@@ -5,8 +5,10 @@ import sqlite3
 import subprocess
 import sys
 
-from kit.harness import check
+from kit.files import text_of
+from kit.harness import check, wait_for
 from kit.keys import expect, node_and_model, try_put
+from kit.nodes import wait_level
 from kit.sync import Target, files_at, put_files
 
 READER = """import sqlite3, sys
@@ -45,7 +47,7 @@ def test_sync_writes_the_tables_of_a_checkpoint(sandbox):
     about, cursor = dict(query(target.path, "SELECT * FROM about")), expect(node, "head")["cursor"]
     _, cluster, history, _, hash = cursor.split(".")
     check(about == {"cluster": cluster, "history": history, "scope": "*", "prefix": "app/", "id": 3, "ts": ts,
-                    "hash": hash, "cursor": cursor, "rows": 2}, "%r" % about)
+                    "hash": hash, "cursor": cursor, "rows": 2, "checksum": about["checksum"]}, "%r" % about)
     check("INDEX" in query(target.path, "EXPLAIN QUERY PLAN SELECT data FROM changes WHERE key = 'x'")[0][3], "index")
     check(os.stat(target.path).st_mode & 0o777 == 0o644, "the umask was applied")
     target.once("--mode", "0640", prefix="other")
@@ -79,3 +81,45 @@ def test_sync_serves_readers_without_write_permission_and_waits_for_a_slow_one(s
     put_files(model, node, {"a": None, "b": None})
     target.once()
     check(count_without_write_permission(target) == 0, "the keys are left")
+
+
+def test_a_start_undoes_edits_of_the_rows(sandbox):
+    _, node, model = node_and_model(sandbox)
+    put_files(model, node, {"a": b"1", "b": b"2"})
+    target = Target(sandbox, node, "flags.db", sqlite=True)
+    target.once()
+    rows = query(target.path, "SELECT * FROM changes")
+    for edits in (["UPDATE changes SET data = '3' WHERE id = 1"], ["UPDATE changes SET data = CAST(data AS BLOB)"],
+                  ["DELETE FROM changes"], ["INSERT INTO changes (key, ts, type, tags) VALUES ('app/c', 0, 0, '[]')"],
+                  ["DELETE FROM about WHERE name = 'checksum'", "DELETE FROM changes WHERE id = 2"]):
+        for edit in edits:
+            query(target.path, edit)
+        said = target.once()
+        check(query(target.path, "SELECT * FROM changes") == rows, "%r stays" % edits)
+        check(("was edited" in said) == (len(edits) == 1) and "edited" not in target.once(), said)
+    query(target.path, "DELETE FROM changes")
+    target.node = node_and_model(sandbox)[1]
+    check("To start over" in target.once(code=1), "an edit lets it accept another cluster")
+
+
+def test_edits_of_the_rows_are_reported_until_the_next_change(sandbox):
+    _, node, model = node_and_model(sandbox)
+    target = Target(sandbox, wait_level(node), "flags.db", sqlite=True).start("--consumer", "edge.1")
+
+    def details():
+        return [row.get("detail") for row in expect(node, "consumer_page")["consumers"]]
+    for files in {"a": b"1", "b": b"2", "c": b""}, {"a": b"3", "c": None}:
+        put_files(model, node, files)
+        target.wait_files(files_at(model))
+    query(target.path, "CREATE TABLE mine (a)")
+    target.stop()
+    check("edited" not in text_of(target.log) + target.once(), "its own writes or another table count as edits")
+    target.start("--consumer", "edge.1")
+    put_files(model, node, {"d": b"4"})
+    target.wait_files(files_at(model))
+    query(target.path, "UPDATE changes SET data = 'edit' WHERE key = 'app/b'")
+    wait_for("the report", lambda: details() == ["the table changes"])
+    put_files(model, node, {"a": b"5"})
+    target.wait_files(files_at(model))
+    wait_for("the end of the report", lambda: not any(details()))
+    check(query(target.path, "SELECT * FROM mine") == [], "the table of the application is changed")
