@@ -158,7 +158,8 @@ static enum err render_and_compare(struct update *update)
     TRY(hook_run(&directory->render, &call, update->failure));
     if (!tree_walk_unlock(update->output) || !tree_walk_count(update->output, &size))
         return failure_set_errno(update->failure, "read", "the output of --render");
-    if (!private_group_share_tree(update->output))
+    if (!private_group_share_tree(update->output) ||
+        !private_group_admit_tree(update->output, true))
         return failure_set_errno(update->failure, "give --private-group", "the output of --render");
     private_text_warn(update->source, update->output, update->modes.plain);
     TRY(detach_output(update));
@@ -223,6 +224,9 @@ static enum err build_and_check(struct update *update)
     TRY(check_not_empty(update));
     TRY(version_set_begin(directory->state, &update->candidate, update->failure));
     TRY(build(update));
+    if (directory->render.command == NULL &&
+        !private_group_admit_tree(update->candidate.path, true))
+        return failure_set_errno(update->failure, "give --private-group", update->candidate.path);
     if (update->is_trial && directory->render.command == NULL &&
         !shared_files_separate(update->candidate.path))
         return failure_set_errno(update->failure, "copy the files of", update->candidate.path);

@@ -1,5 +1,7 @@
 #include "delivery/sync/private_group.h"
 
+#include "client/program/print_text.h"
+#include "delivery/sync/directory_acl.h"
 #include "delivery/sync/sorted_walk.h"
 #include "common/text.h"
 
@@ -12,6 +14,8 @@
 #define NO_GROUP ((gid_t) - 1)
 
 static gid_t group = NO_GROUP;
+static const char *group_name;
+static bool needs_acl;
 static bool is_unknown; /* a group was named, but not found, so it may be that of any file */
 
 /* The static program cannot load the modules of getgrnam. */
@@ -30,6 +34,31 @@ static gid_t find_group(const char *name)
     return found != NULL ? found->gr_gid : NO_GROUP;
 }
 
+static bool can_search(const struct stat *info)
+{
+    return (info->st_mode & (info->st_gid == group ? S_IXGRP : S_IXOTH)) != 0;
+}
+
+static bool grant(const char *path, const char *base, mode_t mode, mode_t granted)
+{
+    if (directory_acl_set(path, base, mode, group, granted))
+        return true;
+    print_stderr("sync: warning: the group %s cannot read its files, because the ACL of %s cannot "
+                 "be set: %s; use --mode 0644, or a file system with ACLs",
+                 group_name, path, strerror(errno));
+    return false;
+}
+
+/* Returns true if the walk has stopped at an entry that only the directories above it protect. */
+static bool find_unprotected(struct sorted_walk *walk)
+{
+    while (sorted_walk_next(walk))
+        if (!S_ISLNK(walk->info.st_mode) &&
+            (walk->info.st_mode & (S_ISDIR(walk->info.st_mode) ? S_IWOTH : S_IROTH | S_IWOTH)) != 0)
+            return true;
+    return false;
+}
+
 bool private_group_set(const char *name)
 {
     uint64_t number;
@@ -37,6 +66,7 @@ bool private_group_set(const char *name)
         group = number < NO_GROUP ? (gid_t)number : NO_GROUP;
     else
         group = find_group(name);
+    group_name = name;
     is_unknown = group == NO_GROUP;
     return !is_unknown;
 }
@@ -63,10 +93,10 @@ mode_t private_group_public_mode(const struct stat *info)
 bool private_group_share(const char *path)
 {
     struct stat info;
-    return group == NO_GROUP || (lstat(path, &info) == 0 && lchown(path, (uid_t)-1, group) == 0 &&
-                                 (lremovexattr(path, "system.posix_acl_access") == 0 ||
-                                  errno == ENODATA || errno == ENOTSUP) &&
-                                 chmod(path, private_group_mode(info.st_mode)) == 0);
+    return group == NO_GROUP ||
+           (lstat(path, &info) == 0 && lchown(path, (uid_t)-1, group) == 0 &&
+            (lremovexattr(path, ACL_OWN) == 0 || errno == ENODATA || errno == ENOTSUP) &&
+            chmod(path, private_group_mode(info.st_mode)) == 0);
 }
 
 bool private_group_share_tree(const char *root)
@@ -77,10 +107,64 @@ bool private_group_share_tree(const char *root)
         return true;
     if (!sorted_walk_open(&walk, root))
         return false;
-    while (sorted_walk_next(&walk))
-        if ((walk.info.st_mode & (S_IRGRP | S_IROTH)) == 0 &&
-            (S_ISREG(walk.info.st_mode) || S_ISDIR(walk.info.st_mode)) &&
-            !private_group_share(path_join(path, sizeof path, root, walk.name)))
-            return false;
+    while (sorted_walk_next(&walk)) {
+        mode_t mode = walk.info.st_mode;
+        path_join(path, sizeof path, root, walk.name);
+        if ((mode & (S_IRGRP | S_IROTH)) != 0 || !(S_ISREG(mode) || S_ISDIR(mode)))
+            continue;
+        if (S_ISREG(mode) || !needs_acl) {
+            if (!private_group_share(path))
+                return false;
+        } else if (strcmp(walk.name, ".") != 0) {
+            (void)grant(path, ACL_OWN, mode, S_IRGRP | S_IXGRP);
+        }
+    }
+    return true;
+}
+
+bool private_group_is_foreign(void)
+{
+    return group != NO_GROUP && geteuid() != 0 && getegid() != group && !group_member(group);
+}
+
+bool private_group_needs_acl(const char *path, mode_t mode)
+{
+    struct stat info;
+    if (group == NO_GROUP || lstat(path, &info) != 0)
+        return false;
+    info.st_mode = mode;
+    needs_acl = !can_search(&info);
+    return needs_acl;
+}
+
+bool private_group_admit(const char *path, const char *base, mode_t mode)
+{
+    return !needs_acl || grant(path, base, mode, S_IXGRP);
+}
+
+bool private_group_admit_tree(const char *root, bool warns)
+{
+    SCOPED(sorted_walk) search = {0}, walk = {0};
+    char path[2 * PATH_MAX];
+    struct stat info;
+    if (!needs_acl)
+        return true;
+    if (lstat(root, &info) != 0 || !sorted_walk_open(&search, root) ||
+        !sorted_walk_open(&walk, root))
+        return false;
+    if (find_unprotected(&search)) {
+        if (warns)
+            print_stderr(
+                "sync: warning: the group %s cannot enter a version, because only its directory "
+                "protects %s from other users; set the mode of that file in the render "
+                "command, for example with umask 027",
+                group_name, search.name);
+        mode_t closed = info.st_gid == group ? S_IRWXG | S_IRWXO : S_IRWXO;
+        return (info.st_mode & closed) == 0 || chmod(root, info.st_mode & ALLPERMS & ~closed) == 0;
+    }
+    for (bool is_set = true; is_set && sorted_walk_next(&walk);)
+        if (S_ISDIR(walk.info.st_mode) && (walk.info.st_gid == group || !can_search(&walk.info)))
+            is_set = grant(path_join(path, sizeof path, root, walk.name), ACL_OWN,
+                           walk.info.st_mode, S_IXGRP);
     return true;
 }

@@ -1,5 +1,8 @@
 #include "delivery/sync/state_dir.h"
 
+#include "delivery/sync/directory_acl.h"
+#include "delivery/sync/private_group.h"
+#include "delivery/sync/sorted_walk.h"
 #include "delivery/sync/tree_walk.h"
 #include "common/file.h"
 #include "common/text.h"
@@ -10,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 enum {
@@ -49,12 +53,35 @@ static enum err lock(struct state_dir *state, struct failure *failure)
                        state->target);
 }
 
-/* The set-group-ID bit stays, because it gives the files the group of their readers. */
+/* The set-group-ID bit stays, because it gives the files the group of their readers. An ACL that
+ * was not inherited is that of a private group, and would override the new mode. */
 static bool set_mode(const char *path, mode_t mode)
 {
     struct stat info;
-    return stat(path, &info) == 0 && ((info.st_mode & ACCESSPERMS) == mode ||
-                                      chmod(path, mode | (info.st_mode & S_ISGID)) == 0);
+    if (stat(path, &info) != 0)
+        return false;
+    if ((info.st_mode & ACCESSPERMS) == mode)
+        return true;
+    if (lgetxattr(path, ACL_INHERITED, NULL, 0) < 0 &&
+        chmod(path, info.st_mode & (S_IRWXU | S_ISGID)) == 0)
+        (void)lremovexattr(path, ACL_OWN);
+    return chmod(path, mode | (info.st_mode & S_ISGID)) == 0;
+}
+
+/* Existing versions may rely on the state directory to keep the group out, so they come first. */
+static bool admit_private_group(const struct state_dir *state, mode_t mode)
+{
+    SCOPED(sorted_walk) walk = {0};
+    char versions[PATH_MAX], path[2 * PATH_MAX];
+    path_join(versions, sizeof versions, state->path, "versions");
+    if ((mkdir(versions, 0755) != 0 && errno != EEXIST) || !sorted_walk_open(&walk, versions) ||
+        !sorted_walk_next(&walk) || !private_group_admit(versions, ACL_OWN, walk.info.st_mode))
+        return false;
+    for (; sorted_walk_next(&walk); walk.enters = false)
+        if (S_ISDIR(walk.info.st_mode) &&
+            !private_group_admit_tree(path_join(path, sizeof path, versions, walk.name), false))
+            return false;
+    return private_group_admit(state->path, ACL_INHERITED, mode);
 }
 
 /* A default ACL takes the place of the umask. Only a new file shows its effect. */
@@ -99,7 +126,11 @@ enum err state_dir_open(struct state_dir *state, struct failure *failure)
     if (!tree_walk_remove(state->temporary) || mkdir(state->temporary, 0700) != 0 ||
         !find_allowed_modes(state))
         return failure_set_errno(failure, "create", state->temporary);
-    if (state->mode != 0 && !set_mode(state->path, state->mode & state->allowed))
+    mode_t mode = state->mode & state->allowed;
+    if (mode == 0 || (state->has_versions && private_group_needs_acl(state->path, mode) &&
+                      admit_private_group(state, mode)))
+        return ERR_NONE;
+    if (!set_mode(state->path, mode))
         return failure_set_errno(failure, "set the mode of", state->path);
     return ERR_NONE;
 }

@@ -18,6 +18,7 @@ struct state_dir {
     mode_t allowed;   /* the permissions that a default ACL leaves to new files */
     int lock_fd;
     bool is_locked;
+    bool has_versions; /* which the private group must be able to reach */
 };
 
 /* Fills in the paths, and writes nothing. Returns ERR_CONFIG or ERR_IO. */

@@ -174,6 +174,7 @@ static enum err open_target(const struct args *args, struct state_dir *state,
                                "belongs to that group and has the set-group-ID bit");
         return state_dir_open(state, failure);
     }
+    state->has_versions = true;
     TRY(version_set_read_live(state, &directory->live, failure));
     TRY(state_dir_open(state, failure));
     version_set_discard(state);
@@ -305,6 +306,10 @@ static int set_private_group(const struct args *args)
     const char *name = args->sync.private_group;
     if (name != NULL && !private_group_set(name))
         return args_usage(args, "--private-group: this machine has no group '%s'", name);
+    if (private_group_is_foreign())
+        print_stderr("sync: warning: this user is not a member of the group %s, and cannot give it "
+                     "private files; add the user to the group, or run sync as root",
+                     name);
     return EXIT_OK;
 }
 
