@@ -76,4 +76,4 @@ soak: all
 # make bench-programs  Build the programs of all benchmarks without running them.
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \
-	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so validator_server rival-load)
+	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so validator_server rival-load libraries/puts.o)

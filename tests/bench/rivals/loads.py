@@ -12,10 +12,12 @@ import time
 
 import msgpack
 import zmq
+from libraries import Libraries, slow_validator
 from systems import RIVALS, EtcdForManyKeys, Load, Ours, result_of, tool
 
 FULL_SPEED = 256  # outstanding writes
 ROUND_TRIP_MS = 40
+VALIDATOR_MS = 50
 FOREVER_S = 3600
 
 
@@ -256,5 +258,20 @@ def history(options):
                             "ratio": round(statistics.median(turn[1] / turn[0] for turn in turns), 2)}}
 
 
+def libraries(options):
+    """Each cluster is written by the libraries of its own checkout."""
+    load = Load(64, 1, options.size, options.seconds)
+    with clusters(options.only if options.against else []) as systems, slow_validator(VALIDATOR_MS) as url:
+        writers = {system.name: Libraries(system, options.against if system.name == "other" else None, url)
+                   for system in systems}
+        for title, terms, is_validated in (("with a deadline", "deadline", False),
+                                           ("with a condition", "condition", False),
+                                           ("behind a validator of %d ms" % VALIDATOR_MS, "plain", True),
+                                           ("with a deadline, behind that validator", "deadline", True)):
+            for language in "C", "Python", "Node":
+                yield compare("%s writes keys %s" % (language, title), systems, options, load,
+                              lambda system, load: writers[system.name].run(language, terms, is_validated, load))
+
+
 LOADS = {"writes": writes, "sizes": sizes, "keys": many_keys, "gets": gets, "disk": disk, "distance": distance,
-         "catch-up": catch_up, "watch": watches, "history": history}
+         "catch-up": catch_up, "watch": watches, "history": history, "libraries": libraries}
