@@ -41,6 +41,7 @@ struct pending_write {
     bool counted;         /* against a quota */
     bool is_name;         /* records the name of a writer, which no client asked for */
     bool keeps_marks;     /* its client has set `keep_private` */
+    bool inherits_tags;   /* it deletes a key without naming tags */
     bool needs_copy;      /* one of several copies was refused, and the others may be lost */
     uint32_t copies;      /* proposed so far, each of which may still reach the log */
     struct write_waiter *waiters;

@@ -25,6 +25,7 @@ static void link_write(struct write_queues *queues, struct write_queue *queue,
     *(queue->last != NULL ? &queue->last->next : &queue->first) = queued;
     queue->last = queued;
     queue->inheriting += queued->inherits;
+    queue->deleting += queued->write->inherits_tags;
     queue->in_flight += queued->in_flight;
     write_queues_set_ready(queues, queue);
 }
@@ -35,6 +36,7 @@ static void unlink_write(struct queued_write *queued)
     *(queued->previous != NULL ? &queued->previous->next : &queue->first) = queued->next;
     *(queued->next != NULL ? &queued->next->previous : &queue->last) = queued->previous;
     queue->inheriting -= queued->inherits;
+    queue->deleting -= queued->write->inherits_tags;
     queue->in_flight -= queued->in_flight;
     queue->lookup = 0;
 }
@@ -206,7 +208,6 @@ void write_queues_set_stale(struct write_queues *queues, struct pending_write *w
     if (write->keeps_marks)
         set_inheriting(write->queued);
     write->copies -= write->copies > 0;
-    write->queued->queue->was_stale = true;
     write->queued->queue->window = 1; /* every write after a stale one is logged in vain */
     write_queues_set_waiting(queues, write->queued);
 }

@@ -39,6 +39,7 @@ struct write_queue {
     struct write_queue_name names[2]; /* its connection, and one that has sent its writes again */
     struct queued_write *first, *last;
     uint32_t inheriting, in_flight; /* how many of its writes are */
+    uint32_t deleting;              /* number of its writes that inherit tags */
     uint32_t window;                /* maximum number of writes in the next round */
     uint32_t round;                 /* number of writes that the lookup is for */
     uint64_t lookup, lookup_ms;     /* ticket and time of the lookup in flight; ticket 0: none */
@@ -46,7 +47,6 @@ struct write_queue {
     uint64_t refused; /* ticket of the first write that its client has to send again; 0: none */
     struct write_queue *side, *main; /* a main queue and its side queue point to each other */
     bool is_solo;                    /* it has one write, and no connection */
-    bool was_stale;                  /* one of its writes has come back as stale */
     bool is_ready;
     struct write_queue *next_ready;
 };

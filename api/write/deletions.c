@@ -8,7 +8,7 @@
  *
  * A write that inherits no tags, and none of whose keys is in the filter of private ones, is
  * *optimistic*: it joins the writes in flight without a lookup. After a stale write, the queue uses
- * only rounds until it is empty.
+ * only rounds until they have their full size again.
  *
  * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
  * one connection. So an unordered write that is held moves to a side queue, followed by the later
@@ -167,26 +167,47 @@ static void send_unchanged(struct api *api, struct queued_write *queued)
         send_write(api, queued);
 }
 
-/* The leader turns a late write into an abort, and a write that is sent again may be done already.
- * So the outcome of either does not show that the writes before it have one. */
-static bool may_break_chain(const struct queued_write *queued)
+enum chain_step { CHAIN_NAME, CHAIN_SKIP, CHAIN_WAIT };
+
+/* Decides how a write follows an earlier one: it names it, skips it, or waits for the next round.
+ *
+ * The leader turns a late write into an abort, and a write that is sent again may be done already,
+ * so the outcome of either does not show that the writes before it have one. Such a write can be
+ * skipped if it inherits nothing, because it is then stale only after a stale one.
+ *
+ * A put with a deadline that only keeps marks must not end the round, or a library could send only
+ * two at a time. A put without a deadline may pass it, and so skips it. One with a deadline names
+ * it, unless it was late from the start, or a deletion in the queue needs an unbroken chain. */
+static enum chain_step step_to(const struct queued_write *before, const struct queued_write *queued)
 {
-    return queued->previous != NULL &&
-           (queued->write->deadline_ms != 0 || queued->is_retry || queued->is_old);
+    const struct pending_write *earlier = before->write;
+    bool is_repeated = before->is_retry || before->is_old;
+    bool follows_timed_put = earlier->deadline_ms != 0 && !is_repeated && !earlier->inherits_tags &&
+                             !queued->write->inherits_tags;
+    bool has_deletion = queued->queue->deleting > 0;
+    if (follows_timed_put && queued->write->deadline_ms == 0 && !has_deletion)
+        return CHAIN_SKIP;
+    if (before->previous == NULL || (earlier->deadline_ms == 0 && !is_repeated))
+        return CHAIN_NAME;
+    if (!before->inherits)
+        return CHAIN_SKIP;
+    if (!follows_timed_put)
+        return CHAIN_WAIT;
+    return has_deletion || earlier->deadline_ms <= earlier->since_ms ? CHAIN_SKIP : CHAIN_NAME;
 }
 
-/* Names the write that must have an outcome first. One that does not inherit can be skipped, as it
- * is stale only after a stale one. Returns false if the write must wait for the next round. */
+/* Names the write that must have an outcome first. Returns false if the write must wait for the
+ * next round. */
 static bool set_after(const struct queued_write *queued, struct inheritance *mark)
 {
     const struct queued_write *before = queued->previous;
-    while (before != NULL && may_break_chain(before) && !before->inherits)
+    while (before != NULL && step_to(before, queued) == CHAIN_SKIP)
         before = before->previous;
     if (before == NULL)
         return true;
     mark->has_after = true;
     memcpy(mark->after, before->write->txid, TXID_SIZE);
-    return !may_break_chain(before);
+    return step_to(before, queued) == CHAIN_NAME;
 }
 
 /* Proposes one write of a round. Returns false if the round ends with or before it. */
@@ -250,8 +271,8 @@ static bool extend_chain(struct api *api, struct queued_write *queued)
 static void send_optimistic(struct api *api, struct write_queue *queue)
 {
     struct queued_write *first = NULL;
-    if (queue->inheriting == 0 || queue->was_stale || queue->refused != 0 || queue->lookup != 0 ||
-        queue->side != NULL || !api->state.synced || !writes_may_propose(api))
+    if (queue->inheriting == 0 || queue->window < WRITE_QUEUE_WINDOW_MAX || queue->refused != 0 ||
+        queue->lookup != 0 || queue->side != NULL || !api->state.synced || !writes_may_propose(api))
         return;
     for (struct queued_write *at = queue->last; at != NULL && at->is_optimistic; at = at->previous)
         first = at;

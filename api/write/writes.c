@@ -264,12 +264,14 @@ static void join(struct api *api, const struct entry *entry, const struct write_
         answer_sent(api, write);
 }
 
-static bool matches_validator(const struct api *api, const struct entry *entry)
+/* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
+ * passed. */
+bool writes_concerns_validator(const struct api *api, const struct entry *entry)
 {
     const struct validators *validators = &api->state.validators;
     struct change_walk walk;
     struct change change;
-    if (entry->kind != ENTRY_DATA || validators->count == 0)
+    if (entry->index != 0 || entry->kind != ENTRY_DATA || validators->count == 0)
         return false;
     change_walk_begin(&walk, entry->body);
     while (change_walk_next(&walk, &change))
@@ -277,13 +279,6 @@ static bool matches_validator(const struct api *api, const struct entry *entry)
             if (selector_matches(validator_tag(&validators->at[i]), &change))
                 return true;
     return false;
-}
-
-/* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
- * passed. */
-bool writes_concerns_validator(const struct api *api, const struct entry *entry)
-{
-    return entry->index == 0 && matches_validator(api, entry);
 }
 
 /* A put that keeps private marks is proposed as it is, and is stale if a key is private.
@@ -299,8 +294,7 @@ static bool may_skip_lookup(struct api *api, const struct entry *entry)
 {
     return entry->kind == ENTRY_DATA &&
            !inherited_body_may_differ(entry->body, &api->private_keys) && entry->index != 0 &&
-           api->state.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS &&
-           !matches_validator(api, entry);
+           api->state.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS;
 }
 
 /* Queues a new write for deletions.c if it needs a lookup, or if its connection has
@@ -317,6 +311,7 @@ static bool enqueue(struct api *api, uint64_t connection, struct pending_write *
     bool needs_no_order = needs_marks && !inherits && entry->index == 0;
     if (queue == NULL && !inherits && !needs_marks)
         return false;
+    write->inherits_tags = inherits;
     if (queue == NULL && !needs_no_order)
         queue = write_queues_add(queues, connection, &api->pending_writes, write);
     if (queue == NULL)

@@ -10,20 +10,21 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from kit.backups import backup, restore_in_place
-from kit.changes import Connection
+from kit.changes import Connection, keyed
 from kit.commands import cli, execute
 from kit.consul import Consul
 from kit.credentials import Node
 from kit.files import write_files
 from kit.gateway import Gateway, call, new_token, token_flags
-from kit.harness import PATIENCE_S, wait_for
+from kit.harness import PATIENCE_S, check, status, wait_for
 from kit.keys import trim
 from kit.node_library import NODE_LIBRARY, need_library
-from kit.nodes import cluster_and_leader, kill_process, wait_level
+from kit.nodes import cluster_and_leader, kill_process, now_at, wait_level
 from kit.outbox import Postgres, Relay
 from kit.python_library import LIBRARY
 from kit.releases import LEVEL7, older_programs
 from kit.shell import Shell, same
+from kit.validators import StatusValidator, validate
 
 MARK = "changeagent-private"
 NODE_PUT = """const client = new (await import(process.argv[1])).Client(process.argv[2]);
@@ -217,6 +218,46 @@ def test_a_stored_write_keeps_the_order_while_another_client_marks_a_key(sandbox
         same(connection.done(numbers[0]) < connection.done(numbers[2]), True)
 
 
+def test_puts_with_a_deadline_share_their_rounds(sandbox):
+    """Each round costs an entry without changes, and so does each stale put."""
+    node = new_shell(sandbox).node
+    connection = Connection(node, keep_private=True)
+    for every in 1, 2:
+        before, terms = status(node), {"deadline": now_at(node) + 60 * 10**9}
+        numbers = [connection.send(keyed("k%d" % number), **(terms if number % every == 0 else {}))
+                   for number in range(1000)]
+        ids = [connection.done(number) for number in numbers][::every]
+        check(ids == sorted(ids), "the puts with a deadline were reordered")
+        entries = status(node)["applied_index"] - before["applied_index"]
+        check(entries < 1200, "%d entries for 1000 puts, of which one in %d has a deadline" % (entries, every))
+
+
+def test_puts_wait_for_a_validator_together_and_keep_order_and_mark(sandbox):
+    shell, validator = new_shell(sandbox), StatusValidator()
+    connection = Connection(shell.node, keep_private=True)
+    validate(shell.node, connection, "checked", validator.url)
+    for prefix, terms in ("plain/", {}), ("timed/", {"deadline": now_at(shell.node) + 60 * 10**9}):
+        keys, numbers, asked = [prefix + letter for letter in "abcde"], [], validator.asked
+        validator.gate.clear()
+        for key in keys:
+            numbers.append(connection.send(keyed(key, "checked"), **terms))
+            wait_for("the question about " + key, lambda: validator.asked == asked + len(numbers), every=0.005)
+        Connection(shell.node).write({"key": keys[2], "data": "old", "headers": {MARK: "true"}})
+        validator.gate.set()
+        ids = [connection.done(number) for number in numbers]
+        same(ids, sorted(ids))
+        same([marks(shell, key) for key in keys], [[False], [False], [True, True], [False], [False]])
+
+
+def test_a_put_with_a_deadline_is_not_passed_by_the_deletion_of_its_key(sandbox):
+    node = new_shell(sandbox).node
+    connection, terms = Connection(node, keep_private=True), {"deadline": now_at(node) + 60 * 10**9}
+    numbers = [number for key in "abcdefgh" for number in (connection.send(keyed(key, "t"), **terms),
+                                                           connection.send({"key": key, "delete": True}))]
+    ids = [connection.done(number) for number in numbers]
+    same(ids, sorted(ids))
+
+
 def test_the_private_mark_survives_expiry_a_trim_and_a_restore(sandbox):
     shell = new_shell(sandbox)
     keys = ["small", "large", "deleted", "tagged", "expired"]
@@ -252,6 +293,8 @@ def test_a_validator_does_not_quote_a_value_that_keeps_the_private_mark(sandbox)
     shell.put("t/a", "old", "--mark-private")
     shell.run("validator", "set", "rules", "--url", "http://127.0.0.1:%d/" % server.server_port, "--prefix", "t/")
     shell.fails(1, "******* is too short", "put", "t/a", "PW=hunter1")
+    reply = Connection(shell.node, keep_private=True).ask({"key": "t/a", "data": "PW=hunter1"})
+    check("******* is too short" in reply["detail"], "%r" % reply)
     shell.put("t/a", "new")
     same(marks(shell, "t/a"), [True, True])
 
