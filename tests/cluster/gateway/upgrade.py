@@ -8,7 +8,7 @@ from kit.gateway import (EVENTS, JSON, Gateway, ids_of, ids_until_live, last_eve
                          token_flags)
 from kit.harness import check, wait_for, wait_leader
 from kit.nodes import feature_level, one_node, restart_node, wait_level
-from kit.releases import LEVEL, LEVEL10, LEVEL5, LEVEL7, LEVELS, PREVIOUS, older_programs, start_with
+from kit.releases import LEVEL, LEVEL10, LEVEL5, LEVEL7, LEVELS, PREVIOUS, VERSION_1_0, older_programs, start_with
 
 
 def issue(gateway, token, name):
@@ -70,6 +70,10 @@ def test_gateway_accepts_what_the_release_of_level_10_has_issued(sandbox):
     upgrade_gateway(sandbox, LEVEL10)
 
 
+def test_gateway_accepts_what_version_1_0_has_issued(sandbox):
+    upgrade_gateway(sandbox, VERSION_1_0)
+
+
 def hand_over(holder, session, other):
     """Checks that the lock excludes a session of the other gateway until that gateway has destroyed its holder."""
     waiting = other.session(TTL="1h")
@@ -92,7 +96,7 @@ def test_the_consul_lock_of_every_release_is_still_held(sandbox):
 
 
 def test_gateways_of_this_release_and_earlier_ones_share_a_consul_lock(sandbox):
-    for programs in itertools.permutations((older_programs(LEVEL7), older_programs(LEVEL10), None), 2):
+    for programs in itertools.permutations([*map(older_programs, (LEVEL7, LEVEL10, VERSION_1_0)), None], 2):
         if None not in programs:
             continue
         node = wait_level(one_node(sandbox), LEVEL)

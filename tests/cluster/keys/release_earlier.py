@@ -9,7 +9,7 @@ from kit.files import text_of
 from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
 from kit.harness import Sandbox, check, wait_for, wait_leader
 from kit.node_library import need_library
-from kit.releases import LEVEL10, LEVEL5, LEVEL7, older_programs, run_older
+from kit.releases import LEVEL10, LEVEL5, LEVEL7, VERSION_1_0, older_programs, run_older
 from kit.stages import HOOK, Fleet, staged, start_fleet, version
 
 
@@ -156,8 +156,12 @@ def test_machines_and_publishers_of_level_10_take_part_in_releases(sandbox: Sand
     mix_machines_and_publishers(sandbox, LEVEL10)
 
 
-def test_a_release_of_level_10_is_approved_by_this_one_and_the_other_way_round(sandbox: Sandbox) -> None:
-    earlier = os.path.join(older_programs(LEVEL10), "changeagent")
+def test_machines_and_publishers_of_version_1_0_take_part_in_releases(sandbox: Sandbox) -> None:
+    mix_machines_and_publishers(sandbox, VERSION_1_0)
+
+
+def approve_for_each_other(sandbox: Sandbox, release: str) -> None:
+    earlier = os.path.join(older_programs(release), "changeagent")
     fleet = start_fleet(sandbox, ["new.canary", "new.b"])
     machine = fleet.add("old.canary")
     machine.program = earlier
@@ -169,3 +173,11 @@ def test_a_release_of_level_10_is_approved_by_this_one_and_the_other_way_round(s
         fleet.release("approve")
     for machine in fleet.machines:
         machine.check_reloads("v1", "v2", "v3")
+
+
+def test_a_release_of_level_10_is_approved_by_this_one_and_the_other_way_round(sandbox: Sandbox) -> None:
+    approve_for_each_other(sandbox, LEVEL10)
+
+
+def test_a_release_of_version_1_0_is_approved_by_this_one_and_the_other_way_round(sandbox: Sandbox) -> None:
+    approve_for_each_other(sandbox, VERSION_1_0)

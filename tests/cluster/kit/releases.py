@@ -11,7 +11,8 @@ PREVIOUS = os.path.join(ROOT, "build", "previous")
 LEVEL5 = os.path.join(ROOT, "build", "level5")
 LEVEL7 = os.path.join(ROOT, "build", "level7")
 LEVEL10 = os.path.join(ROOT, "build", "level10")
-LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7, LEVEL10: 10}
+VERSION_1_0 = os.path.join(ROOT, "build", "version1.0")
+LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7, LEVEL10: 10, VERSION_1_0: 10}
 LEVEL = int(re.search(r"#define SETTINGS_FEATURE_LEVEL (\d+)", read_text(ROOT, "protocol/tables/settings.h"))[1])
 
 

@@ -12,7 +12,8 @@ from kit.files import write_file
 from kit.harness import ROOT, ask_until, check, dump, run_tool, status, tool, wait_for, wait_leader
 from kit.keys import Model, scan_at, trim, try_put
 from kit.nodes import cluster_and_leader, feature_level
-from kit.releases import LEVEL, LEVEL10, LEVEL5, LEVEL7, LEVELS, OLDER, PREVIOUS, older_programs, run_older, start_with
+from kit.releases import (LEVEL, LEVEL10, LEVEL5, LEVEL7, LEVELS, OLDER, PREVIOUS, VERSION_1_0, older_programs,
+                          run_older, start_with)
 import msgpack
 
 
@@ -93,6 +94,10 @@ def test_a_cluster_of_level_10_is_upgraded_node_by_node(sandbox):
     upgrade_node_by_node(sandbox, LEVEL10)
 
 
+def test_a_cluster_of_version_1_0_is_upgraded_node_by_node(sandbox):
+    upgrade_node_by_node(sandbox, VERSION_1_0)
+
+
 def raise_level_under_load(sandbox, release):
     """The cluster begins with both releases, at the highest level that both know."""
     cluster = sandbox.cluster(start=False)
@@ -162,6 +167,10 @@ def test_snapshots_go_both_ways_between_this_release_and_level_7(sandbox):
 
 def test_snapshots_go_both_ways_between_this_release_and_level_10(sandbox):
     exchange_snapshots(sandbox, LEVEL10)
+
+
+def test_snapshots_go_both_ways_between_this_release_and_version_1_0(sandbox):
+    exchange_snapshots(sandbox, VERSION_1_0)
 
 
 def use_older_clients(sandbox, release):
