@@ -64,8 +64,11 @@ class Site:
         same([line.split()[-1] for line in said.splitlines() if "patch does not fit" in line], list(misfits))
 
     def damage(self, name):
+        """Adds the polynomial of CRC-32C, so that `sync` does not notice an edit and fetch all keys again."""
+        data = files_at(self.model)[name]
+        damaged = (int.from_bytes(data, "little") ^ 0x105EC76F1).to_bytes(len(data), "little")
         with contextlib.closing(sqlite3.connect(self.target.path)) as db, db:
-            db.execute("UPDATE changes SET data = zeroblob(length(data)) WHERE key = ?", [PREFIX + name])
+            db.execute("UPDATE changes SET data = ? WHERE key = ?", [damaged, PREFIX + name])
 
 
 def test_edits_travel_as_patches_if_the_machine_has_their_base(sandbox):
