@@ -4,14 +4,17 @@
 #include "cmd/changeagent/keys/version_note.h"
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_name.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/publish/prefix_command.h"
 #include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/publish/undo.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/text.h"
 #include "delivery/diff/put_history.h"
 #include "delivery/format/row_header.h"
 #include "delivery/format/row_lock.h"
+#include "delivery/format/split_file.h"
 #include "delivery/release/release.h"
 
 #include <inttypes.h>
@@ -27,6 +30,7 @@ struct rollback {
     struct publication target;
     struct prefix_command command;
     uint64_t skipped_count;
+    struct bytes secrets; /* the names of the private keys that return, one on each line */
     struct prefix_marker
         unfinished;    /* of a subdirectory at the earlier point, with the lowest base */
     bool leaves_a_key; /* that is no lock */
@@ -142,6 +146,18 @@ static int find_undone(struct rollback *rollback)
 
 /* ---- planning -------------------------------------------------------------------------------- */
 
+/* The index of a large file stands for its parts. */
+static void note_secret(struct rollback *rollback, const struct difference *difference)
+{
+    struct span name = difference->key;
+    if (difference->to == NULL || (difference->parts & DIFFERENCE_DATA) == 0 ||
+        !difference_is_secret(difference) ||
+        split_file_parse_key(difference->key, &name, NULL) == SPLIT_KEY_PART)
+        return;
+    print_name_append(&rollback->secrets, name);
+    bytes_append(&rollback->secrets, "\n", 1);
+}
+
 static void plan_key(struct rollback *rollback, const struct difference *difference,
                      enum rollback_action action)
 {
@@ -156,6 +172,7 @@ static void plan_key(struct rollback *rollback, const struct difference *differe
                      (int)difference->key.size, (const char *)difference->key.data);
     if (action != ROLLBACK_RESTORE)
         return;
+    note_secret(rollback, difference);
     SCOPED(bytes) headers = {0};
     struct change change;
     rollback_change(&rollback->differences, difference, rollback->undo.first_id,
@@ -220,6 +237,11 @@ static bool ask(const struct rollback *rollback)
 {
     const struct args *args = rollback->args;
     uint64_t count = rollback->target.batch.count, point = rollback->differences.to.point.id;
+    for (struct span rest = bytes_span(&rollback->secrets); rest.size > 0;) {
+        struct span name = span_take_line(&rest);
+        print_stderr("rollback: warning: this brings back an earlier value of the private key %.*s",
+                     (int)name.size, (const char *)name.data);
+    }
     if (!rollback->leaves_a_key && args->rollback.to != NULL)
         print_stderr("rollback: warning: this deletes every key under %s, because none of them "
                      "existed at %s; check --to with: changeagent history %s",
@@ -341,6 +363,7 @@ static int check_arguments(const struct args *args)
 
 static void rollback_close(struct rollback *rollback)
 {
+    bytes_close(&rollback->secrets);
     differences_close(&rollback->differences);
     prefix_command_close(&rollback->command);
     publication_close(&rollback->target);

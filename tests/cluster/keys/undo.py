@@ -1,4 +1,6 @@
-"""What `rollback --undo` refuses. The simulated fleet covers the jobs that are killed and repeated."""
+"""What `rollback` refuses or warns of. The simulated fleet covers the jobs that are killed and repeated."""
+import re
+
 from kit.files import write_files
 from kit.gate import Gate
 from kit.keys import trim
@@ -54,3 +56,18 @@ def test_a_large_undo_that_is_killed_between_its_parts_is_continued(sandbox):
         fleet.run(*undo)
         same(fleet.machines[0].files(), good)
     fleet.machines[0].check_reloads("v1", "good", "bad", "good")
+
+
+def test_a_rollback_names_the_private_keys_that_return(sandbox):
+    def named(said):
+        return sorted(re.findall(r"earlier value of the private key (\S+)", said))
+    shell, flags = Shell(sandbox), ["t/", "--delete", "--large", "--private", "*.key"]
+    old = {"plain": "1", "same.key": "0", "rotated.key": "1", "deleted.key": "2", "large.key": "1" * 1100000}
+    new = {"plain": "2", "same.key": "0", "rotated.key": "3", "added.key": "4", "large.key": "2" * 1100000}
+    good = publish(shell, write_files(sandbox.dir + "/old", old), *flags)
+    bad = publish(shell, write_files(sandbox.dir + "/new", new), *flags)
+    wanted = ["t/deleted.key", "t/large.key", "t/rotated.key"]
+    same(named(shell.ask_on_terminal(["rollback", "t/", "--large", "--to", str(good)], b"n\n")[1]), wanted)
+    for words in ["--to", "previous", "--dry-run"], ["--undo", bad, "--yes"]:
+        shell.run("rollback", "t/", "--large", *words)
+        same(named(shell.err), wanted)
