@@ -11,6 +11,9 @@
 /* A page has room for the largest put and for the row that shows where it ends. */
 enum { PAGE_ROWS = CHANGES_MAX + 1 };
 
+/* More than the encoding of a change adds to its fields, and that of a tag to its text. */
+enum { CHANGE_OVERHEAD_BYTES = 96, TAG_OVERHEAD_BYTES = 5 };
+
 /* One put, whose strings are borrowed from its reader. */
 struct put {
     struct put_summary summary; /* `last_id` is 0 if there is none */
@@ -120,6 +123,7 @@ static void add_change(const struct put_history *history, struct put_reader *rea
     }
     summary->count++;
     summary->deleted_count += row->removes;
+    summary->size_max += put_history_size_max(row);
     summary->token = keep_first(&reader->token, row_header(row, TOKEN_HEADER));
     summary->message = keep_first(&reader->message, row_header(row, MESSAGE_HEADER));
     if (!summary->is_rollback)
@@ -297,6 +301,15 @@ enum ca_code put_history_next(struct put_history *history, struct put_summary *s
     }
 }
 
+enum ca_code put_history_next_change(struct put_history *history, const struct ca_row **row)
+{
+    if (history->reader.before == 0)
+        history->reader.before = history->before;
+    enum ca_code code = peek(history, &history->reader, row);
+    history->reader.slot++;
+    return code;
+}
+
 void put_history_close(struct put_history *history)
 {
     put_reader_close(&history->reader);
@@ -304,6 +317,14 @@ void put_history_close(struct put_history *history)
         group_close(&history->groups[i]);
     bytes_free(history->groups);
     *history = (struct put_history){0};
+}
+
+uint64_t put_history_size_max(const struct ca_row *row)
+{
+    uint64_t size = row->key.size + row->ctype.size + row->headers.size + row->data_size;
+    for (uint32_t i = 0; i < row->tag_count; i++)
+        size += row->tags[i].size + TAG_OVERHEAD_BYTES;
+    return size + CHANGE_OVERHEAD_BYTES;
 }
 
 bool put_history_is_locking(struct ca *ca, const struct ca_row *row)

@@ -18,6 +18,7 @@ struct put_summary {
     uint64_t first_ts, ts;  /* of these two changes */
     uint64_t count;         /* of changes; 0: there are no more puts */
     uint64_t deleted_count; /* of these */
+    uint64_t size_max;      /* of these when encoded, in bytes; 0 for a large publish */
     struct ca_bytes writer; /* as in struct ca_row */
     struct span token, message;
     bool is_rollback;
@@ -52,7 +53,14 @@ struct put_history {
  * ca_list_keys, except CA_TRUNCATED: the history ends where the log begins. */
 enum ca_code put_history_next(struct put_history *history, struct put_summary *summary);
 
+/* Instead of put_history_next: reads the next change, without its data, or NULL after the last one.
+ * It is borrowed until the next call. Markers and locks are included. */
+enum ca_code put_history_next_change(struct put_history *history, const struct ca_row **row);
+
 void put_history_close(struct put_history *history);
+
+/* Returns an upper bound for the bytes that the change has taken in its put. */
+uint64_t put_history_size_max(const struct ca_row *row);
 
 /* Returns true if the change takes, renews or releases a lock. It may read the key's past. */
 bool put_history_is_locking(struct ca *ca, const struct ca_row *row);

@@ -134,7 +134,7 @@ static int find_previous(struct rollback *rollback)
 static int find_undone(struct rollback *rollback)
 {
     struct undo *undo = &rollback->undo;
-    int exit = undo_find(&rollback->target, rollback->args->rollback.undo, undo);
+    int exit = undo_find(rollback->args, &rollback->target, undo);
     rollback->command.wait.undone_ns = undo->first_ts;
     rollback->is_previous = undo->action == UNDO_RESTORE || undo->action == UNDO_CONTINUE;
     if (exit == EXIT_OK && rollback->is_previous) {

@@ -1,17 +1,25 @@
 #include "cmd/changeagent/publish/undo.h"
 
+#include "client/private.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/keys/version_note.h"
+#include "cmd/changeagent/keys/writer_names.h"
 #include "cmd/changeagent/publish/release_start.h"
+#include "common/clock.h"
+#include "common/keys.h"
 #include "common/text.h"
 #include "delivery/diff/put_history.h"
+#include "delivery/format/row_header.h"
 #include "delivery/release/release.h"
 #include "delivery/release/release_log.h"
+#include "protocol/tables/clients.h"
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define ABORT_REASON "rollback --undo has undone it"
+#define CHOOSE_POINT "choose a point for --to with: changeagent history %s"
 
 static bool read_release_id(const char *id, char lower[RELEASE_ID_SIZE])
 {
@@ -54,15 +62,144 @@ static int report_trimmed(const char *id)
 static int report_later_write(const struct publication *target, const char *id, uint64_t later)
 {
     char name[VERSION_NOTE_SIZE];
-    print_stderr("rollback: nothing was written, because %s was changed after %s, by %s; choose a "
-                 "point for --to with: changeagent history %s",
-                 target->prefix, id, name_of(target, later, name), target->prefix);
+    print_stderr(
+        "rollback: nothing was written, because %s was changed after %s, by %s; " CHOOSE_POINT,
+        target->prefix, id, name_of(target, later, name), target->prefix);
     return EXIT_CONFLICT;
 }
 
-/* Only earlier runs of the same undo may have followed the publish at or before `change`. */
-static int find_publish(const struct publication *target, const char *id, uint64_t change,
-                        struct undo *undo)
+/* ---- a publish of another client ------------------------------------------------------------- */
+
+/* Writers are compared by name, because a job may get another key with each certificate. */
+struct caller {
+    struct writer_names names;
+    char name[CA_WRITER_FULL_NAME_SIZE];
+    char key_id[WRITER_KEY_ID_SIZE]; /* of the writer that was looked up last */
+};
+
+/* Returns what `history` shows for a writer. It is borrowed until the next call. */
+static struct span name_of_writer(struct caller *caller, struct ca_bytes writer)
+{
+    writer_key_id(writer, caller->key_id);
+    return writer_names_find(&caller->names, writer, SPAN_TEXT(caller->key_id));
+}
+
+/* Returns false for an operator, and for a caller without a key, who may do as much. */
+static bool identify(const struct args *args, struct ca *ca, struct caller *caller)
+{
+    const char *key_file = args->key_file != NULL ? args->key_file : getenv("CHANGEAGENT_KEY_FILE");
+    SCOPED(keys) keys = {0};
+    struct ca_clients clients;
+    if (credentials_name(ca) != NULL)
+        return span_to_string(caller->name, sizeof caller->name, SPAN_TEXT(credentials_name(ca)));
+    return key_file != NULL && ca_clients(ca, &clients) == CA_REFUSED &&
+           keys_read_file(&keys, key_file) == ERR_NONE &&
+           span_to_string(
+               caller->name, sizeof caller->name,
+               name_of_writer(caller, (struct ca_bytes){keys.public_key, CLIENT_WRITER_SIZE}));
+}
+
+static bool is_caller(struct caller *caller, struct ca_bytes writer)
+{
+    return writer.size > 0 && span_is(name_of_writer(caller, writer), caller->name);
+}
+
+/* Finds out whether the caller has written keys under the prefix, but none that `put` has changed.
+ * Rollbacks do not count, so that a colleague on call can undo one publish after another. */
+static enum ca_code writes_other_keys(const struct publication *target, struct caller *caller,
+                                      const struct put_summary *put, bool *result)
+{
+    SCOPED(put_history)
+    history = {.ca = target->ca, .prefix = target->prefix, .before = put->last_id + 1};
+    SCOPED(string_table) changed = {0};
+    const struct ca_row *row;
+    enum ca_code code;
+    random_fill(changed.key, sizeof changed.key);
+    while ((code = put_history_next_change(&history, &row)) == CA_OK && row != NULL) {
+        if (prefix_marker_is_key(SPAN_OF(row->key)) || row_header(row, ROLLBACK_HEADER).size > 0)
+            continue;
+        if (row->id >= put->first_id && span_equal(SPAN_OF(row->writer), SPAN_OF(put->writer)))
+            string_table_add(&changed, SPAN_OF(row->key));
+        if (!is_caller(caller, row->writer))
+            continue;
+        if (string_table_find(&changed, SPAN_OF(row->key)) != STRING_TABLE_NONE) {
+            *result = false;
+            break;
+        }
+        *result = *result || !put_history_is_locking(target->ca, row);
+    }
+    return code;
+}
+
+/* A publish that writes nothing prints the head of the log, which may stand for the publish of
+ * another client that shares the prefix. */
+static int check_writer(const struct args *args, const struct publication *target,
+                        const struct put_summary *put)
+{
+    struct caller caller = {.names.cache.ca = target->ca};
+    SCOPED(bytes) writer = {0};
+    char name[VERSION_NOTE_SIZE];
+    bool is_foreign = false;
+    if (identify(args, target->ca, &caller) &&
+        writes_other_keys(target, &caller, put, &is_foreign) != CA_OK)
+        return args_fail(ca_last_error(target->ca));
+    if (!is_foreign)
+        return EXIT_OK;
+    print_escaped_append(&writer, put->writer.size > 0 ? name_of_writer(&caller, put->writer)
+                                                       : SPAN_TEXT("a client without a key"));
+    print_stderr("rollback: nothing was written, because %s stands for %s, in which %.*s changed "
+                 "only keys that %s has not written; " CHOOSE_POINT,
+                 args->rollback.undo, name_of(target, put->last_id, name), (int)writer.size,
+                 (const char *)writer.data, caller.name, target->prefix);
+    return EXIT_CONFLICT;
+}
+
+/* ---- a publish in parts ---------------------------------------------------------------------- */
+
+/* --in-parts writes keys in ascending order, and begins another put when one is full. */
+static bool may_continue(const struct publication *target, const struct put_summary *earlier,
+                         const struct ca_row *last, const struct ca_row *next)
+{
+    const struct change_limits *limits = &target->batch.limits;
+    struct prefix_put empty = {.prefix = target->prefix, .limits = limits};
+    uint64_t size_max = prefix_put_size(&empty) + earlier->size_max + put_history_size_max(next);
+    return (earlier->count >= limits->changes_max || size_max > limits->body_bytes_max) &&
+           span_equal(SPAN_OF(last->writer), SPAN_OF(next->writer)) &&
+           span_compare(SPAN_OF(last->key), SPAN_OF(next->key)) < 0;
+}
+
+/* The log does not record which puts belong to one run of --in-parts, so the user has to choose the
+ * point whenever `put` could be a later one of them. `history` has just returned it. */
+static int check_parts(const struct publication *target, struct put_history *history,
+                       const struct put_summary *put)
+{
+    struct put_summary earlier;
+    struct ca_page *last = NULL, *next = NULL;
+    if (put_history_next(history, &earlier) != CA_OK)
+        return args_fail(ca_last_error(target->ca));
+    if (earlier.count == 0 || earlier.is_large || earlier.is_rollback)
+        return EXIT_OK;
+    enum ca_code code = ca_get(target->ca, earlier.last_id, &last);
+    if (code == CA_OK)
+        code = ca_get(target->ca, put->first_id, &next);
+    bool is_part =
+        code == CA_OK && may_continue(target, &earlier, ca_page_row(last, 0), ca_page_row(next, 0));
+    ca_page_close(last);
+    ca_page_close(next);
+    if (!is_part)
+        return code == CA_OK ? EXIT_OK : args_fail(ca_last_error(target->ca));
+    print_stderr("rollback: nothing was written, because change %" PRIu64 " may be only the last "
+                 "of several puts that --in-parts has written; " CHOOSE_POINT,
+                 put->last_id, target->prefix);
+    return EXIT_CONFLICT;
+}
+
+/* ---- what an id stands for ------------------------------------------------------------------- */
+
+/* Only earlier runs of the same undo may have followed the publish at or before `change`. `args` is
+ * NULL for a release, whose id leaves no doubt about what is meant. */
+static int find_publish(const struct args *args, const struct publication *target, const char *id,
+                        uint64_t change, struct undo *undo)
 {
     SCOPED(put_history) history = history_of(target);
     struct put_summary put, newest = {0};
@@ -88,7 +225,10 @@ static int find_publish(const struct publication *target, const char *id, uint64
         return refuse(target, id, "stands for a rollback, and not for a publish");
     *undo = (struct undo){newest.count > 0 ? UNDO_CONTINUE : UNDO_RESTORE, put.first_id,
                           put.last_id, put.first_ts};
-    return EXIT_OK;
+    if (args == NULL)
+        return EXIT_OK;
+    int exit = check_writer(args, target, &put);
+    return exit != EXIT_OK || put.is_large ? exit : check_parts(target, &history, &put);
 }
 
 static int find_release(const struct publication *target, const char *id, struct undo *undo)
@@ -107,7 +247,7 @@ static int find_release(const struct publication *target, const char *id, struct
         return EXIT_CONFLICT;
     }
     if (record.plan.state == RELEASE_STATE_PROMOTED)
-        return find_publish(target, id, record.last_change, undo);
+        return find_publish(NULL, target, id, record.last_change, undo);
     undo->action = record.is_open ? UNDO_ABORT : UNDO_NOTHING;
     if (record.is_open || strcmp(record.plan.reason, ABORT_REASON) == 0)
         return EXIT_OK;
@@ -123,15 +263,16 @@ bool undo_is_id(const char *id)
     return read_release_id(id, release) || parse_u64(SPAN_TEXT(id), &change);
 }
 
-int undo_find(const struct publication *target, const char *id, struct undo *undo)
+int undo_find(const struct args *args, const struct publication *target, struct undo *undo)
 {
+    const char *id = args->rollback.undo;
     char release[RELEASE_ID_SIZE];
     uint64_t change;
     if (read_release_id(id, release))
         return find_release(target, release, undo);
     if (!parse_u64(SPAN_TEXT(id), &change) || change > target->id)
         return refuse(target, id, "is not yet a change of this cluster");
-    return find_publish(target, id, change, undo);
+    return find_publish(args, target, id, change, undo);
 }
 
 int undo_abort(const struct publication *target, const char *id)

@@ -21,8 +21,8 @@ struct undo {
 /* Returns true for the id of a change or of a release. */
 bool undo_is_id(const char *id);
 
-/* The target must be open. */
-int undo_find(const struct publication *target, const char *id, struct undo *undo);
+/* Examines the id of --undo. The target must be open. */
+int undo_find(const struct args *args, const struct publication *target, struct undo *undo);
 
 /* Performs UNDO_ABORT. */
 int undo_abort(const struct publication *target, const char *id);

@@ -1,8 +1,11 @@
 """What `rollback` refuses or warns of. The simulated fleet covers the jobs that are killed and repeated."""
 import re
 
+from kit.commands import cli, command
+from kit.credentials import Key, Node, open_cluster
 from kit.files import write_files
 from kit.gate import Gate
+from kit.harness import check, wait_for
 from kit.keys import trim
 from kit.shell import Shell, head, publish, same
 from kit.stages import start_fleet, version
@@ -71,3 +74,63 @@ def test_a_rollback_names_the_private_keys_that_return(sandbox):
     for words in ["--to", "previous", "--dry-run"], ["--undo", bad, "--yes"]:
         shell.run("rollback", "t/", "--large", *words)
         same(named(shell.err), wanted)
+
+
+def check_shared_prefix(sandbox, run, renew=lambda: None):
+    """`run` runs a command as one of the clients pipeline, team, colleague and operator."""
+    def publish_as(name, files, prefix="t/"):
+        return run(name, "publish", write_files(sandbox.dir + "/" + name, files), prefix).split()[-1]
+
+    def undo(name, change, code=0):
+        return run(name, "rollback", "t/", "--yes", "--undo", change, code=code)
+    publish_as("team", {"x": "old"}, "t/conf.d/")
+    publish_as("pipeline", {"a": "good", "b": "good"})
+    undo("colleague", publish_as("pipeline", {"a": "bad"}))
+    undo("colleague", publish_as("pipeline", {"a": "good", "b": "bad"}))
+    publish_as("pipeline", {"b": "worse"})
+    renew()
+    theirs = publish_as("team", {"x": "new"}, "t/conf.d/")
+    said = undo("pipeline", publish_as("pipeline", {}), code=10)
+    check("change %s, in which team" % theirs in said and "--to" in said, said)
+    same(run("team", "get", "t/conf.d/x", "--raw"), "new")
+    run("operator", "put", "t/c", "1")
+    undo("operator", publish_as("team", {"x": "newer"}, "t/conf.d/"))
+    undo("pipeline", run("team", "put", "t/a", "by hand").strip())
+
+
+def test_a_job_with_a_certificate_does_not_undo_the_publish_of_another_team(sandbox):
+    def sign(name, *flags):
+        cli("authority", "sign", node.authority.dir, "client", name, *flags)
+    node = Node(sandbox)
+    wait_for("names of writers", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
+    for name in "pipeline", "team", "colleague":
+        sign(name, "--read", "*", "--write-keys", "t/")
+    check_shared_prefix(sandbox, node.run, lambda: sign("pipeline", "--new-key"))
+
+
+def test_a_job_with_a_listed_key_does_not_undo_the_publish_of_another_team(sandbox):
+    front, keys = Key(sandbox, "front"), {}
+    node = open_cluster(sandbox, front).nodes[0]
+    for name in "pipeline", "team", "colleague", "operator":
+        keys[name] = Key(sandbox, name)
+        is_operator = "1" if name == "operator" else "0"
+        command(node, "client", "set", name, "--public-key", keys[name].public, "--operator", is_operator)
+    check_shared_prefix(sandbox, lambda name, *words, code=0: cli(
+        *words, "-e", node.recorded()["keyed_api"], code=code, CHANGEAGENT_SERVER_KEY=front.public,
+        CHANGEAGENT_KEY_FILE=keys[name].path))
+
+
+def test_an_undo_does_not_restore_only_the_last_part_of_a_publish(sandbox):
+    def publish_files(prefix, names, text):
+        files = {name: text for name in names}
+        return publish(shell, write_files(sandbox.dir + "/" + prefix + names, files), prefix, "--in-parts", "--stat")
+    shell = Shell(sandbox)
+    shell.run("cluster", "config", "set", "limits.changes=5")
+    for prefix, names, size in ("many/", "abcdefg", 1), ("big/", "abcde", 1000000):
+        publish_files(prefix, names, "1" * size)
+        bad = publish_files(prefix, names, "2" * size)
+        shell.fails(10, "--in-parts", "rollback", prefix, "--yes", "--undo", bad)
+        same(head(shell), bad)
+    for prefix, first, second in ("full/", "abcde", "a"), ("ascending/", "abcd", "e"):
+        publish_files(prefix, first, "1")
+        shell.run("rollback", prefix, "--yes", "--undo", publish_files(prefix, second, "2"))
