@@ -16,20 +16,31 @@ enum http_next health_start(struct http_request *request)
     return HTTP_REPLY;
 }
 
+/* A node that was removed, or has not joined a cluster yet, replies but serves no data. */
+static bool serves_data(const struct watched_node *node)
+{
+    return node->state.cluster[0] != '\0' && strcmp(node->state.role, "removed") != 0;
+}
+
 static enum http_next ready_step(struct http_request *request)
 {
     struct node_watch *watch = &request->gateway->watch;
-    uint32_t replied = 0, leaders = 0;
+    uint32_t replied = 0, serving = 0, leaders = 0;
     request->step = http_request_is_ready;
     node_watch_lock(watch);
     for (uint32_t i = 0; i < watch->access->count; i++) {
         replied += watch->nodes[i].replied;
-        leaders += watch->nodes[i].replied && watch->nodes[i].state.leader[0] != '\0';
+        serving += serves_data(&watch->nodes[i]);
+        leaders += serves_data(&watch->nodes[i]) && watch->nodes[i].state.leader[0] != '\0';
     }
     node_watch_unlock(watch);
     if (replied == 0)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY,
                          "no node replies; check the nodes, and the gateway's option `endpoints`");
+    else if (serving == 0)
+        http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY,
+                         "the nodes that reply were removed from the cluster, or have not joined "
+                         "it yet; check them, and the gateway's option `endpoints`");
     else if (request->params.number[PARAM_WRITE] != 0 && leaders == 0)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NO_LEADER,
                          "no node knows a leader, so nothing can be written");

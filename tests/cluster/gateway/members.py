@@ -5,7 +5,7 @@ import socket
 from kit.commands import command
 from kit.gateway import Gateway, Tenant, wait_nodes
 from kit.harness import check, has_long_form, status, wait_for, wait_leader
-from kit.members import make_node, row_of
+from kit.members import id_of, make_node, member, row_of
 from kit.nodes import cluster_and_leader
 
 
@@ -49,3 +49,22 @@ def test_gateway_without_a_key_leaves_encrypted_ports_alone(sandbox):
         node.kill()  # its endpoint no longer stands for the member, so its address could be tried
         wait_nodes(gateway, "its end", lambda nodes: not nodes["n1"]["up"])
         check(not select.select([port], [], [], 0)[0], "the gateway has connected")
+
+
+def test_a_gateway_whose_node_is_no_member_is_not_ready(sandbox):
+    def codes(gateway):
+        return [gateway.ask("GET", path)[0] for path in ("/ready", "/ready?write=1")]
+    cluster, leader = cluster_and_leader(sandbox, 3)
+    node = next(node for node in cluster.nodes if node is not leader)
+    gateway = Gateway(sandbox, [node])
+    wait_for("readiness", lambda: codes(gateway) == [200, 200])
+    member([leader], "remove", id_of(node))
+    wait_for("the removal", lambda: status(node)["role"] == "removed")
+    wait_for("the end of readiness", lambda: codes(gateway) == [503, 503])
+
+    outsider = make_node(cluster, "outsider", node)
+    node.kill()
+    outsider.start()
+    gateway = Gateway(sandbox, [outsider], name="second")
+    wait_nodes(gateway, "its reply", lambda nodes: nodes.get("outsider", {}).get("replied"))
+    check(codes(gateway) == [503, 503], "the gateway of a node that has not joined is ready")
