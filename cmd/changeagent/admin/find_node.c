@@ -19,6 +19,7 @@ bool find_node(struct ca *ca, const struct args *args, const char *name, struct 
         found->slot = (int)slot;
         snprintf(found->id, sizeof found->id, "%s", status.node);
         snprintf(found->name, sizeof found->name, "%s", status.name);
+        found->is_removed = strcmp(status.role, "removed") == 0;
         ca_status_close(&status);
         if (matches)
             return true;

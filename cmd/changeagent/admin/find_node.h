@@ -7,6 +7,7 @@
 struct found_node {
     int slot; /* of its endpoint in args->endpoints */
     char id[40], name[72];
+    bool is_removed;
     const char *silent; /* an endpoint that did not reply, borrowed from `args`; NULL: none */
 };
 

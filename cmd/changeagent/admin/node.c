@@ -28,49 +28,67 @@ static enum ca_code open_for_search(const struct args *args, struct ca **ca)
     return args_open(&search_args, NULL, ca);
 }
 
-static bool is_endpoint(struct ca *ca, const struct args *args, const char *address)
-{
-    for (uint32_t slot = 0; slot < args->endpoints.count; slot++)
-        if (strcmp(node_list_endpoint(ca, slot), address) == 0)
-            return true;
-    return false;
-}
-
-/* Returns false, and prints nothing, unless `word` names a member whose address was not given. */
-static bool report_missing_endpoint(struct ca *ca, const struct args *args, const char *word)
+/* Returns false unless `word` names a member that has an address for clients. */
+static bool find_member(struct ca *ca, const char *word, struct ca_member *found)
 {
     struct ca_members members;
     if (ca_members(ca, NULL, 0, 0, 0, &members) != CA_OK)
         return false;
     for (uint32_t i = 0; i < members.count; i++) {
-        const struct ca_member *member = &members.at[i];
-        bool matches = strcmp(word, member->name) == 0 || strcmp(word, member->node) == 0;
-        if (matches && strcmp(member->role, "none") != 0 && member->api[0] != '\0' &&
-            !is_endpoint(ca, args, member->api)) {
-            print_stderr("'%s' is a member at %s; add that address to --endpoints", word,
-                         member->api);
+        *found = members.at[i];
+        bool matches = strcmp(word, found->name) == 0 || strcmp(word, found->node) == 0;
+        if (matches && strcmp(found->role, "none") != 0 && found->api[0] != '\0')
             return true;
-        }
     }
     return false;
 }
 
-static bool find_or_report(struct ca *ca, const struct args *args, const char *word,
+/* If the member replies at its own address, replaces `*ca` by a handle for that address. */
+static bool switch_to_member(struct ca **ca, const struct args *args,
+                             const struct ca_member *member, struct found_node *target)
+{
+    struct args direct = *args;
+    struct found_node node;
+    struct ca *other;
+    direct.endpoints = (struct args_list){.at = {member->api}, .count = 1};
+    direct.portless.count = 0;
+    if (open_for_search(&direct, &other) != CA_OK)
+        return false;
+    bool found = find_node(other, &direct, member->node, &node);
+    ca_close(found ? *ca : other);
+    if (found) {
+        *ca = other;
+        *target = node;
+    }
+    return found;
+}
+
+/* A replacement may have another address than the endpoints, where its removed predecessor may
+ * still reply to the same name. `target->slot` belongs to `*ca`, which may have been replaced. */
+static bool find_or_report(struct ca **ca, const struct args *args, const char *word,
                            struct found_node *target)
 {
     uint64_t began_ms = clock_now_ms();
-    bool found;
+    struct ca_member member;
+    bool is_member;
     /* With --block, the node may still be starting, and cannot tell its name yet. */
-    while (!(found = find_node(ca, args, word, target)) &&
-           clock_now_ms() - began_ms < args->block_ms)
-        ca_poll(ca, POLL_MS);
-    if (found)
-        return true;
-    if (target->silent != NULL)
+    for (;; ca_poll(*ca, POLL_MS)) {
+        bool found = find_node(*ca, args, word, target);
+        is_member = (!found || target->is_removed) && find_member(*ca, word, &member);
+        if (is_member ? switch_to_member(ca, args, &member, target) : found)
+            return true;
+        if (clock_now_ms() - began_ms >= args->block_ms)
+            break;
+    }
+    if (is_member)
+        print_stderr("'%s' may be down: this member does not reply at %s; see changeagent doctor, "
+                     "or add another address of it to --endpoints",
+                     word, member.api);
+    else if (target->silent != NULL)
         print_stderr("'%s' may be down: %s does not reply, and no node that replies has this name "
                      "or id; see changeagent doctor",
                      word, target->silent);
-    if (!report_missing_endpoint(ca, args, word) && target->silent == NULL)
+    else
         print_stderr("no node at these endpoints has the name or id '%s'; changeagent status "
                      "--all shows names and ids",
                      word);
@@ -86,7 +104,7 @@ static const char *resolve_id(const struct args *args, const char *word, struct 
         return NULL;
     if (open_for_search(args, &ca) != CA_OK)
         return word;
-    bool found = find_or_report(ca, args, word, target);
+    bool found = find_or_report(&ca, args, word, target);
     ca_close(ca);
     return found ? target->id : word;
 }
@@ -360,7 +378,7 @@ int verb_node(const struct args *args)
     if ((args->word_count == 1 ? args_open(args, NULL, &ca) : open_for_search(args, &ca)) != CA_OK)
         return EXIT_USAGE;
     uint64_t began_ms = clock_now_ms();
-    bool found = args->word_count == 1 || find_or_report(ca, args, args->words[1], &target);
+    bool found = args->word_count == 1 || find_or_report(&ca, args, args->words[1], &target);
     struct args rest = *args; /* the search counts against --block; 0 would mean no flag */
     if (args->block_ms > 0)
         rest.block_ms -= min_u64(clock_now_ms() - began_ms, args->block_ms - 1);

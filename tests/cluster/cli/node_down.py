@@ -4,8 +4,9 @@ import os
 
 from kit.commands import CHANGEAGENT, execute
 from kit.files import write_file
-from kit.harness import Sandbox, check, log_of, tool, wait_for, wait_leader
+from kit.harness import Sandbox, check, log_of, status, tool, wait_for, wait_leader
 from kit.machine import isolate
+from kit.members import add_node, id_of, member
 
 CONFIG = """node
     data = "{0}"
@@ -32,8 +33,24 @@ def test_the_commands_and_the_log_say_that_a_node_is_down(sandbox: Sandbox) -> N
     said = execute(*argv, "node", "ready", dead.name, code=3).stderr
     check("may be down" in said and "does not reply" in said, said)
     check("run changeagent doctor" in execute(*argv, "status", "--all", "--timeout", "1s").stderr, "no next step")
-    status = json.loads(execute(*argv, "status", "-o", "json", code=0).stdout)
-    check(status["endpoint"] in [node.places()["api"] for node in nodes if node.name == status["name"]], status)
+    said = json.loads(execute(*argv, "status", "-o", "json", code=0).stdout)
+    check(said["endpoint"] in [node.places()["api"] for node in nodes if node.name == said["name"]], said)
+
+
+def test_a_replacement_is_found_at_its_new_address(sandbox: Sandbox) -> None:
+    cluster = sandbox.cluster(3)
+    leader = wait_leader(cluster.nodes)
+    old = next(node for node in cluster.nodes if node is not leader)
+    argv = [CHANGEAGENT, "-e", ",".join(node.places()["api"] for node in cluster.nodes)]
+    new = add_node(cluster)
+    member([leader], "remove", id_of(old))
+    wait_for("the removal", lambda: status(old)["role"] == "removed")
+    places = new.places()
+    member([leader], "add", places["peer"], places["key"], "name=" + old.name, "api=" + places["api"])
+    execute(*argv, "node", "ready", old.name, "--wait", "30s", code=0)
+    old.kill()
+    execute(*argv, "node", "drain", old.name, code=0)
+    check(status(new)["drained"], "another node was drained")
 
 
 def test_doctor_asks_for_more_endpoints_only_if_it_was_given_some(sandbox: Sandbox) -> None:

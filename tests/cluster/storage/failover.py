@@ -103,8 +103,7 @@ def check_commands(sites: Sites, program: str, label: str) -> None:
 def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None:
     sites = Sites(sandbox, 3, spare=1)
     add_by_manual(sites, "n4")
-    advice = "'n4' is a member at %s; add" % sites.endpoint("n4")
-    wait_for("the address of n4", lambda: advice in sites.run("node", "ready", "n4", code=3).stderr)
+    sites.run("node", "ready", "n4", "--wait", "1m")
     sites.set_names(*VOTERS, "n4")
     sites.put("app/a")
     sites.wait_applied(1, *sites.names)
