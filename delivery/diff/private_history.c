@@ -11,6 +11,8 @@
  * any length. So one page of it is read after questions that have cost more than the page. */
 enum { QUESTIONS_PER_PAGE = 512, PAGE_ROWS = 4000 };
 
+enum mark { MARK_UNKNOWN, MARK_NONE, MARK_PRIVATE };
+
 static enum ca_code list_next_page(struct private_history *history)
 {
     const struct ca_key_filter filter = {.prefix = history->prefix};
@@ -50,17 +52,65 @@ static bool decides_mark(const struct ca_row *row)
     return !row->removes || row_is_private(row);
 }
 
-/* Returns false also if the probe has failed, or if its page ends before the last value. */
-static bool shows_no_mark(const struct key_probe *probe)
+/* The mark is unknown if the probe has failed, or if its page ends before the last value. `*id` is
+ * set if a row decides. */
+static enum mark mark_of(const struct key_probe *probe, uint64_t *id)
 {
     struct ca_page_info info;
     if (!probe->is_known)
-        return false;
-    for (uint32_t i = 0; i < ca_page_count(probe->page); i++)
-        if (decides_mark(ca_page_row(probe->page, i)))
-            return !row_is_private(ca_page_row(probe->page, i));
+        return MARK_UNKNOWN;
+    for (uint32_t i = 0; i < ca_page_count(probe->page); i++) {
+        const struct ca_row *row = ca_page_row(probe->page, i);
+        if (decides_mark(row)) {
+            *id = row->id;
+            return row_is_private(row) ? MARK_PRIVATE : MARK_NONE;
+        }
+    }
     ca_page_info(probe->page, &info);
-    return info.at_end;
+    return info.at_end ? MARK_NONE : MARK_UNKNOWN;
+}
+
+static enum mark newer_mark(const struct key_probe *own, const struct key_probe *index)
+{
+    uint64_t own_id = 0, index_id = 0;
+    enum mark own_mark = mark_of(own, &own_id), index_mark = mark_of(index, &index_id);
+    if (own_mark == MARK_UNKNOWN || index_mark == MARK_UNKNOWN)
+        return MARK_UNKNOWN;
+    return own_id > index_id ? own_mark : index_mark;
+}
+
+/* A node reads a whole put for each row of a history, so the targets are asked for their values.
+ * Their indexes rarely exist, and come first: if such a read meets a limit of the client, the read
+ * of the value would meet it too. */
+static enum ca_code probe_targets(struct private_history *history, const char *const *keys,
+                                  uint32_t count)
+{
+    struct bytes names[PRIVATE_HISTORY_BATCH] = {0};
+    struct key_probe values[PRIVATE_HISTORY_BATCH] = {0}, indexes[PRIVATE_HISTORY_BATCH] = {0};
+    uint32_t first = history->targets.count;
+    for (uint32_t i = 0; i < count; i++)
+        (void)string_table_add(&history->targets, SPAN_TEXT(keys[i]));
+    uint32_t asked = history->targets.count - first;
+    for (uint32_t i = 0; i < asked; i++) {
+        struct span key = string_table_text(&history->targets, first + i);
+        split_file_index_key(key, &names[i]);
+        values[i].key = (struct ca_bytes){key.data, key.size};
+        if (names[i].size <= CHANGE_KEY_MAX)
+            indexes[i].key = (struct ca_bytes){names[i].data, names[i].size};
+    }
+    enum ca_code code = key_probes_read_histories(history->ca, indexes, asked);
+    for (uint32_t i = 0; i < asked; i++)
+        if (!indexes[i].is_known)
+            values[i].key.size = 0;
+    if (code == CA_OK)
+        code = key_probes_read(history->ca, values, asked);
+    for (uint32_t i = 0; i < asked; i++) {
+        bytes_append(&history->target_marks, &(uint8_t){newer_mark(&values[i], &indexes[i])}, 1);
+        ca_page_close(values[i].page);
+        ca_page_close(indexes[i].page);
+        bytes_close(&names[i]);
+    }
+    return code;
 }
 
 static enum ca_code ask_together(struct private_history *history, const struct span *keys,
@@ -74,7 +124,7 @@ static enum ca_code ask_together(struct private_history *history, const struct s
     history->question_count += asked;
     enum ca_code code = key_probes_read_histories(history->ca, probes, asked);
     for (uint32_t i = 0; i < asked; i++) {
-        if (shows_no_mark(&probes[i]))
+        if (mark_of(&probes[i], &(uint64_t){0}) == MARK_NONE)
             (void)string_table_add(&history->unmarked, SPAN_OF(probes[i].key));
         ca_page_close(probes[i].page);
     }
@@ -136,6 +186,7 @@ void private_history_open(struct private_history *history, struct ca *ca, const 
     *history = (struct private_history){.ca = ca, .prefix = prefix};
     random_fill(history->unmarked.key, sizeof history->unmarked.key);
     random_fill(history->listed.key, sizeof history->listed.key);
+    random_fill(history->targets.key, sizeof history->targets.key);
 }
 
 enum ca_code private_history_prefetch(struct private_history *history, const char *const *keys,
@@ -176,9 +227,24 @@ enum ca_code private_history_find(struct private_history *history, const char *k
     return find_key(history, bytes_span(&index), is_private);
 }
 
+enum ca_code private_history_of_target(struct private_history *history, const char *const *keys,
+                                       uint32_t count, bool *is_private)
+{
+    const struct span key = SPAN_TEXT(keys[0]);
+    bool is_new = string_table_find(&history->targets, key) == STRING_TABLE_NONE;
+    enum ca_code code = is_new ? probe_targets(history, keys, count) : CA_OK;
+    enum mark mark = history->target_marks.data[string_table_find(&history->targets, key)];
+    *is_private = mark == MARK_PRIVATE;
+    return code == CA_OK && mark == MARK_UNKNOWN
+               ? private_history_of_file(history->ca, history->prefix, key, is_private)
+               : code;
+}
+
 void private_history_close(struct private_history *history)
 {
     string_table_close(&history->unmarked);
     string_table_close(&history->listed);
+    string_table_close(&history->targets);
+    bytes_close(&history->target_marks);
     *history = (struct private_history){0};
 }

@@ -23,6 +23,8 @@ struct private_history {
     const char *prefix;
     struct string_table unmarked; /* keys whose history has shown that they were not private */
     struct string_table listed;   /* deleted keys and indexes, up to the change `listed_to` */
+    struct string_table targets;  /* of links, that were probed */
+    struct bytes target_marks;    /* the result for each of them */
     uint64_t listed_to;
     bool is_list_complete;
     bool is_trimmed;         /* the log lacks deletions, so no list can be complete */
@@ -40,6 +42,11 @@ enum ca_code private_history_prefetch(struct private_history *history, const cha
  * name counts too. */
 enum ca_code private_history_find(struct private_history *history, const char *key,
                                   bool *is_private);
+
+/* The same as private_history_of_file for keys[0], which is the target of a link. The other keys,
+ * up to PRIVATE_HISTORY_BATCH in all, are the next targets, and are read together with it. */
+enum ca_code private_history_of_target(struct private_history *history, const char *const *keys,
+                                       uint32_t count, bool *is_private);
 void private_history_close(struct private_history *history);
 
 #endif

@@ -255,6 +255,18 @@ static bool is_moved_private_file(const struct publish *publish, const struct so
            string_table_find(&publish->deleted_private, SPAN(hash, HASH_SIZE)) != STRING_TABLE_NONE;
 }
 
+static enum ca_code find_target_mark(struct publish *publish, const struct source_file *link,
+                                     bool *is_private)
+{
+    const struct source_file *end = publish->tree.files + publish->tree.count;
+    const char *keys[PRIVATE_HISTORY_BATCH];
+    uint32_t count = 0;
+    for (; link < end && count < PRIVATE_HISTORY_BATCH; link++)
+        if (link->target_key != NULL)
+            keys[count++] = link->target_key;
+    return private_history_of_target(&publish->private_history, keys, count, is_private);
+}
+
 /* Unless a flag decides, a file keeps the mark of its key, also if it was moved, and a link gets
  * that of its target. */
 static enum ca_code find_mark(struct publish *publish, const struct source_file *file,
@@ -270,8 +282,7 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
     if (code != CA_OK || *is_private || file->target_key == NULL ||
         key_matches(publish, &publish->options.public_files, SPAN_TEXT(file->target_key)))
         return code;
-    return private_history_of_file(publish->target.ca, publish->prefix, SPAN_TEXT(file->target_key),
-                                   is_private);
+    return find_target_mark(publish, file, is_private);
 }
 
 /* Publishing `ca` instead of `ca/public` would let every machine sign certificates. */

@@ -81,6 +81,20 @@ def test_new_links_and_deletions_of_private_files_are_in_no_diff(sandbox: Any) -
     same(private_keys(shell), [])
 
 
+def test_a_link_gets_the_mark_of_a_target_that_is_large_or_deleted(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    targets = {"large": bytes(1100000), "gone": "hunter", "plain": "text", "small": "hunter"}
+    source = write_files(sandbox.dir + "/source", targets)
+    publish(shell, source, "t/", "--large", "--private", "*", "--exclude", "plain")
+    shell.run("delete", "t/gone")
+    for name in targets:
+        for link in "a-", "z-":
+            (source / (link + name)).symlink_to(name)
+    publish(shell, source, "t/", "--large")
+    same({key.split("//")[0] for key in private_keys(shell)},
+         {"t/" + start + name for start in ("", "a-", "z-") for name in ("large", "gone", "small")})
+
+
 def test_a_private_pattern_may_begin_with_the_published_directory(sandbox: Any) -> None:
     shell, top = Shell(sandbox), Path(sandbox.dir)
     source = write_files(top / "conf", {"secrets/db": "hunter\n", "app/secrets/list": "visible\n"})
@@ -201,7 +215,9 @@ def test_private_marks_are_found_by_a_client_that_may_send_one_read_at_a_time(sa
     node.run("ci", "put", "hunter", "--key", "t/z", "--mark-private")
     node.run("ci", "delete", "t/z")
     source = str(write_files(sandbox.dir + "/source", dict.fromkeys([*map(str, range(100)), "z"], "text")))
-    same(node.run("ci", "publish", source, "t/").count("Private data differs"), 1)
+    for name in *map(str, range(10)), "z":
+        Path(source, "link-" + name).symlink_to(name)
+    same(node.run("ci", "publish", source, "t/").count("Private data differs"), 2)
 
 
 def test_unmarked_secrets_are_hidden_and_cause_a_warning(sandbox: Any) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 from kit.files import write_files
 from kit.harness import PATIENCE_S, ROOT, check
 from kit.keys import trim
+from kit.nodes import storage_counter
 from kit.shell import Shell, head, publish
 
 
@@ -154,3 +155,28 @@ def test_publish_splits_a_large_change_only_on_request(sandbox):
     shell.run("cluster", "config", "set", "limits.changes=500", "limits.change_bytes=1024")
     check(shell.rows("publish", many, "again/", "--in-parts")[-1]["puts"] == 3, "the cluster's limit was ignored")
     shell.fails(1, "limits.change_bytes", "publish", large, "again/")
+
+
+def test_links_cost_the_node_at_most_twice_as_much_as_copies(sandbox):
+    shell, count = Shell(sandbox), 100
+    zones = {"zones/%d" % number: "%15000d" % number for number in range(count)}  # a put that no cache holds
+
+    def bytes_read(name, target_of):
+        source = write_files(Path(sandbox.dir, name), zones)
+        for number in range(count):
+            if target_of:
+                (source / str(number)).symlink_to("zones/%d" % target_of(number))
+            else:
+                shutil.copy(source / "zones" / str(number), source)
+        publish(shell, source, name + "/", "--stat")
+        costs = []
+        for _ in range(3):  # the node also reads for its own maintenance
+            before = storage_counter(shell.node, "io", "rchar")
+            shell.fails(0, "nothing to write", "publish", source, name + "/", "--dry-run")
+            costs.append(storage_counter(shell.node, "io", "rchar") - before)
+        return min(costs)
+
+    copies = bytes_read("copies", None)
+    for name, target_of in ("one", lambda _: 0), ("many", lambda number: number):
+        links = bytes_read(name, target_of)
+        check(links <= 2 * copies, "%s: %d bytes for links, and %d for copies" % (name, links, copies))
