@@ -1,5 +1,6 @@
 #include "delivery/diff/differences.h"
 
+#include "common/text.h"
 #include "common/utf8.h"
 #include "delivery/format/row_header.h"
 #include "delivery/diff/unified_diff.h"

@@ -129,7 +129,8 @@ def test_a_private_pattern_without_a_match_hides_added_files(sandbox: Any) -> No
     for pattern in "secret/*", "%s/secret/*" % source, "":
         check_hidden(shell, "publish", source, "t/", "--private", pattern, "--dry-run")
         check("'%s' matches no file" % pattern in shell.err, shell.err)
-    check("+hunter" in shell.run("publish", source, "t/", "--private", "*.key", "--dry-run", "--show-secrets"), "hidden")
+    shown = shell.run("publish", source, "t/", "--private", "*.key", "--dry-run", "--show-secrets")
+    check("+hunter" in shown, shown)
     shown = shell.run("publish", source, "t/", "--private", "*.key")
     check("+visible" in shown and "hunter" not in shown and "--show-secrets" in shown, shown)
     same(private_keys(shell), [])
