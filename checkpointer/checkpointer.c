@@ -6,6 +6,7 @@
 #include "checkpointer/schedule.h"
 #include "client/private.h"
 #include "common/clock.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "common/service.h"
 #include "common/worker.h"
@@ -136,33 +137,30 @@ static uint64_t act_on_scopes(struct checkpointer *self, const struct ca_checkpo
 
 /* ---- listed files --------------------------------------------------------------------------- */
 
-/* With --once, the time of the last check is that of a file in `work`. */
-static bool was_verified_today(const struct checkpointer *self)
+/* The file `verified` in `work` has the time of the last check, and the history of the log then. */
+static bool was_verified_today(const struct checkpointer *self, const char *path)
 {
-    char path[LOCAL_PATH_MAX];
     struct stat stat_of;
-    checkpointer_context_path(&self->context, "verified", path);
     return self->once && stat(path, &stat_of) == 0 &&
            (uint64_t)stat_of.st_mtime + DAY_S > clock_wall_ns(NULL) / 1000000000;
-}
-
-static void note_verified(const struct checkpointer *self)
-{
-    char path[LOCAL_PATH_MAX];
-    checkpointer_context_path(&self->context, "verified", path);
-    FILE *file = fopen(path, "we");
-    if (file != NULL)
-        fclose(file);
 }
 
 /* True: files were read, and the lists may be old. */
 static bool verify(struct checkpointer *self, const struct ca_checkpoints *listed)
 {
-    if (clock_now_ms() < self->verify_ms || was_verified_today(self))
+    char path[LOCAL_PATH_MAX], history[17], earlier[17];
+    if (clock_now_ms() < self->verify_ms)
         return false;
-    bool fine = listed_files_verify(&self->context, listed, schedule_look_ms(&self->settings));
+    checkpointer_context_path(&self->context, "verified", path);
+    snprintf(history, sizeof history, "%016llx", (unsigned long long)self->context.history);
+    bool is_known = file_read_start(path, earlier, sizeof earlier) > 0;
+    bool is_same = strcmp(history, earlier) == 0;
+    if (is_same && was_verified_today(self, path))
+        return false;
+    bool fine = listed_files_verify(&self->context, listed, is_known && !is_same,
+                                    schedule_look_ms(&self->settings));
     if (fine)
-        note_verified(self);
+        (void)!file_replace(path, SPAN_TEXT(history), 0600, 0);
     self->verify_ms = clock_now_ms() + (fine ? DAY_S : VERIFY_AGAIN_S) * 1000ULL;
     return true;
 }
@@ -218,14 +216,25 @@ static void keep_made(struct checkpointer *self, uint64_t now)
             (void)!sent_files_add(&self->context.sent, self->makers[i].made.path, now);
 }
 
+/* A restored cluster lists the files of its backup, which may have been deleted since. It has also
+ * lost the records that the makers have sent. */
+static void start_history(struct checkpointer *self)
+{
+    self->verify_ms = 0;
+    for (uint32_t i = 0; i < self->options.scopes.count; i++)
+        self->makers[i] = (struct maker){.scope = self->options.scopes.at[i]};
+}
+
 /* Looks at the cluster and does one thing that is due. Returns when to look again, in milliseconds.
  */
 static uint64_t turn(struct checkpointer *self)
 {
     struct ca_checkpoints listed = {0};
     struct ca_head head;
-    uint64_t wait_ms = 0;
+    uint64_t wait_ms = 0, history = self->context.history;
     enum err err = look(self, &listed, &head);
+    if (self->context.history != history)
+        start_history(self);
     if (err == ERR_NONE) {
         keep_made(self, ca_log_time(self->context.ca));
         err = listed_files_clean(&self->context, &listed, ca_log_time(self->context.ca));
@@ -283,8 +292,7 @@ static enum err open_all(struct checkpointer *self)
 {
     self->settings = (struct schedule_settings){.every_s = self->options.every_s,
                                                 .hold_s = self->options.hold_s};
-    for (uint32_t i = 0; i < self->options.scopes.count; i++)
-        self->makers[i].scope = self->options.scopes.at[i];
+    start_history(self);
     TRY(start_signals(self));
     TRY(checkpointer_context_open(&self->context, &self->options));
     return open_handle(self);

@@ -60,6 +60,7 @@ static enum err load_sent(struct checkpointer_context *context)
     checkpointer_context_path(context, "sent", path);
     ssize_t size =
         file_read_start(path, (char *)bytes_reserve(&text, SENT_BYTES_MAX + 1), SENT_BYTES_MAX + 1);
+    context->is_new = size < 0;
     if (size < 0)
         return errno == ENOENT ? ERR_NONE : local_file_failed(path);
     text.size = (size_t)size;
@@ -120,6 +121,7 @@ enum err checkpointer_context_set_cluster(struct checkpointer_context *context, 
     struct cursor cursor;
     TRY(cursor_parse(SPAN_TEXT(text), &cursor));
     memcpy(context->cluster, cursor.cluster, sizeof context->cluster);
+    context->history = cursor.history;
     hex_encode(cursor.cluster, sizeof cursor.cluster, context->prefix);
     memcpy(context->prefix + 2 * sizeof cursor.cluster, "/", 2);
     return ERR_NONE;

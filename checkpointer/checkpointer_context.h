@@ -2,8 +2,8 @@
  * directory `work`.
  *
  * `work` contains: lock; draft.sqlite and packed.sqlite, unfinished; sent, the table of
- * sent_files.h; and below the id of the cluster the newest file of each scope, under the same path
- * as in the store. */
+ * sent_files.h; verified, from the last check of the listed files; and below the id of the cluster
+ * the newest file of each scope, under the same path as in the store. */
 #ifndef CHECKPOINTER_CHECKPOINTER_CONTEXT_H
 #define CHECKPOINTER_CHECKPOINTER_CONTEXT_H
 
@@ -19,8 +19,10 @@ struct checkpointer_context {
     struct file_store store;
     struct sent_files sent;
     uint8_t cluster[CLUSTER_ID_SIZE];
+    uint64_t history;
     char prefix[2 * CLUSTER_ID_SIZE + 2]; /* of all paths of this cluster */
-    int lock;                             /* descriptor; -1: `work` is not ours */
+    bool is_new; /* `work` had no table of sent files, and no list was seen yet */
+    int lock;    /* descriptor; -1: `work` is not ours */
 };
 
 /* Takes the directory `work`, which it creates if it does not exist, and reads what it contains.

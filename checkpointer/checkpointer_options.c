@@ -24,7 +24,8 @@ const struct option checkpointer_option_table[] = {
     OPTION("url", url, OPTION_TEXT, NULL, 0, 0,
            "URL from which consumers read the files; default: the store"),
     OPTION("work", work, OPTION_PATH, NULL, 0, 0,
-           "directory for temporary files; it needs space for three times the size of the state"),
+           "directory that must persist between runs; it needs space for three times the size of "
+           "the state"),
     OPTION("name", name, OPTION_TEXT, NULL, 0, 0,
            "name of this checkpointer, which must be unique; default: the host name"),
     OPTION("every_s", every_s, OPTION_U64, "3600", 1, 2592000, "seconds between two checkpoints"),

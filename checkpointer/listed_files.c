@@ -42,6 +42,12 @@ enum err listed_files_clean(struct checkpointer_context *context,
     char path[CHECKPOINT_PATH_MAX];
     const char *expired;
     find_paths(context, listed, now, &paths);
+    if (context->is_new && context->sent.count > 0)
+        log_warn("work_is_new", kv_text("work", context->options->work),
+                 kv_text("advice", "the store has checkpoints, but `work` has no record of them; "
+                                   "keep this directory between runs, or old files are never "
+                                   "deleted"));
+    context->is_new = false;
     sent_files_update(&context->sent, context->prefix, paths.at, paths.count, now);
     while ((expired = sent_files_expired(&context->sent, context->prefix, now,
                                          context->options->takeover_s)) != NULL) {
@@ -121,11 +127,13 @@ static bool verify(struct checkpointer_context *context, const struct ca_checkpo
 }
 
 bool listed_files_verify(struct checkpointer_context *context, const struct ca_checkpoints *listed,
-                         uint64_t pause_ms)
+                         bool was_restored, uint64_t pause_ms)
 {
+    char path[CHECKPOINT_PATH_MAX];
     bool fine = true;
     for (uint32_t i = 0; i < listed->count; i++)
-        if (strcmp(listed->at[i].by, context->options->maker) == 0)
+        if (strcmp(listed->at[i].by, context->options->maker) == 0 ||
+            (was_restored && checkpointer_context_path_of(context, &listed->at[i], path)))
             fine = verify(context, &listed->at[i], pause_ms) && fine;
     return fine;
 }

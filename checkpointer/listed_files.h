@@ -10,9 +10,10 @@
 MUST_USE enum err listed_files_clean(struct checkpointer_context *context,
                                      const struct ca_checkpoints *listed, uint64_t now);
 
-/* Reads the listed files that this program has made. One that is missing or damaged is sent again
- * from `work`, or taken off the list. False: some could not be reached, or repaired. */
+/* Reads the listed files that this program has made, and after a restore all those in its store,
+ * because it may have deleted them. One that is missing or damaged is sent again from `work`, or
+ * taken off the list. False: some could not be reached, or repaired. */
 bool listed_files_verify(struct checkpointer_context *context, const struct ca_checkpoints *listed,
-                         uint64_t pause_ms);
+                         bool was_restored, uint64_t pause_ms);
 
 #endif

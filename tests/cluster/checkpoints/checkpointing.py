@@ -9,16 +9,16 @@ import subprocess
 import threading
 import time
 
-from kit.backups import backup, launch, wait_history
+from kit.backups import backup, launch, restore_in_place, wait_history
 from kit.changes import write
-from kit.checkpoints import Maker, content, drop, fill_lamps, listed, state_in, wait_listed
+from kit.checkpoints import Consumer, Maker, content, drop, fill_lamps, listed, state_in, wait_listed
 from kit.credentials import Key, open_cluster
 from kit.files import directory_in, files_in
 from kit.harness import ask, ask_until, check, has_long_form, long_only, must_stay, run_tool, wait_for, wait_leader
 from kit.members import make_node
 from kit.nodes import cluster_and_leader, feature_level
 from kit.releases import older_programs, start_with
-from kit.retention import cut_log
+from kit.retention import cut_log, trim_with_noise
 from kit.s3 import SECRET, StoreHandler
 
 
@@ -207,6 +207,52 @@ def test_files_that_a_restored_backup_has_lost_are_made_again(sandbox):
     check(state_in(content(wait_listed(other)), sandbox) == state_of(other), "the new one is not the state")
     wait_for("a store with the listed files only", lambda: set(files_in(maker.settings["store"])) == {
         row["url"][len("file://"):] for row in listed(other)}, every=0.1)
+
+
+def lose_listed_file(sandbox, node, maker, run):
+    """Takes a backup, lets `run` replace and delete the file that the backup lists, and restores it."""
+    directory = os.path.join(sandbox.dir, "backup")
+    last = write(node, {"key": "end", "data": "x"})
+    lost = wait_for("a checkpoint", lambda: run() and [row for row in listed(node) if row["id"] == last])[0]
+    check(backup(node, directory)[0] == 0, "the backup has failed")
+    maker.write(name="successor")
+    wait_for("the deletion of the file", lambda: write(node, {"key": "lost", "data": "x"}) and run() and not any(
+        name.endswith(os.path.basename(lost["url"])) for name in files_in(maker.settings["store"])), every=0.2)
+    restore_in_place(sandbox, node, directory)
+
+
+def check_new_consumer(sandbox, node):
+    wait_for("a new file", lambda: any(os.path.exists(row["url"][len("file://"):]) for row in listed(node)), every=0.1)
+    check("lost" not in Consumer(sandbox, [node], "--checkpoint").wait_state(), "it has a discarded change")
+
+
+def test_a_running_checkpointer_replaces_lost_files_after_a_restore_without_a_write(sandbox):
+    cluster, node = cluster_and_leader(sandbox, 1)
+    trim_with_noise(node, 1)
+    maker = Maker(sandbox, cluster.nodes, "one", directory_in(sandbox, "store"))
+    maker.start()
+    lose_listed_file(sandbox, node, maker, lambda: True)
+    check_new_consumer(sandbox, node)
+
+
+def test_the_next_run_after_a_restore_replaces_lost_files_that_have_another_name(sandbox):
+    cluster, node = cluster_and_leader(sandbox, 1)
+    trim_with_noise(node, 1)
+    maker = Maker(sandbox, cluster.nodes, "one", directory_in(sandbox, "store"))
+    lose_listed_file(sandbox, node, maker, lambda: maker.once()[0] == 0)
+    maker.must("checkpoint_dropped", "checkpoint_listed")
+    check_new_consumer(sandbox, node)
+
+
+def test_a_checkpointer_warns_if_its_work_directory_does_not_persist(sandbox):
+    cluster, node = cluster_and_leader(sandbox, 1)
+    maker = Maker(sandbox, cluster.nodes, "one", directory_in(sandbox, "store"))
+    write(node, {"key": "a", "data": "b"})
+    maker.must("checkpoint_listed")
+    maker.must()
+    check("work_is_new" not in maker.said(), maker.said())
+    maker.write(work=os.path.join(maker.dir, "other"), name="another-pod")
+    maker.must("work_is_new")
 
 
 def test_a_quiet_log_keeps_its_checkpoint(sandbox):
