@@ -331,3 +331,13 @@ void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_no
             "is new and empty: no change has ever been written to cluster %s",
             reference->status.cluster);
 }
+
+/* This is no warning, because the cluster may have no key with a TTL. */
+void doctor_judge_expiry(const struct doctor_node *reference, struct doctor_findings *findings)
+{
+    const struct ca_status *status = &reference->status;
+    if (status->last_id > 0 && status->last_id == status_counter(status, "api", "fork_id"))
+        doctor_findings_add(findings, FINDING_EXPIRY_PAUSED, DOCTOR_OK, "cluster", "",
+                            "has no change since its restore or failover; keys with a TTL and "
+                            "Consul sessions do not expire until a client sends a put");
+}

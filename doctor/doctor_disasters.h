@@ -24,5 +24,6 @@ void doctor_judge_histories(const struct doctor_facts *facts, const char *cluste
                             struct doctor_findings *findings);
 void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_node *reference,
                         struct doctor_findings *findings);
+void doctor_judge_expiry(const struct doctor_node *reference, struct doctor_findings *findings);
 
 #endif

@@ -761,6 +761,7 @@ static void judge_together(const struct doctor_facts *facts, struct doctor_findi
     }
     doctor_judge_histories(facts, facts->nodes[reference].status.cluster, findings);
     doctor_judge_empty(facts, &facts->nodes[reference], findings);
+    doctor_judge_expiry(&facts->nodes[reference], findings);
     /* A replica cannot tell whether the voters have a leader. */
     if (facts->nodes[reference].status.leader[0] == '\0' && has_voter)
         doctor_judge_no_leader(facts, findings);

@@ -2,6 +2,7 @@
 import os
 
 from kit.backups import backup, restored
+from kit.commands import command
 from kit.harness import check, long_only, must_stay, status, wait_for, wait_leader
 from kit.keys import Model, expect, history, request, rows_of_keys, set_settings, try_put
 from kit.nodes import one_node, wait_level
@@ -76,7 +77,9 @@ def test_nothing_expires_after_a_restore_until_a_put_arrives(sandbox):
     new = restored(sandbox, cluster, directory)
     if exists(new, "k"):  # unless the backup was very slow
         must_stay(3.5, lambda: expect(new, "head")["id"] == written["id"], "a key expired")
+    check("do not expire" in command(new, "doctor"), "doctor does not mention the pause")
     put(new, {})
+    check("do not expire" not in command(new, "doctor"), "doctor mentions a pause that has ended")
     wait_for("the expiry", lambda: not exists(new, "k"), every=0.05)
 
 
