@@ -2,6 +2,7 @@
 import re
 import sys
 import time
+from socket import AF_INET, getaddrinfo
 from typing import Any
 
 import msgpack
@@ -14,10 +15,18 @@ for field in ("server-key", "public-key", "secret-key") if sys.argv[4:] else ():
         sys.exit(f"{field}: missing from the credentials file")
 
 
+def has_ipv4(address: str) -> bool:
+    host = address.partition("//")[2].rpartition(":")[0].strip("[]")
+    try:
+        return any(family == AF_INET for family, *_ in getaddrinfo(host, None))
+    except OSError:
+        return False
+
+
 def connect(kind: int, address: str) -> Any:
     socket = zmq.Context.instance().socket(kind)
     socket.linger, socket.sndtimeo, socket.rcvtimeo = 0, 3000, 3000
-    socket.ipv6 = "[" in address
+    socket.ipv6 = not has_ipv4(address)  # with this option, ZeroMQ ignores the IPv4 address of a name that has both
     if kind == zmq.REQ:  # without these options, a lost reply blocks the socket forever
         socket.req_relaxed = socket.req_correlate = 1
     if sys.argv[4:]:

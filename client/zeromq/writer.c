@@ -61,12 +61,26 @@ static const char *credential(const char *path)
     return value;
 }
 
+/* With the option ipv6, ZeroMQ ignores the IPv4 address of a name that has both. */
+static bool has_ipv4(const char *endpoint)
+{
+    char host[256];
+    struct addrinfo any = {0}, *all;
+    bool found = false;
+    if (sscanf(endpoint, "tcp://%255[^:[]", host) != 1 || getaddrinfo(host, NULL, &any, &all) != 0)
+        return false;
+    for (const struct addrinfo *each = all; each != NULL; each = each->ai_next)
+        found = found || each->ai_family == AF_INET;
+    freeaddrinfo(all);
+    return found;
+}
+
 static zsock_t *open_socket(int type, const char *endpoint)
 {
     zsock_t *socket = zsock_new(type);
     zsock_set_sndtimeo(socket, 3000);
     zsock_set_rcvtimeo(socket, 3000);
-    zsock_set_ipv6(socket, strchr(endpoint, '[') != NULL);
+    zsock_set_ipv6(socket, !has_ipv4(endpoint));
     if (type == ZMQ_REQ) { /* without these options, a lost reply blocks the socket forever */
         zsock_set_req_relaxed(socket, 1);
         zsock_set_req_correlate(socket, 1);

@@ -14,6 +14,7 @@ from kit.credentials import Authority
 from kit.files import read_text, text_of, write_file
 from kit.harness import (PATIENCE_MS, PATIENCE_S, ROOT, Sandbox, check, context, log_of, long_only, tool, wait_for,
                          wait_leader)
+from kit.machine import isolate
 from kit.manual import blocks
 from kit.nodes import restart_node
 from kit.retention import trim_with_noise
@@ -28,6 +29,20 @@ def sources() -> dict[str, str]:
     programs = {name: read_text(ROOT, "client/zeromq", name) for name in FILES}
     poll, = blocks(PAGE, "python")
     return programs | {"poll.py": "".join(programs["writer.py"].splitlines(keepends=True)[:-3]) + poll}
+
+
+def build(sandbox: Sandbox) -> None:
+    for name, code in sources().items():
+        write_file(os.path.join(sandbox.dir, name), code)
+    for command in blocks(PAGE, "sh")[0].splitlines()[:2]:
+        if execute("pkg-config", "--exists", "msgpack").returncode != 0:
+            command = command.replace("msgpack", "msgpack-c")
+        subprocess.run(command + " -Wall -Wextra -Werror", shell=True, cwd=sandbox.dir, check=True)
+
+
+def both(sandbox: Sandbox, name: str, *words: str) -> list[list[str]]:
+    path = os.path.join(sandbox.dir, name)
+    return [[sys.executable, path + ".py", *words], [path, *words]]
 
 
 class Running:
@@ -65,19 +80,13 @@ class Site:
             "node": {"credentials": self.authority.file("n1")},
             "api": {"keyed_listen": self.keyed, "keyed_stream": "tcp://127.0.0.1:%d" % ports[1]}})
         self.cluster.up()
-        for name, code in sources().items():
-            write_file(os.path.join(sandbox.dir, name), code)
-        for command in blocks(PAGE, "sh")[0].splitlines()[:2]:
-            if execute("pkg-config", "--exists", "msgpack").returncode != 0:
-                command = command.replace("msgpack", "msgpack-c")
-            subprocess.run(command + " -Wall -Wextra -Werror", shell=True, cwd=sandbox.dir, check=True)
+        build(sandbox)
         wait_leader([self.node])
         self.plain = self.node.places()["api"]
         self.credentials = self.authority.client("app", read=["*"], write=["*"], limits=["cpu_percent=100"])
 
     def both(self, name: str, *words: str) -> list[list[str]]:
-        path = os.path.join(self.sandbox.dir, name)
-        return [[sys.executable, path + ".py", *words], [path, *words]]
+        return both(self.sandbox, name, *words)
 
     def all_four(self, name: str, *words: str) -> list[list[str]]:
         return self.both(name, self.plain, *words) + self.both(name, self.keyed, *words, self.credentials)
@@ -140,6 +149,23 @@ def test_the_zeromq_subscribers_miss_nothing_through_an_overflow_and_a_restart(s
     restart_node(site.node)
     ids += site.greet(1)
     expect_all(subscribers, ids)
+
+
+def test_the_zeromq_programs_use_a_name_with_either_kind_of_address(sandbox: Sandbox) -> None:
+    isolate()
+    hosts = write_file(os.path.join(sandbox.dir, "hosts"), "::1 six both\n127.0.0.1 both\n")
+    execute("mount", "--bind", hosts, "/etc/hosts", code=0)
+    build(sandbox)
+    for name, address in ("six", "[::1]"), ("both", "127.0.0.1"):
+        ports = tool.free_ports(2)
+        listen, stream = ("tcp://%s:%d" % (address, port) for port in ports)
+        sandbox.cluster(1, {"api": {"listen": listen, "stream": stream}}, start=False).nodes[0].start()
+        cli("node", "ready", "--wait", "1m", "-e", listen)
+        endpoint = "tcp://%s:%d" % (name, ports[0])
+        subscribers = [Running(sandbox, argv) for argv in both(sandbox, "subscriber", endpoint, "a", "0")]
+        for argv in both(sandbox, "writer", endpoint, "a", "x"):
+            execute(*argv, code=0)
+        expect_all(subscribers, [1, 2])
 
 
 def test_the_zeromq_programs_fail_with_a_message_if_their_node_falls_silent(sandbox: Sandbox) -> None:
