@@ -1,6 +1,6 @@
 // Keeps a copy of the keys with the tag "lamps" in lamps.json, and applies each change exactly once.
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { Client, Truncated } from "changeagent";
+import { Client } from "changeagent";
 
 const saved = existsSync("lamps.json") ? JSON.parse(readFileSync("lamps.json", "utf8")) : { lamps: {} };
 let lamps = new Map(Object.entries(saved.lamps)), cursor = saved.cursor;
@@ -41,8 +41,8 @@ while (!abort.signal.aborted) {
   try {
     await follow();
   } catch (error) {
-    if (!(error instanceof Truncated)) throw error;
-    await reload();                                   // changes that we have not seen were trimmed from the log
+    if (!["E_TRUNCATED", "E_HISTORY"].includes(error.code)) throw error;
+    await reload();                                   // the log was trimmed past the cursor, or restored
   }
 }
 await client.close();

@@ -105,12 +105,16 @@ def wait_shown(sandbox, wanted):
         check(shown() == [str(one) for one in wanted], "example %d: %s" % (example, shown()))
 
 
+def wait_flags(sandbox, shown):
+    wait_for("the watch to show " + shown, lambda: "flags: %s;" % shown in read_text(sandbox.dir, "browser.txt"))
+
+
 def check_watch(sandbox, node):
     for change, shown in (({"key": "flags/a", "data": "1"}, "flags/a,1"),
                           ({"key": "flags/b", "data": "2"}, "flags/a,1 flags/b,2"),
                           ({"key": "flags/a", "delete": True}, "flags/b,2")):
         write(node, change)
-        wait_for("the watch to show " + shown, lambda: "flags: %s;" % shown in read_text(sandbox.dir, "browser.txt"))
+        wait_flags(sandbox, shown)
 
 
 def stop_until_502(sandbox, gateway):
@@ -119,6 +123,7 @@ def stop_until_502(sandbox, gateway):
     gateway.process.terminate()
     gateway.process.wait(PATIENCE_S)
     wait_for("the 502", lambda: read_text(sandbox.dir, "access.txt").count('" 502 ') >= before + 4)
+    wait_for("the 502 of the watch", lambda: re.search(r'/watch[^"]*" 502 ', read_text(sandbox.dir, "access.txt")))
 
 
 def check_examples(sandbox, node, gateway, wanted):
@@ -133,8 +138,10 @@ def check_examples(sandbox, node, gateway, wanted):
 
     stop_until_502(sandbox, gateway)
     wanted.append(write(node, APP))
+    write(node, {"key": "flags/b", "delete": True}, {"key": "flags/c", "data": "3"})
     gateway.start()
     wait_shown(sandbox, wanted)
+    wait_flags(sandbox, "flags/c,3")
 
     gateway.process.kill()
     gateway.process.wait()

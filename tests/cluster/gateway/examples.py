@@ -1,4 +1,5 @@
 """The examples of docs/gateway.md as they are printed, with deletions, bursts, restarts and a trimmed log."""
+import contextlib
 import filecmp
 import os
 import shutil
@@ -38,8 +39,12 @@ def test_gateway_shell_example_runs_on_a_trimmed_log(sandbox):
                        stdout=subprocess.DEVNULL, timeout=PATIENCE_S)
         wait_for("the deletion", lambda: '"delete":true' in printed())
         check(printed().count("burst") == 1000, "the burst")
+        for pid in read_text("/proc/%d/task/%d/children" % (shell.pid, shell.pid)).split()[:1]:
+            os.kill(int(pid), signal.SIGTERM)  # the gateway, which ends its streams without an error
+        check(shell.wait(PATIENCE_S) != 0, "the stream has ended with exit code 0")
     finally:
-        os.killpg(shell.pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(shell.pid, signal.SIGKILL)
         shell.wait()
 
 

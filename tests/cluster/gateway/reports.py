@@ -7,13 +7,14 @@ import signal
 import subprocess
 from typing import Any
 
+from kit.backups import backup, restore_in_place
 from kit.commands import CHANGEAGENT, execute
 from kit.consumers import report as report_directly, report_many
 from kit.files import write_file
 from kit.gateway import JSON, Gateway, Tenant, call, new_token, node_and_gateway, put_keys, token_flags
 from kit.harness import PATIENCE_S, Sandbox, Skipped, check, tool, wait_for
 from kit.manual import blocks
-from kit.nodes import counter, wait_level
+from kit.nodes import counter, one_node, wait_level
 from kit.shell import same
 
 APPLY = "#!/bin/sh\nif tail -n 1 | grep -q wrong; then seq 500; echo 'the flag is wrong'; exit 1; fi\n"
@@ -34,8 +35,10 @@ def consumers(gateway: Gateway, token: dict[str, str]) -> list[tuple[str, str]]:
 
 def test_gateway_watcher_of_the_manual_takes_part_in_a_rollout(sandbox: Sandbox) -> None:
     token, line = new_token("web", "--read-keys", "flags/", "--report-as", "web")
-    node, gateway = node_and_gateway(sandbox, *token_flags(sandbox, line))
-    wait_level(node, 7)
+    node = wait_level(one_node(sandbox), 7)
+    gateway = Gateway(sandbox, [node], *token_flags(sandbox, line), listen="127.0.0.1:%d" % tool.free_ports(1)[0])
+    saved = os.path.join(sandbox.dir, "backup")
+    check(backup(node, saved)[0] == 0, "the backup has failed")
     os.chmod(write_file(os.path.join(sandbox.dir, "apply"), APPLY), 0o755)
     os.mkdir(os.path.join(sandbox.dir, "flags"))
 
@@ -49,8 +52,14 @@ def test_gateway_watcher_of_the_manual_takes_part_in_a_rollout(sandbox: Sandbox)
                              env=dict(os.environ, url=gateway.url, token=token["Authorization"].split()[1]))
     try:
         wait_for("the first report", lambda: consumers(gateway, token))
+        wait_for("the state", lambda: consumers(gateway, token)[0][1] == "has")
+        restore_in_place(sandbox, node, saved)
+        wait_for("a report to the restored cluster", lambda: [row[1] for row in consumers(gateway, token)] == ["has"])
         check("1 of 1" in publish("on", 0), "the first rollout")
         check("the flag is wrong" in publish("wrong", 1), "the reason of the failure")
+        gateway.process.terminate()
+        gateway.process.wait(PATIENCE_S)
+        gateway.start()
         check("1 of 1" in publish("off", 0), "the correction")
         os.killpg(shell.pid, signal.SIGTERM)
         shell.wait(PATIENCE_S)

@@ -6,6 +6,7 @@ import subprocess
 import time
 import urllib.request
 
+from kit.backups import backup, restore_in_place
 from kit.changes import must_put
 from kit.checkpoints import Maker
 from kit.files import directory_in, read_text, write_file
@@ -115,6 +116,18 @@ def test_node_example_follows_deletions_bursts_and_trims(sandbox):
     examples.set_lamps({"lamp/3": "off"})
     examples.wait_for_copy(follower)
     stop(follower)
+
+
+def test_node_example_rebuilds_its_copy_after_a_restore(sandbox):
+    examples, saved = Examples(sandbox), os.path.join(sandbox.dir, "backup")
+    examples.set_lamps({"lamp/1": "on"})
+    check(backup(examples.node, saved)[0] == 0, "the backup has failed")
+    examples.set_lamps({"lamp/1": "off", "lamp/2": "on"})
+    follower = examples.start("follow")
+    examples.wait_for_copy(follower)
+    restore_in_place(sandbox, examples.node, saved)
+    examples.lamps = {"lamp/1": "on"}
+    examples.wait_for_copy(follower)
 
 
 def test_node_examples_read_and_write_on_a_trimmed_log(sandbox):
