@@ -61,6 +61,13 @@ ALTER TABLE changeagent.outbox
         CHECK (jsonb_path_query_array(headers, 'strict $.* ? (@ != null)', '{}', true) -> 63 IS NULL) NOT VALID,
     DROP CONSTRAINT IF EXISTS header_outbox_id_is_reserved,
     ADD CONSTRAINT header_outbox_id_is_reserved CHECK (headers ->> 'outbox-id' IS NULL) NOT VALID,
+    DROP CONSTRAINT IF EXISTS ttl_is_1_to_315360000_seconds,
+    ADD CONSTRAINT ttl_is_1_to_315360000_seconds
+        CHECK (CASE WHEN headers ->> 'changeagent-ttl' !~ '^0*[1-9][0-9]{0,8}$' THEN false
+               ELSE (headers ->> 'changeagent-ttl')::int <= 315360000 END) NOT VALID,
+    DROP CONSTRAINT IF EXISTS ttl_needs_a_written_key,
+    ADD CONSTRAINT ttl_needs_a_written_key
+        CHECK (headers ->> 'changeagent-ttl' IS NULL OR (key IS NOT NULL AND NOT delete)) NOT VALID,
     DROP CONSTRAINT IF EXISTS ctype_has_128_bytes,
     ADD CONSTRAINT ctype_has_128_bytes CHECK (octet_length(convert_to(ctype, 'UTF8')) <= 128) NOT VALID,
     DROP CONSTRAINT IF EXISTS data_has_1_mib,

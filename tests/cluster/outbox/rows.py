@@ -8,7 +8,8 @@ from kit.commands import CHANGEAGENT, execute
 from kit.harness import check, run_tool, tool, wait_leader
 from kit.manual import blocks
 from kit.nodes import one_node
-from kit.outbox import PROGRAMS, RELAY, ROW, Postgres, Relay, check_arrived, older_relay
+from kit.outbox import PROGRAMS, RELAY, ROW, Postgres, Relay, check_arrived, older_relay, schema_of
+from kit.shell import same
 
 INSERT = "INSERT INTO changeagent.outbox (%s) VALUES (%s);"
 HEADERS = "(SELECT jsonb_object_agg(i, jsonb_build_array(i)) FROM generate_series(1, %d) AS i)"
@@ -59,6 +60,23 @@ def test_outbox_accepts_exactly_the_rows_that_the_log_accepts(sandbox):
             relay.check_no_trouble()
 
 
+def test_outbox_accepts_exactly_the_ttls_that_the_log_accepts(sandbox):
+    def row(ttl, key="'k'", delete=False):
+        return "key, delete, headers", "%s, %s, '%s'" % (key, delete, json.dumps({"changeagent-ttl": ttl}))
+    good = [row(ttl) for ttl in ("3000", 3000, "0000000000003000", "315360000", None)] + [row(None, "NULL")]
+    bad = [row(ttl) for ttl in ("30s", "", "0", "-1", "+1", " 1", "1\n", "٣", 30.0, True, [1], "315360001", "9" * 30)]
+    bad += [row("30", "NULL"), row("30", delete=True)]
+    node = one_node(sandbox)
+    with Postgres(schema=older_relay()) as shop:
+        shop.sql("".join(INSERT % each for each in [*good, bad[0]]) + schema_of(RELAY) * 2)
+        same(shop.waiting(), len(good) + 1)
+        same(rejected(shop, "shop", good + bad), [False] * len(good) + [True] * len(bad))
+        shop.sql("DELETE FROM changeagent.outbox WHERE id > %d" % len(good))
+        relay = Relay(sandbox, shop, [node])
+        shop.wait_empty()
+        relay.check_no_trouble()
+
+
 def test_outbox_measures_a_put_in_utf8(sandbox):
     """This transaction has 2.5 MiB in the database, but is too large for one put."""
     node = one_node(sandbox)
@@ -86,10 +104,16 @@ def prices_in_log(node):
     for change in changes_of(node):
         check(change["tags"] == ["acme/prices"], "%r" % change)
         if change.get("delete"):
-            del prices[change["key"]]
+            prices.pop(change["key"], None)
         else:
             prices[change["key"]] = json.loads(change["data"])
     return prices
+
+
+def check_prices(shop, node, statements):
+    shop.wait_empty()
+    table = json.loads(shop.sql("SELECT coalesce(json_object_agg('price/' || id, price), '{}') FROM price"))
+    check(prices_in_log(node) == table, "the log differs from the table after: %s" % statements[:100])
 
 
 def test_outbox_examples_keep_the_log_equal_to_the_table(sandbox):
@@ -116,11 +140,29 @@ def test_outbox_examples_keep_the_log_equal_to_the_table(sandbox):
                 "UPDATE price SET id = id + 1",
                 "TRUNCATE price"):
             shop.sql(statements)
-            shop.wait_empty()
-            table = json.loads(shop.sql("SELECT coalesce(json_object_agg('price/' || id, price), '{}') FROM price"))
-            check(prices_in_log(node) == table, "the log differs from the table after: %s" % statements[:100])
+            check_prices(shop, node, statements)
         check("price_eur_check" in shop.try_sql("INSERT INTO price VALUES (1, -1)").stderr, "a negative price")
         check(shop.waiting() == 0 and run_tool(node, "get", "price/7")[0] == 3, "a key is left")
+
+
+def test_outbox_example_covers_the_partitions_of_a_table(sandbox):
+    node = one_node(sandbox)
+    with Postgres() as shop:
+        Relay(sandbox, shop, [node])
+        shop.sql("CREATE TABLE price (id int PRIMARY KEY, eur numeric) PARTITION BY RANGE (id);"
+                 + blocks("docs/postgresql.md", "sql")[1] + "".join(
+                     f"CREATE TABLE p{n} PARTITION OF price FOR VALUES FROM ({n}0) TO ({n + 1}0);"
+                     f"CREATE TRIGGER publish_truncate BEFORE TRUNCATE ON p{n} EXECUTE FUNCTION publish_price();"
+                     for n in range(3)))
+        for statements in (
+                "INSERT INTO price VALUES (1, 1), (2, 2), (11, 3), (21, 4); UPDATE price SET id = 12 WHERE id = 2",
+                "TRUNCATE p0; DROP TABLE p0",
+                "BEGIN; ALTER TABLE price DETACH PARTITION p1; INSERT INTO changeagent.outbox (key, tags, delete)"
+                "SELECT 'price/' || id, '{acme/prices}', true FROM p1; COMMIT",
+                "ALTER TABLE price ATTACH PARTITION p1 DEFAULT; UPDATE p1 SET id = id",
+                "TRUNCATE price"):
+            shop.sql(statements)
+            check_prices(shop, node, statements)
 
 
 def test_outbox_names_the_transaction_that_the_log_rejects(sandbox):
