@@ -4,7 +4,7 @@ import { address, currentAddress } from "./console/address.js";
 import { forgetToken, get, hasToken, pause } from "./console/api.js";
 import { h, replace, update } from "./console/dom.js";
 import { onHealth, watchHealth } from "./console/health.js";
-import { loadPermissions, readablePrefixes, readsAll, readsAnyHistory } from "./console/permissions.js";
+import { isMonitor, loadPermissions, readablePrefixes, readsAll, readsAnyHistory } from "./console/permissions.js";
 import { badge, errorNotice, notice } from "./console/widgets.js";
 import { showChange } from "./console/views/change.js";
 import { showChanges } from "./console/views/changes.js";
@@ -40,6 +40,7 @@ const VIEWS = new Map(Object.entries({
   checkpoints: { title: "Checkpoints", show: showCheckpoints, hasItems: reply => reply.checkpoints.length + reply.builds.length > 0 },
   validators: { title: "Validators", show: showValidators, isAllowed: readsAll, hasItems: reply => reply.validators.length > 0 },
 }));
+const MONITOR_VIEWS = [showOverview, showMachines, showReleases, showRelease, showConsumers, showRollout];
 const HEALTH_LABELS = { ok: "Healthy", warn: "Warning", bad: "Problem" };
 const TABS_MS = 10000;
 const VISITED = "visited"; // the state of each entry of the browser's history whose view has been shown
@@ -48,8 +49,9 @@ const element = id => /** @type {HTMLElement} */ (document.getElementById(id));
 const main = element("main");
 const hasUnsavedEdit = () => main.querySelector("form[data-unsaved]") !== null;
 const mayLeave = () => !hasUnsavedEdit() || confirm("Discard your unsaved edit?");
-const isAllowed = view => view.isAllowed?.() ?? true;
-const defaultView = () => readsAll() ? "overview" : readablePrefixes().length > 0 ? "keys" : "changes";
+const isAllowed = view => isMonitor() ? MONITOR_VIEWS.includes(view.show) : view.isAllowed?.() ?? true;
+const seesOverview = () => isAllowed(VIEWS.get("overview"));
+const defaultView = () => seesOverview() ? "overview" : readablePrefixes().length > 0 ? "keys" : "changes";
 const viewsWithItems = new Set();
 let session = null; // aborts when the token changes
 /** @type {{name: string, controller: AbortController, navigate?: Function | void} | null} */
@@ -138,7 +140,7 @@ function signOut() {
 function showSession(permissions, signal) {
   replace(element("account"), permissions.required && [
     h("span.quiet", permissions.name), h("button.small", { onclick: signOut }, "Sign out")]);
-  if (readsAll()) {
+  if (seesOverview()) {
     watchHealth(signal);
     onHealth(signal, ({ verdict }) => update(element("health"),
       h("a", { href: address("overview"), title: verdict.text }, badge(verdict.level, HEALTH_LABELS[verdict.level]))));

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 
 async function signIn(tab, token) {
@@ -67,6 +68,30 @@ export async function a_token_is_offered_what_it_may_do({ world, tab }) {
   await tab.see("value of secret/a");
   assert.equal(await tab.main.getByRole("button", { name: /Edit|Delete|New key/ }).count(), 0);
   await tab.button("Sign out").click();
+}
+
+export async function a_monitor_token_sees_the_views_without_values({ world, tab }) {
+  await world.put("monitored/conf", "old\n");
+  const exit = once(await world.startRelease("monitored/", { conf: "new\n" }), "exit"), denied = [];
+  const noteDenial = response => response.status() === 403 && denied.push(response.url());
+  tab.page.on("response", noteDenial);
+  await tab.visit("", {}, world.guardedUrl);
+  await signIn(tab, world.tokens.monitor);
+  await tab.expectTexts(tabsOf(tab), ["Overview", "Machines", "Releases", "Consumers"]);
+  await tab.row("n1").waitFor();
+  for (const [view, params] of [["machines"], ["consumers"], ["rollout", { change: 1 }], ["release", { prefix: "monitored/" }]]) {
+    await tab.visit(view, params, world.guardedUrl);
+    await tab.row("monitored.other").waitFor();
+  }
+  await tab.visit("releases", {}, world.guardedUrl);
+  await tab.see("stage 1 of 2");
+  await tab.visit("keys", {}, world.guardedUrl);
+  await tab.see("Your token cannot see this view");
+  assert.deepEqual(denied, []);
+  tab.page.off("response", noteDenial);
+  await tab.button("Sign out").click();
+  await world.command("release", "abort", "monitored/");
+  await exit;
 }
 
 export async function an_edit_survives_the_withdrawal_of_the_token({ world, tab }) {

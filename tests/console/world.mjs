@@ -18,6 +18,7 @@ export const MARKUP = "<img src=x id=injected>";
 const BIN = process.env.CHANGEAGENT_BIN ?? `${ROOT}build/bin`;
 const TOKENS = {
   admin: ["--read", "*", "--write", "*"],
+  monitor: ["--monitor"],
   reader: ["--read", "*"],
   tagged: ["--read", "news"],
   team: ["--read-keys", "team/", "--write-keys", "team/own/"],

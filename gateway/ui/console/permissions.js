@@ -12,6 +12,7 @@ export async function loadPermissions(signal) {
 const pathsOf = terms => terms.filter(term => term.endsWith("*")).map(term => term.slice(0, -1));
 const covers = (prefixes, key) => prefixes.some(prefix => key.startsWith(prefix));
 
+export const isMonitor = () => permissions.monitor === true;
 export const readsAll = () => permissions.read.includes("*");
 export const readsHistory = key => readsAll() || covers(permissions.readKeys, key);
 export const readsAnyHistory = () => readsAll() || permissions.readKeys.length > 0;

@@ -5,7 +5,7 @@ import { appendDifferences } from "../difference.js";
 import { h, replace, update } from "../dom.js";
 import { capitalized, count, duration, number, shownName } from "../format.js";
 import { pager, poll } from "../loading.js";
-import { writes } from "../permissions.js";
+import { isMonitor, writes } from "../permissions.js";
 import { releaseKeys } from "../published.js";
 import { badge, card, empty, facts, form, link, meter, notice, table, tableRow, time, whileBusy, writeErrorNotice } from "../widgets.js";
 
@@ -194,7 +194,7 @@ export function showRelease(root, { prefix = "", id }, signal) {
     abortButton.hidden = !release || !isOpen(release) || !writes(releaseKeys(prefix));
     update(progress, release && [stageList(release), release.machines && release.state !== "promoted" && machineList(release)]);
     if (release?.version !== previous?.version) {
-      if (release?.id !== listedId) replace(changes, release && changeList(release, signal, () => listedId = null));
+      if (release?.id !== listedId && !isMonitor()) replace(changes, release && changeList(release, signal, () => listedId = null));
       listedId = release?.id;
       replace(others, release && releaseList(prefix, signal));
     }
