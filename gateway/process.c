@@ -325,9 +325,8 @@ static void close_gateway(void *self)
 
 const struct service gateway_service = {
     .name = "gateway",
-    .about =
-        "serves a cluster over HTTP: JSON, events, metrics, a web console\n  changeagent-gateway "
-        "--new-token NAME [--read TERM]… [--write TERM]…  creates a token, then exits",
+    .about = "serves a cluster over HTTP: JSON, events, metrics, a web console\n\n"
+             "To create a token and exit:\n" TOKENS_USAGE,
     .size = sizeof(struct process),
     .options = options,
     .is_client = true,

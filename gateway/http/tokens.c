@@ -254,14 +254,7 @@ bool tokens_have(const struct tokens *tokens, const struct rights *rights)
 
 static int usage(const char *reason)
 {
-    fprintf(stderr,
-            "changeagent-gateway: %s\n"
-            "usage: changeagent-gateway --new-token NAME [--read TERM]… [--write TERM]… "
-            "[--read-keys PREFIX]… [--write-keys PREFIX]… [--report-as CONSUMER]… "
-            "[--monitor] [--limit NAME=N]…\n"
-            "A TERM is a tag, 'PATH/*' for all tags below, or '*' for everything.\n"
-            "A PREFIX is plain text, such as flags/, and covers all keys that begin with it.\n",
-            reason);
+    fprintf(stderr, "changeagent-gateway: %s\nusage:\n" TOKENS_USAGE "\n", reason);
     return 2;
 }
 

@@ -90,6 +90,14 @@ struct rights *tokens_find(const struct tokens *tokens, struct span token);
 /* True if the rights are still those of their token. Its limits may have changed. */
 bool tokens_have(const struct tokens *tokens, const struct rights *rights);
 
+#define TOKENS_USAGE                                                                    \
+    "  changeagent-gateway --new-token NAME [--read TERM]… [--write TERM]…\n"           \
+    "      [--read-keys PREFIX]… [--write-keys PREFIX]… [--report-as CONSUMER]…\n"      \
+    "      [--monitor] [--limit NAME=N]…\n"                                             \
+    "A TERM is a tag, 'PATH/*' for all tags below, or '*' for everything.\n"            \
+    "A PREFIX is plain text, such as flags/, and covers all keys that begin with it.\n" \
+    "A token with --monitor can read metrics and the state of machines, but no values."
+
 /* Prints a new token, and its line for the file, on stdout. Returns the exit code; see --help. */
 int tokens_print_new(int argc, char **argv);
 

@@ -321,6 +321,12 @@ def test_gateway_has_no_flags_without_effect(_sandbox):
         check(flag not in helped and code == 100 and flag + ": is not known" in said, "%s: %d %s" % (flag, code, said))
 
 
+def test_the_help_lists_the_permissions_of_a_token(_sandbox):
+    usage = execute(os.path.join(tool.BIN, "changeagent-gateway"), "--help", code=0).stdout
+    for flag in "--read", "--write", "--read-keys", "--write-keys", "--report-as", "--monitor", "--limit":
+        check(re.search(r"\[%s[] ]" % flag, usage), "%s is missing" % flag)
+
+
 def test_gateway_says_how_the_cluster_is(sandbox):
     cluster = sandbox.cluster(3)
     gateway = Gateway(sandbox, cluster.nodes)
