@@ -7,7 +7,7 @@ static const char *lockout_at(const struct consumer_expiry *at, const struct con
                               uint64_t ts)
 {
     if (change_writer(row->writer).size > 0 && revocations_has(at->revocations, row->writer))
-        return "its key was revoked";
+        return CONSUMER_LOCKOUT_REVOKED;
     bool has_ended = row->until_s != 0 && row->until_s <= ts / TABLE_NS_PER_S;
     return has_ended ? "its certificate has expired" : NULL;
 }

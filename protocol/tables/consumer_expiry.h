@@ -10,6 +10,9 @@
 #include "protocol/tables/consumer_set.h"
 #include "protocol/tables/revocations.h"
 
+/* Listings have this as the failure of a rejected consumer, and `authority revoke` looks for it. */
+#define CONSUMER_LOCKOUT_REVOKED "its key was revoked"
+
 struct consumer_expiry {
     uint64_t ts, history;
     const struct revocations *revocations;

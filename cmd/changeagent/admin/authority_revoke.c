@@ -5,6 +5,9 @@
 #include "client/program/print_text.h"
 #include "common/clock.h"
 #include "common/text.h"
+#include "delivery/format/release_plan.h"
+#include "delivery/rollout/consumer_list.h"
+#include "protocol/tables/consumer_expiry.h"
 
 #include <stdlib.h>
 
@@ -102,6 +105,24 @@ static int revoke_name(struct ca *ca, const struct args *args, struct authority 
     return code;
 }
 
+/* Removing a machine also removes its name for releases, which is therefore left out. */
+static void warn_of_revoked_consumers(struct ca *ca)
+{
+    SCOPED(consumer_list) list = {0};
+    if (consumer_list_read(&list, ca, NULL, 0) != CA_OK)
+        print_stderr("warning: the consumers could not be listed; rollouts wait for those whose "
+                     "key is revoked, so look for them with `changeagent consumer list`");
+    for (uint32_t i = 0; i < list.all.count; i++) {
+        const struct ca_consumer_info *consumer = &list.all.at[i];
+        if (consumer->is_rejected && consumer->failure != NULL &&
+            strcmp(consumer->failure, CONSUMER_LOCKOUT_REVOKED) == 0 &&
+            !release_plan_is_watched(consumer->prefix))
+            print_stderr("warning: the key of the consumer %s is revoked, so rollouts wait for it; "
+                         "unless it gets new credentials, run: changeagent consumer remove %s",
+                         consumer->name, consumer->name);
+    }
+}
+
 /* The names before one that fails are revoked, so they are recorded in any case. */
 static int revoke_names(struct ca *ca, const struct args *args, struct authority *authority)
 {
@@ -110,6 +131,8 @@ static int revoke_names(struct ca *ca, const struct args *args, struct authority
         code = revoke_name(ca, args, authority, SPAN_TEXT(args->words[i]));
     if (authority->issued.has_marks && !issued_save(&authority->issued, authority->dir))
         return EXIT_SYSTEM;
+    if (code == EXIT_OK)
+        warn_of_revoked_consumers(ca);
     return code;
 }
 
@@ -128,6 +151,7 @@ static int resend_revocations(struct ca *ca, const struct authority *authority)
 
 int authority_revoke(const struct args *args, bool resends)
 {
+    const struct ca_options reads_own_writes = {.linearizable = true};
     struct authority authority = {0};
     struct args by_operator = *args;
     struct ca *ca = NULL;
@@ -138,7 +162,7 @@ int authority_revoke(const struct args *args, bool resends)
         bool is_given = args->credentials != NULL || getenv("CHANGEAGENT_CREDENTIALS") != NULL ||
                         args->key_file != NULL;
         by_operator.credentials = is_given ? args->credentials : path;
-        code = args_open(&by_operator, NULL, &ca) == CA_OK ? EXIT_OK : EXIT_USAGE;
+        code = args_open(&by_operator, &reads_own_writes, &ca) == CA_OK ? EXIT_OK : EXIT_USAGE;
     }
     if (code == EXIT_OK)
         code = resends ? resend_revocations(ca, &authority) : revoke_names(ca, args, &authority);

@@ -1,6 +1,7 @@
 """A rollout does not succeed while a consumer that it should count is left out."""
 import json
 import os
+import re
 import subprocess
 from typing import Any
 
@@ -86,6 +87,21 @@ def test_the_name_of_a_revoked_machine_does_not_expire(sandbox: Sandbox) -> None
     expect_done(fleet.send(gone, "gone.edge", position=0, expire_s=3))
     wait_for("gone.edge to expire", lambda: "gone.edge" not in fleet.rollout(4), every=0.3)
     check("cause at revoked.edge: its key was revoked" in fleet.rollout(4), "the cause is missing")
+
+
+def test_revoke_names_the_consumers_that_rollouts_would_wait_for(sandbox: Sandbox) -> None:
+    fleet = Fleet(sandbox)
+    retired, kept = fleet.sign("retired"), fleet.sign("kept")
+    for name in "retired.edge1", "retired.edge2":
+        expect_done(fleet.send(retired, name, position=0))
+    expect_done(fleet.send(kept, "kept.edge"))
+    done = fleet.run("operator", "authority", "revoke", fleet.node.authority.dir, "retired")
+    names = re.findall(r"changeagent consumer remove (\S+)", done.stderr)
+    check((done.returncode, done.stdout, names) == (0, "", ["retired.edge1", "retired.edge2"]), "%r" % done)
+    fleet.rollout(4)
+    for name in names:
+        fleet.node.run("operator", "consumer", "remove", name)
+    fleet.rollout(0)
 
 
 def test_an_expired_name_does_not_return_when_its_key_is_revoked(sandbox: Sandbox) -> None:
