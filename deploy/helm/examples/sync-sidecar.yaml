@@ -44,9 +44,11 @@ spec:
         # Keeps them current, and reports its version to `changeagent rollout` for as long as the pod exists.
         # With --health, it takes part in staged releases. The image has no shell, so that is a URL; so can --reload be.
         # As an init container it would be stopped last, and would report a pod that drains as unhealthy.
+        # A pod that stops leaves the list of machines immediately. One that is cut off stays until --expire, which must
+        # be more than twice the six minutes that the alert ChangeagentMachinesSilent needs.
         - name: sync
           image: changeagent
-          command: [changeagent, sync, site/, /srv/site, --consumer=web.$(POD_NAME), --expire=1m,
+          command: [changeagent, sync, site/, /srv/site, --consumer=web.$(POD_NAME), --expire=15m,
                     "--health=http://127.0.0.1:8080/index.html"]
           env: *environment
           securityContext: *restricted

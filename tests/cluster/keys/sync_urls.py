@@ -76,6 +76,13 @@ def test_the_example_sidecar_takes_part_in_releases_without_a_shell(sandbox):
     fleet.check_published("v1", "v2", "v3")
 
 
+def test_a_sidecar_that_is_cut_off_stays_listed_until_its_alert_fires(_sandbox):
+    """Its last report may be half an expiry old, and it takes up to a minute to be seen as silent."""
+    rules = (EXAMPLE.parents[2] / "prometheus/alerts.yml").read_text()
+    alert_minutes = 1 + int(re.search(r"alert: ChangeagentMachinesSilent\n.*\n +for: (\d+)m", rules)[1])
+    check(int(re.search(r"--expire=(\d+)m", EXAMPLE.read_text())[1]) >= 2 * alert_minutes, "the name expires too soon")
+
+
 def test_urls_with_names_and_mistakes(sandbox):
     fleet = start_fleet(sandbox, [])
     application = Application(fleet.home / "live")
