@@ -7,6 +7,7 @@
 #include "protocol/wire.h"
 #include "storage/index/filter_scan.h"
 
+#include <stdlib.h>
 #include <zstd.h>
 
 enum {
@@ -23,13 +24,21 @@ struct base {
     struct span value;
 };
 
+/* A row whose value may become a patch. */
+struct candidate {
+    struct span row;
+    struct base base;                /* its value is empty unless it is in this page */
+    size_t patched_at, patched_size; /* in `patched_rows`; the size is 0 if the row stays whole */
+};
+
 struct patch_encoder {
     struct filter_scan scan;
     struct change_reader reader;
     struct string_table keys; /* of the rows so far */
     struct bytes bases;       /* struct base: the last of those rows, by the number of its key */
+    struct bytes candidates;  /* struct candidate */
     ZSTD_CCtx *zstd;
-    struct bytes patch, whole_rows;
+    struct bytes patch, whole_rows, patched_rows;
 };
 
 static void patch_encoder_close(struct patch_encoder *encoder)
@@ -37,9 +46,11 @@ static void patch_encoder_close(struct patch_encoder *encoder)
     filter_scan_close(&encoder->scan);
     string_table_close(&encoder->keys);
     bytes_close(&encoder->bases);
+    bytes_close(&encoder->candidates);
     ZSTD_freeCCtx(encoder->zstd);
     bytes_close(&encoder->patch);
     bytes_close(&encoder->whole_rows);
+    bytes_close(&encoder->patched_rows);
 }
 
 /* Notes a row, and returns the previous one of its key in this page. */
@@ -60,18 +71,23 @@ static struct base base_of(uint64_t id, const struct change *change)
     return (struct base){id, change->removes ? (struct span){0} : change->data};
 }
 
-/* A corrupt base is left to the scrub, because this read does not need it. */
-static struct base read_base(struct patch_encoder *encoder, struct span key, uint64_t before)
+/* Returns the id of the previous change of a key, or 0 if it cannot be found. */
+static uint64_t find_base(struct patch_encoder *encoder, struct span key, uint64_t before)
 {
-    struct change change;
-    struct change_time time;
-    uint8_t hash[HASH_SIZE];
     uint64_t id;
     filter_scan_close(&encoder->scan);
     filter_scan_reset(&encoder->scan);
     encoder->scan.key = (struct key_filter){.text = key};
-    if (filter_scan_previous(&encoder->scan, before, 0, &id) != ERR_NONE || id == 0 ||
-        change_reader_read(&encoder->reader, id, &change, &time, hash) != ERR_NONE)
+    return filter_scan_previous(&encoder->scan, before, 0, &id) == ERR_NONE ? id : 0;
+}
+
+/* A corrupt base is left to the scrub, because this read does not need it. */
+static struct base read_base(struct patch_encoder *encoder, uint64_t id)
+{
+    struct change change;
+    struct change_time time;
+    uint8_t hash[HASH_SIZE];
+    if (change_reader_read(&encoder->reader, id, &change, &time, hash) != ERR_NONE)
         return (struct base){0};
     return base_of(id, &change);
 }
@@ -96,28 +112,80 @@ static struct span encode_patch(struct patch_encoder *encoder, struct base base,
     return SPAN(patch, ZSTD_isError(size) ? 0 : VALUE_PATCH_FRAME_AT + size);
 }
 
-/* Returns false, and appends nothing, if the row stays whole. */
-static bool append_patched(struct patch_encoder *encoder, struct span row, struct bytes *out)
+/* Adds a row to the candidates if its value is large enough and has a base. */
+static void consider_row(struct patch_encoder *encoder, struct span row)
 {
     struct change change;
     struct span hash;
     uint64_t id, ts;
     if (change_row_decode(row, &id, &ts, &hash, &change) != ERR_NONE)
-        return false;
+        return;
     struct base base = swap_base(encoder, change.key, base_of(id, &change));
-    size_t size = change.data.size, map_at = out->size;
     bool is_short = encoder->scan.timer->limit_us <= CPU_SHORT_QUERY_US;
-    if (size < (is_short ? SHORT_QUERY_VALUE_BYTES_MIN : VALUE_BYTES_MIN) || change.removes)
-        return false;
+    if (change.data.size < (is_short ? SHORT_QUERY_VALUE_BYTES_MIN : VALUE_BYTES_MIN) ||
+        change.removes || (base.id != 0 && base.value.size == 0))
+        return;
     if (base.id == 0)
-        base = read_base(encoder, change.key, id);
+        base.id = find_base(encoder, change.key, id);
+    struct candidate candidate = {.row = row, .base = base};
+    if (base.id != 0)
+        bytes_append(&encoder->candidates, &candidate, sizeof candidate);
+}
+
+static void patch_row(struct patch_encoder *encoder, struct candidate *candidate)
+{
+    struct bytes *out = &encoder->patched_rows;
+    struct change change;
+    struct span hash;
+    uint64_t id, ts;
+    if (change_row_decode(candidate->row, &id, &ts, &hash, &change) != ERR_NONE)
+        return;
+    size_t size = change.data.size, map_at = out->size;
+    struct base base = candidate->base;
+    if (base.value.size == 0)
+        base = read_base(encoder, base.id);
     change.data = encode_patch(encoder, base, change.data);
     if (change.data.size == 0)
-        return false;
+        return;
     change_row_encode(id, ts, hash.data, &change, out);
     out->data[map_at]++; /* a row has few enough fields for their count to be in this byte */
     wire_pack_counter(out, "size", size);
-    return true;
+    candidate->patched_at = map_at;
+    candidate->patched_size = out->size - map_at;
+}
+
+static int compare_bases(const void *left, const void *right)
+{
+    const struct candidate *a = left, *b = right;
+    return (a->base.id > b->base.id) - (a->base.id < b->base.id);
+}
+
+static int compare_rows(const void *left, const void *right)
+{
+    const struct candidate *a = left, *b = right;
+    return (a->row.data > b->row.data) - (a->row.data < b->row.data);
+}
+
+/* Appends the page with its patches. Reading a base reads its whole put, and the reader keeps only
+ * the last one, so the patches are made in the order of their bases. */
+static void append_page(struct patch_encoder *encoder, struct bytes *out)
+{
+    struct candidate *candidates = (struct candidate *)(void *)encoder->candidates.data;
+    size_t count = encoder->candidates.size / sizeof *candidates;
+    struct span rest = bytes_span(&encoder->whole_rows);
+    qsort(candidates, count, sizeof *candidates, compare_bases);
+    for (size_t i = 0; i < count && (i == 0 || !query_timer_is_late(encoder->scan.timer)); i++)
+        patch_row(encoder, &candidates[i]);
+    qsort(candidates, count, sizeof *candidates, compare_rows);
+    for (const struct candidate *each = candidates; each < candidates + count; each++) {
+        if (each->patched_size == 0)
+            continue;
+        size_t before = (size_t)(each->row.data - rest.data), end = before + each->row.size;
+        bytes_append(out, rest.data, before);
+        bytes_append(out, encoder->patched_rows.data + each->patched_at, each->patched_size);
+        rest = SPAN(rest.data + end, rest.size - end);
+    }
+    bytes_append_span(out, rest);
 }
 
 void patch_encoder_apply(struct read_service *service)
@@ -128,13 +196,17 @@ void patch_encoder_apply(struct read_service *service)
     encoder = {.scan = {.segments = service->segments,
                         .filter = {&no_tags, &no_tags, &no_tags},
                         .timer = &service->timer},
-               .reader = {.segments = service->segments, .records = &service->buffers.records},
-               .whole_rows = *out};
+               .reader = {.segments = service->segments, .records = &service->buffers.records}};
     struct span rest = bytes_span(out), row;
     random_fill(encoder.keys.key, sizeof encoder.keys.key);
+    while (wire_take(&rest, &row)) {
+        consider_row(&encoder, row);
+        if (query_timer_is_late(&service->timer))
+            break;
+    }
+    if (encoder.candidates.size == 0)
+        return;
+    encoder.whole_rows = *out;
     *out = (struct bytes){0};
-    while ((out->size == 0 || !query_timer_is_late(&service->timer)) && wire_take(&rest, &row))
-        if (!append_patched(&encoder, row, out))
-            bytes_append_span(out, row);
-    bytes_append_span(out, rest);
+    append_page(&encoder, out);
 }

@@ -12,6 +12,7 @@ from kit.files import text_of
 from kit.gate import Gate
 from kit.harness import check
 from kit.keys import Watcher, expect, node_and_model, trim
+from kit.nodes import storage_counter
 from kit.shell import same
 from kit.stages import start_fleet, version
 from kit.sync import PREFIX, Target, files_at, put_files
@@ -87,6 +88,32 @@ def test_edits_travel_as_patches_if_the_machine_has_their_base(sandbox):
     site.edit("c")
     trim(site.node)
     site.fetch(whole=1)
+
+
+def test_a_line_in_each_of_800_files_is_small_after_many_publishes(sandbox):
+    """The bases of neighboring files are in different puts, of which some are large. A node sends whole values when
+    the time of a query is over, so a busy machine may need several attempts, but it never reads more."""
+    site, names = Site(sandbox, sqlite=True), ["%03d" % number for number in range(800)]
+
+    def add_line(some):
+        files = files_at(site.model)
+        site.put({name: files[name] + b"one more line\n" for name in some})
+
+    def bytes_after(history):
+        for some in history:
+            add_line(some)
+        site.target.once()
+        add_line(names)
+        site.relay.reply_bytes, before = 0, storage_counter(site.node, "io", "rchar")
+        site.target.once()
+        read = storage_counter(site.node, "io", "rchar") - before
+        check(read < 60e6, "the node has read %d bytes after %d puts" % (read, len(history)))
+        check(site.target.files() == files_at(site.model), "the files differ")
+        return site.relay.reply_bytes
+    site.put({name: random.randbytes(4000) for name in names})
+    for history in [names[first::160] for first in range(0, 160, 4)], [names[::2], names[1::2]]:
+        check(any(bytes_after(history) <= 80000 for _ in range(10)),
+              "%d bytes after %d puts" % (site.relay.reply_bytes, len(history)))
 
 
 def test_clients_at_one_cursor_get_their_own_encodings(sandbox):
