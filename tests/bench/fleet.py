@@ -2,7 +2,8 @@
 """Delivery to a fleet, on clusters of three in a network namespace. Each figure is printed beside its control.
 
 The nodes, the controls and all clients share the processors of this machine. A watcher is a handle of the C library,
-and 250 watchers share a process. In these rows, 2000 watchers, each with its own certificate, get 200 files of 5 KB:
+and 250 watchers share a process. In these rows, 2000 watchers, each with its own certificate, get 200 files of 5 KB,
+which have a history of 40 publishes of five files each:
 
   delivery  the cold start, and `publish --wait-for` of one more line in each file, beside nginx and etcd; the bytes
             sent, and the peak memory of a node. nginx serves the files compressed beforehand, and sends the update

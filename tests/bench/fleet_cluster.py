@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fleet_builds import Build
-from fleet_files import PREFIX
+from fleet_files import PREFIX, replay_history
 from fleet_meters import Meter, Pids, Usage, count_bytes_from, peak_mb
 from fleet_processes import PATIENCE_S, Watchers, Writer
 from table import harness, pids_of
@@ -89,7 +89,9 @@ class Fleet:
             wait_level(node, self.build.level)
 
     def publish_first(self) -> None:
-        self.command("publish", self.files / "0", PREFIX)
+        source = Path(self.sandbox.dir, "history")
+        for _ in replay_history(self.files / "0", source):
+            self.command("publish", source, PREFIX)
 
     def head(self) -> int:
         return int(harness.ask_until(self.leader.places()["api"], "head", "head_is", consistency="linearizable")["id"])

@@ -1,9 +1,11 @@
 """The configuration that the fleet gets: 200 text files of 5 KB, and the same files with one more line each."""
 import random
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 COUNT, SIZE, PREFIX = 200, 5000, "fleet/"
+SMALL_PUBLISHES, SMALL_PUBLISH_FILES = 40, 5  # the history of version 0
 KEY_DIGITS = 88  # of the random key in each location, which sets how well the files compress
 WORDS = """account admin agent alert archive asset audit backup basket batch billing broker cache catalog checkout
 comment config coupon delivery device edge event export feed gateway identity image import index invoice ledger login
@@ -49,6 +51,19 @@ def write_versions(folder: Path) -> None:
         text, name = file_text(draw), "%03d.conf" % number
         (folder / "0" / name).write_text(text)
         (folder / "1" / name).write_text(text + "set $release %08x;\n" % draw.getrandbits(32))
+
+
+def replay_history(version: Path, source: Path) -> Iterator[None]:
+    """Yields whenever `source` is to be published: as a whole tree, and after each edit of a few files that are drawn
+    at random. In the end it equals `version`."""
+    draw, names = random.Random(1), sorted(path.name for path in version.iterdir())
+    edits = [draw.sample(names, SMALL_PUBLISH_FILES) for _ in range(SMALL_PUBLISHES)]
+    source.mkdir()
+    for done, edited in enumerate([names, *edits]):
+        for name in edited:
+            edits_left = sum(name in later for later in edits[done:])
+            (source / name).write_text((version / name).read_text() + "# draft\n" * edits_left)
+        yield
 
 
 def joined(version: Path) -> bytes:
