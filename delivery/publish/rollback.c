@@ -103,6 +103,8 @@ enum ca_code rollback_next(struct differences *differences, struct difference *d
 {
     enum ca_code code = differences_next_key(differences, difference);
     if (code == CA_OK)
+        code = differences_check_move(differences, difference);
+    if (code == CA_OK)
         code = keep_mark(differences, difference);
     if (code == CA_OK)
         *action = choose_action(difference);

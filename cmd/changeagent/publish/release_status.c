@@ -19,6 +19,7 @@ struct status {
     bool is_current;
     uint64_t age_s; /* of the last plan */
     struct difference_printer printer;
+    bool deletes_private, has_shown_added; /* of the differences so far */
     char *diff;
     size_t diff_size;
 };
@@ -182,9 +183,28 @@ static void print_json(const struct status *status, bool has_diff)
     json_out_print(&json);
 }
 
-static void add_difference(void *printer, const struct difference *difference)
+static void add_difference(void *owner, const struct difference *difference)
 {
-    print_difference(printer, difference, false);
+    struct status *status = owner;
+    struct difference shown = *difference;
+    status->deletes_private |= difference->to == NULL && difference_is_private(difference);
+    status->has_shown_added |= difference->from == NULL && !status->deletes_private;
+    shown.may_be_private = difference->from == NULL && status->deletes_private;
+    print_difference(&status->printer, &shown, false);
+}
+
+/* An added file may be a private one that was moved. If the deletion follows it, start again. */
+static enum ca_code print_diff(struct status *status, bool *is_available)
+{
+    const struct publication *target = status->command->target;
+    enum ca_code code;
+    do {
+        (void)fseek(status->printer.file, 0, SEEK_SET); /* it cannot fail for a stream in memory */
+        status->has_shown_added = false;
+        code = release_log_diff(target->ca, target->prefix, &status->record, add_difference, status,
+                                is_available);
+    } while (code == CA_OK && status->deletes_private && status->has_shown_added);
+    return code;
 }
 
 static int read_diff(struct status *status)
@@ -194,9 +214,7 @@ static int read_diff(struct status *status)
     status->printer.output = status->command->args->output;
     status->printer.flags.is_full = true;
     status->printer.file = open_memstream(&status->diff, &status->diff_size);
-    if (status->printer.file != NULL &&
-        release_log_diff(target->ca, target->prefix, &status->record, add_difference,
-                         &status->printer, &is_available) != CA_OK)
+    if (status->printer.file != NULL && print_diff(status, &is_available) != CA_OK)
         return args_fail(ca_last_error(target->ca));
     if (status->printer.file == NULL || fflush(status->printer.file) != 0) {
         print_stderr("release: cannot hold the diff in memory: %s", strerror(errno));

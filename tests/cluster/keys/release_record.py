@@ -107,6 +107,17 @@ def test_the_status_has_the_message_the_time_and_the_change_also_after_the_end(s
     check("-v2\n+v3\n" in said and "app/secret" in said and "hunter2" not in said, said)
 
 
+def test_the_diff_of_a_release_that_deletes_a_private_key_hides_added_files(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    fleet.publish(version("v1") | {"secret": b"hunter2\n"}, "--private", "secret")
+    moved = dict.fromkeys(["moved", "too"], b"hunter2\n" * 100)
+    check("hunter2" not in fleet.publish(version("v2") | moved, *staged(1), "--no-promote").stdout, "publish shows it")
+    said = fleet.release("status", "--diff").stdout
+    check("-v1\n+v2\n" in said and said.count("may be private") == 2 and "hunter2" not in said, said)
+    rows = json.loads(fleet.release("status", "--diff", "-o", "json").stdout)["differences"]
+    check([row["key"] for row in rows if row.get("hidden")] == ["app/moved", "app/secret", "app/too"], rows)
+
+
 def test_the_list_has_each_result_and_survives_a_restore_and_a_trim(sandbox: Sandbox) -> None:
     fleet, saved = start_fleet(sandbox, ["edge.canary"]), os.path.join(sandbox.dir, "backup")
     check(listed(fleet) == [], "a prefix without releases")
