@@ -754,15 +754,16 @@ static void judge_together(const struct doctor_facts *facts, struct doctor_findi
     bool has_voter = false;
     for (uint32_t i = 0; i < facts->count; i++) {
         const struct doctor_node *node = &facts->nodes[i];
-        has_voter = has_voter ||
-                    (node->code == CA_OK && !doctor_is_cut_off(node) && !doctor_is_retired(node));
+        has_voter =
+            has_voter || (node->code == CA_OK && !doctor_is_cut_off(node) &&
+                          !doctor_is_retired(node) && strcmp(node->status.role, "removed") != 0);
         if (i != reference && node->code == CA_OK)
             judge_pair(&facts->nodes[reference], node, findings);
     }
     doctor_judge_histories(facts, facts->nodes[reference].status.cluster, findings);
     doctor_judge_empty(facts, &facts->nodes[reference], findings);
     doctor_judge_expiry(&facts->nodes[reference], findings);
-    /* A replica cannot tell whether the voters have a leader. */
+    /* A replica or a removed node cannot tell whether the voters have a leader. */
     if (facts->nodes[reference].status.leader[0] == '\0' && has_voter)
         doctor_judge_no_leader(facts, findings);
 }

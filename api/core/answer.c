@@ -189,7 +189,7 @@ void answer_status(const struct node_state *state, const char *name, struct repl
     is->name = SPAN_TEXT(name);
     is->role = SPAN_TEXT(state->role);
     is->term = state->term;
-    is->leader = print_node(state->leader, texts->leader);
+    is->leader = print_node(state->removed ? 0 : state->leader, texts->leader);
     /* What is applied is committed, but consensus reports its commit index a little later. */
     is->commit_index =
         state->commit_index > state->applied_index ? state->commit_index : state->applied_index;

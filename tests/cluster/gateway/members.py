@@ -2,7 +2,7 @@
 import select
 import socket
 
-from kit.commands import command
+from kit.commands import command, command_at
 from kit.gateway import Gateway, Tenant, wait_nodes
 from kit.harness import check, has_long_form, status, wait_for, wait_leader
 from kit.members import id_of, make_node, member, row_of
@@ -60,6 +60,9 @@ def test_a_gateway_whose_node_is_no_member_is_not_ready(sandbox):
     wait_for("readiness", lambda: codes(gateway) == [200, 200])
     member([leader], "remove", id_of(node))
     wait_for("the removal", lambda: status(node)["role"] == "removed")
+    check(not status(node).get("leader"), "a removed node names a leader")
+    said = command_at([node], "doctor")[1]
+    check("was removed" in said and "force-new-cluster" not in said, said)
     wait_for("the end of readiness", lambda: codes(gateway) == [503, 503])
 
     outsider = make_node(cluster, "outsider", node)
