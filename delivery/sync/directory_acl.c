@@ -10,7 +10,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-enum { ENTRIES_MAX = 512, ADDED_MAX = 5 };
+enum { ENTRIES_MAX = 512, ADDED_MAX = 5, OWN_ENTRIES = 6 };
 
 struct acl {
     struct posix_acl_xattr_header header;
@@ -41,26 +41,46 @@ static bool loses_group(const char *path)
            info.st_gid != getegid() && !group_member(info.st_gid);
 }
 
-bool directory_acl_set(const char *path, const char *base, mode_t mode, gid_t group, mode_t granted)
+static bool load(struct acl *acl, const char *path)
+{
+    ssize_t size = lgetxattr(path, ACL_ATTRIBUTE, acl, ENTRIES_MAX * sizeof *acl->entries);
+    acl->count = size > 0 ? (size_t)size / sizeof *acl->entries : 0;
+    return size >= 0 || errno == ENODATA;
+}
+
+enum directory_acl_origin directory_acl_origin(const char *path)
+{
+    struct acl acl;
+    (void)load(&acl, path);
+    for (size_t i = 0; i < acl.count; i++) {
+        const struct posix_acl_xattr_entry *entry = &acl.entries[i];
+        if (le16toh(entry->e_tag) == ACL_USER && le32toh(entry->e_id) == geteuid() &&
+            entry->e_perm == 0)
+            return acl.count == OWN_ENTRIES ? DIRECTORY_ACL_OWN : DIRECTORY_ACL_EXTENDED;
+    }
+    return acl.count > 0 ? DIRECTORY_ACL_FOREIGN : DIRECTORY_ACL_NONE;
+}
+
+bool directory_acl_set(const char *path, bool replaces, mode_t mode, gid_t group, mode_t granted)
 {
     const uint32_t no_id = (uint32_t)ACL_UNDEFINED_ID;
     struct acl acl = {.header.a_version = htole32(POSIX_ACL_XATTR_VERSION)};
-    ssize_t size = lgetxattr(path, base, &acl, ENTRIES_MAX * sizeof *acl.entries);
-    if (size < 0 && errno != ENODATA)
+    if (!replaces && !load(&acl, path))
         return false;
-    acl.count = size > 0 ? (size_t)size / sizeof *acl.entries : 0;
     /* The mask may become wider, so each entry keeps only what the old mask has let through. */
     for (size_t i = 0; i < acl.count; i++)
         acl.entries[i].e_perm &=
             htole16(le16toh(acl.entries[i].e_tag) == ACL_OTHER ? 0 : (mode & S_IRWXG) >> 3);
     if (acl.count == 0)
         grant(&acl, ACL_GROUP_OBJ, no_id, mode >> 3);
+    if (replaces)
+        grant(&acl, ACL_USER, geteuid(), 0);
     grant(&acl, ACL_USER_OBJ, no_id, mode >> 6);
     grant(&acl, ACL_GROUP, group, granted >> 3);
     grant(&acl, ACL_MASK, no_id, (mode | granted) >> 3);
     grant(&acl, ACL_OTHER, no_id, mode);
     errno = EPERM;
     return !loses_group(path) &&
-           lsetxattr(path, ACL_OWN, &acl, sizeof acl.header + acl.count * sizeof *acl.entries, 0) ==
-               0;
+           lsetxattr(path, ACL_ATTRIBUTE, &acl, sizeof acl.header + acl.count * sizeof *acl.entries,
+                     0) == 0;
 }

@@ -39,9 +39,9 @@ static bool can_search(const struct stat *info)
     return (info->st_mode & (info->st_gid == group ? S_IXGRP : S_IXOTH)) != 0;
 }
 
-static bool grant(const char *path, const char *base, mode_t mode, mode_t granted)
+static bool grant(const char *path, bool replaces, mode_t mode, mode_t granted)
 {
-    if (directory_acl_set(path, base, mode, group, granted))
+    if (directory_acl_set(path, replaces, mode, group, granted))
         return true;
     print_stderr("sync: warning: the group %s cannot read its files, because the ACL of %s cannot "
                  "be set: %s; use --mode 0644, or a file system with ACLs",
@@ -95,7 +95,7 @@ bool private_group_share(const char *path)
     struct stat info;
     return group == NO_GROUP ||
            (lstat(path, &info) == 0 && lchown(path, (uid_t)-1, group) == 0 &&
-            (lremovexattr(path, ACL_OWN) == 0 || errno == ENODATA || errno == ENOTSUP) &&
+            (lremovexattr(path, ACL_ATTRIBUTE) == 0 || errno == ENODATA || errno == ENOTSUP) &&
             chmod(path, private_group_mode(info.st_mode)) == 0);
 }
 
@@ -116,7 +116,7 @@ bool private_group_share_tree(const char *root)
             if (!private_group_share(path))
                 return false;
         } else if (strcmp(walk.name, ".") != 0) {
-            (void)grant(path, ACL_OWN, mode, S_IRGRP | S_IXGRP);
+            (void)grant(path, false, mode, S_IRGRP | S_IXGRP);
         }
     }
     return true;
@@ -133,13 +133,18 @@ bool private_group_needs_acl(const char *path, mode_t mode)
     if (group == NO_GROUP || lstat(path, &info) != 0)
         return false;
     info.st_mode = mode;
-    needs_acl = !can_search(&info);
+    bool is_foreign = directory_acl_origin(path) == DIRECTORY_ACL_FOREIGN;
+    if (is_foreign && !can_search(&info))
+        print_stderr("sync: warning: %s already has an ACL, so sync adds none; make sure that the "
+                     "group %s can enter the directories, or use --mode 0644",
+                     path, group_name);
+    needs_acl = !is_foreign && !can_search(&info);
     return needs_acl;
 }
 
-bool private_group_admit(const char *path, const char *base, mode_t mode)
+bool private_group_admit(const char *path, bool replaces, mode_t mode)
 {
-    return !needs_acl || grant(path, base, mode, S_IXGRP);
+    return grant(path, replaces, mode, S_IXGRP);
 }
 
 bool private_group_admit_tree(const char *root, bool warns)
@@ -164,7 +169,7 @@ bool private_group_admit_tree(const char *root, bool warns)
     }
     for (bool is_set = true; is_set && sorted_walk_next(&walk);)
         if (S_ISDIR(walk.info.st_mode) && (walk.info.st_gid == group || !can_search(&walk.info)))
-            is_set = grant(path_join(path, sizeof path, root, walk.name), ACL_OWN,
-                           walk.info.st_mode, S_IXGRP);
+            is_set = grant(path_join(path, sizeof path, root, walk.name), false, walk.info.st_mode,
+                           S_IXGRP);
     return true;
 }

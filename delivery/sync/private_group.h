@@ -28,13 +28,13 @@ bool private_group_share_tree(const char *root);
 /* Returns true if there is a group, and this process is neither root nor a member of it. */
 bool private_group_is_foreign(void);
 
-/* Returns true if `mode` would keep the group out of the state directory at `path`. From then on,
- * directories keep their group, and the following functions let this one in with an ACL. They
- * print a warning if they cannot. */
+/* Returns true if `mode` would keep the group out of the state directory at `path`, unless that has
+ * a foreign ACL. From then on, directories keep their group, and the following functions let this
+ * one in with an ACL. All print a warning if they cannot. */
 bool private_group_needs_acl(const char *path, mode_t mode);
 
-/* Lets the group search one directory. For `base`, see directory_acl.h. */
-bool private_group_admit(const char *path, const char *base, mode_t mode);
+/* Lets the group search one directory. For `replaces`, see directory_acl.h. */
+bool private_group_admit(const char *path, bool replaces, mode_t mode);
 
 /* Lets it search all directories of a version, unless they alone protect one of its files; the
  * group is then kept out, with a warning if `warns`. Returns false with errno set if that fails. */

@@ -53,18 +53,20 @@ static enum err lock(struct state_dir *state, struct failure *failure)
                        state->target);
 }
 
-/* The set-group-ID bit stays, because it gives the files the group of their readers. An ACL that
- * was not inherited is that of a private group, and would override the new mode. */
+/* The set-group-ID bit stays, because it gives the files the group of their readers. The ACL of a
+ * former private group goes; the directory is closed first, or its mask would become its mode. */
 static bool set_mode(const char *path, mode_t mode)
 {
     struct stat info;
     if (stat(path, &info) != 0)
         return false;
-    if ((info.st_mode & ACCESSPERMS) == mode)
+    if (directory_acl_origin(path) == DIRECTORY_ACL_OWN) {
+        if (chmod(path, info.st_mode & (S_IRWXU | S_ISGID)) != 0 ||
+            lremovexattr(path, ACL_ATTRIBUTE) != 0)
+            return false;
+    } else if ((info.st_mode & ACCESSPERMS) == mode) {
         return true;
-    if (lgetxattr(path, ACL_INHERITED, NULL, 0) < 0 &&
-        chmod(path, info.st_mode & (S_IRWXU | S_ISGID)) == 0)
-        (void)lremovexattr(path, ACL_OWN);
+    }
     return chmod(path, mode | (info.st_mode & S_ISGID)) == 0;
 }
 
@@ -75,13 +77,14 @@ static bool admit_private_group(const struct state_dir *state, mode_t mode)
     char versions[PATH_MAX], path[2 * PATH_MAX];
     path_join(versions, sizeof versions, state->path, "versions");
     if ((mkdir(versions, 0755) != 0 && errno != EEXIST) || !sorted_walk_open(&walk, versions) ||
-        !sorted_walk_next(&walk) || !private_group_admit(versions, ACL_OWN, walk.info.st_mode))
+        !sorted_walk_next(&walk) || !private_group_admit(versions, false, walk.info.st_mode))
         return false;
     for (; sorted_walk_next(&walk); walk.enters = false)
         if (S_ISDIR(walk.info.st_mode) &&
             !private_group_admit_tree(path_join(path, sizeof path, versions, walk.name), false))
             return false;
-    return private_group_admit(state->path, ACL_INHERITED, mode);
+    bool replaces = directory_acl_origin(state->path) != DIRECTORY_ACL_EXTENDED;
+    return private_group_admit(state->path, replaces, mode);
 }
 
 /* A default ACL takes the place of the umask. Only a new file shows its effect. */

@@ -50,16 +50,43 @@ def test_only_the_private_group_gains_access(sandbox):
         check_readers(target, [], ["d/plain"], [])
 
 
-def test_the_acl_turns_on_no_inherited_entry(sandbox):
+def set_acl(path, kind, *entries):
+    """An entry is (tag, permissions, id). The tags are 1 owner, 2 user, 4 owning group, 8 group, 16 mask, 32 others."""
+    os.setxattr(path, "system.posix_acl_" + kind,
+                struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in sorted(entries)))
+
+
+def test_an_inherited_acl_is_left_alone(sandbox):
     target = prepare(sandbox)
-    entries = [(1, 7, -1), (4, 7, -1), (8, 7, STRANGER), (16, 7, -1), (32, 0, -1)]
-    os.setxattr(target.parent, "system.posix_acl_default",
-                struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries))
-    target.once("--mode", "0600", *FLAGS)
-    os.chmod(target.path + "/d/plain", 0o644)
-    check_readers(target, ["d/key", "d/plain"], [], [])
+    set_acl(target.parent, "default", (1, 7, -1), (4, 7, -1), (8, 7, STRANGER), (16, 7, -1), (32, 0, -1))
+    for mode, plain in ("0600", []), ("0640", ["d/plain"]):
+        check("group 4001" in target.once("--mode", mode, *FLAGS), "it does not warn")
+        check_readers(target, [], plain, plain)
+
+
+def test_an_acl_of_the_operator_is_left_alone(sandbox):
+    target = prepare(sandbox)
+    flags = "--mode", "0640", "--render", COPY + "chmod -R a+rX ."
+    target.once(*flags)
+    for more in (), FLAGS:
+        set_acl(target.state, "access", (1, 7, -1), (4, 0, -1), (8, 1, STRANGER), (16, 1, -1), (32, 0, -1))
+        target.once(*flags, *more)
+        check_readers(target, [], [], ["d/key", "d/plain"])
+
+
+def test_the_acl_ends_with_the_flag_but_keeps_what_the_operator_has_added(sandbox):
+    target = prepare(sandbox)
     target.once("--mode", "0640", *FLAGS)
-    check_readers(target, ["d/key"], ["d/plain"], ["d/plain"])
+    target.once("--mode", "0640", "--render", COPY + "chmod -R a+rX .")
+    check_readers(target, [], ["d/key", "d/plain"], [])
+    target.once("--mode", "0640", *FLAGS)
+    entries = struct.iter_unpack("<HHi", os.getxattr(target.state, "system.posix_acl_access")[4:])
+    set_acl(target.state, "access", *entries, (8, 5, STRANGER))
+    target.once("--mode", "0640", *FLAGS)
+    check_readers(target, ["d/key"], ["d/plain"], [])
+    check(subprocess.run(
+        ["ls", target.state], user=65534, group=STRANGER, extra_groups=[], capture_output=True,
+        check=False).returncode == 0, "the added entry is gone")
 
 
 def test_a_file_that_only_its_directory_protects_stays_hidden(sandbox):
