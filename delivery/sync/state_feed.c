@@ -60,6 +60,7 @@ static enum err find_edits(struct state_feed *feed)
     if (version == feed->data_version)
         return ERR_NONE;
     TRY(sqlite_file_number(&copy->database, DATABASE_CHECKSUM, &sum));
+    copy->has_checksum |= sum == copy->checksum; /* an empty table needs no download */
     bool is_edited = copy->has_checksum && sum != copy->checksum;
     if (is_edited && feed->edits.count == 0)
         print_stderr("sync: warning: %s was edited, and a start or the next change undoes that",

@@ -123,3 +123,15 @@ def test_edits_of_the_rows_are_reported_until_the_next_change(sandbox):
     target.wait_files(files_at(model))
     wait_for("the end of the report", lambda: not any(details()))
     check(query(target.path, "SELECT * FROM mine") == [], "the table of the application is changed")
+
+
+def test_edits_are_reported_if_an_earlier_release_has_left_an_empty_table(sandbox):
+    _, node, model = node_and_model(sandbox)
+    target = Target(sandbox, node, "flags.db", sqlite=True)
+    target.once()
+    query(target.path, "DELETE FROM about WHERE name = 'checksum'")
+    target.start()
+    put_files(model, node, {"a": b"1"})
+    target.wait_files(files_at(model))
+    query(target.path, "DELETE FROM changes")
+    target.wait_log("was edited")
