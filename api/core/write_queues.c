@@ -26,6 +26,7 @@ static void link_write(struct write_queues *queues, struct write_queue *queue,
     queue->last = queued;
     queue->inheriting += queued->inherits;
     queue->deleting += queued->write->inherits_tags;
+    queue->untimed += queued->write->deadline_ms == 0;
     queue->in_flight += queued->in_flight;
     write_queues_set_ready(queues, queue);
 }
@@ -37,6 +38,7 @@ static void unlink_write(struct queued_write *queued)
     *(queued->next != NULL ? &queued->next->previous : &queue->last) = queued->previous;
     queue->inheriting -= queued->inherits;
     queue->deleting -= queued->write->inherits_tags;
+    queue->untimed -= queued->write->deadline_ms == 0;
     queue->in_flight -= queued->in_flight;
     queue->lookup = 0;
 }

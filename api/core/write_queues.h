@@ -40,6 +40,7 @@ struct write_queue {
     struct queued_write *first, *last;
     uint32_t inheriting, in_flight; /* how many of its writes are */
     uint32_t deleting;              /* number of its writes that inherit tags */
+    uint32_t untimed;               /* number of its writes without a deadline */
     uint32_t window;                /* maximum number of writes in the next round */
     uint32_t round;                 /* number of writes that the lookup is for */
     uint64_t lookup, lookup_ms;     /* ticket and time of the lookup in flight; ticket 0: none */

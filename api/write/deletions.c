@@ -177,7 +177,8 @@ enum chain_step { CHAIN_NAME, CHAIN_SKIP, CHAIN_WAIT };
  *
  * A put with a deadline that only keeps marks must not end the round, or a library could send only
  * two at a time. A put without a deadline may pass it, and so skips it. One with a deadline names
- * it, unless it was late from the start, or a deletion in the queue needs an unbroken chain. */
+ * it, unless it was late from the start, or the queue needs an unbroken chain, because it has a
+ * deletion or a put without a deadline. */
 static enum chain_step step_to(const struct queued_write *before, const struct queued_write *queued)
 {
     const struct pending_write *earlier = before->write;
@@ -193,7 +194,8 @@ static enum chain_step step_to(const struct queued_write *before, const struct q
         return CHAIN_SKIP;
     if (!follows_timed_put)
         return CHAIN_WAIT;
-    return has_deletion || earlier->deadline_ms <= earlier->since_ms ? CHAIN_SKIP : CHAIN_NAME;
+    bool was_late = earlier->deadline_ms <= earlier->since_ms;
+    return was_late || has_deletion || queued->queue->untimed > 0 ? CHAIN_SKIP : CHAIN_NAME;
 }
 
 /* Names the write that must have an outcome first. Returns false if the write must wait for the

@@ -249,6 +249,21 @@ def test_puts_wait_for_a_validator_together_and_keep_order_and_mark(sandbox):
         same([marks(shell, key) for key in keys], [[False], [False], [True, True], [False], [False]])
 
 
+def test_a_put_without_a_deadline_is_not_passed_because_a_later_one_is_late(sandbox):
+    shell, validator = new_shell(sandbox), StatusValidator()
+    connection, numbers = Connection(shell.node, keep_private=True), []
+    validate(shell.node, connection, "checked", validator.url)
+    validator.gate.clear()
+    asked, soon = validator.asked, now_at(shell.node) + 10**9
+    for key, terms in ("a", {}), ("b", {"deadline": soon}), ("c", {"deadline": soon + 59 * 10**9}):
+        numbers.append(connection.send(keyed(key, *(["checked"] if key != "b" else [])), **terms))
+    wait_for("the question about a", lambda: validator.asked > asked, every=0.005)
+    Connection(shell.node).write({"key": "a", "data": "old", "headers": {MARK: "true"}})
+    wait_for("the deadline of b", lambda: now_at(shell.node) > soon)
+    validator.gate.set()
+    check(connection.done(numbers[0]) < connection.done(numbers[2]), "c has passed a")
+
+
 def test_a_put_with_a_deadline_is_not_passed_by_the_deletion_of_its_key(sandbox):
     node = new_shell(sandbox).node
     connection, terms = Connection(node, keep_private=True), {"deadline": now_at(node) + 60 * 10**9}
