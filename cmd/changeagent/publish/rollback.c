@@ -151,7 +151,7 @@ static void note_secret(struct rollback *rollback, const struct difference *diff
 {
     struct span name = difference->key;
     if (difference->to == NULL || (difference->parts & DIFFERENCE_DATA) == 0 ||
-        !difference_is_secret(difference) ||
+        !(difference_is_private(difference) || row_is_secret(difference->to)) ||
         split_file_parse_key(difference->key, &name, NULL) == SPLIT_KEY_PART)
         return;
     print_name_append(&rollback->secrets, name);

@@ -31,10 +31,10 @@ static bool read_release_id(const char *id, char lower[RELEASE_ID_SIZE])
     return hex_decode(SPAN_TEXT(lower), bytes, sizeof bytes);
 }
 
-static struct put_history history_of(const struct publication *target)
+static struct put_history history_until(const struct publication *target, uint64_t id)
 {
     return (struct put_history){
-        .ca = target->ca, .prefix = target->prefix, .before = target->id + 1, .skips_locks = true};
+        .ca = target->ca, .prefix = target->prefix, .before = id + 1, .skips_locks = true};
 }
 
 static const char *name_of(const struct publication *target, uint64_t id,
@@ -109,8 +109,7 @@ static bool is_caller(struct caller *caller, struct ca_bytes writer)
 static enum ca_code writes_other_keys(const struct publication *target, struct caller *caller,
                                       const struct put_summary *put, bool *result)
 {
-    SCOPED(put_history)
-    history = {.ca = target->ca, .prefix = target->prefix, .before = put->last_id + 1};
+    SCOPED(put_history) history = history_until(target, put->last_id);
     SCOPED(string_table) changed = {0};
     const struct ca_row *row;
     enum ca_code code;
@@ -174,20 +173,18 @@ static int check_parts(const struct publication *target, struct put_history *his
                        const struct put_summary *put)
 {
     struct put_summary earlier;
-    struct ca_page *last = NULL, *next = NULL;
+    const struct ca_row *last, *next;
     if (put_history_next(history, &earlier) != CA_OK)
         return args_fail(ca_last_error(target->ca));
     if (earlier.count == 0 || earlier.is_large || earlier.is_rollback)
         return EXIT_OK;
-    enum ca_code code = ca_get(target->ca, earlier.last_id, &last);
-    if (code == CA_OK)
-        code = ca_get(target->ca, put->first_id, &next);
-    bool is_part =
-        code == CA_OK && may_continue(target, &earlier, ca_page_row(last, 0), ca_page_row(next, 0));
-    ca_page_close(last);
-    ca_page_close(next);
-    if (!is_part)
-        return code == CA_OK ? EXIT_OK : args_fail(ca_last_error(target->ca));
+    SCOPED(put_history) from_last = history_until(target, earlier.last_id);
+    SCOPED(put_history) from_next = history_until(target, put->first_id);
+    if (put_history_next_change(&from_last, &last) != CA_OK ||
+        put_history_next_change(&from_next, &next) != CA_OK)
+        return args_fail(ca_last_error(target->ca));
+    if (last == NULL || next == NULL || !may_continue(target, &earlier, last, next))
+        return EXIT_OK;
     print_stderr("rollback: nothing was written, because change %" PRIu64 " may be only the last "
                  "of several puts that --in-parts has written; " CHOOSE_POINT,
                  put->last_id, target->prefix);
@@ -201,7 +198,7 @@ static int check_parts(const struct publication *target, struct put_history *his
 static int find_publish(const struct args *args, const struct publication *target, const char *id,
                         uint64_t change, struct undo *undo)
 {
-    SCOPED(put_history) history = history_of(target);
+    SCOPED(put_history) history = history_until(target, target->id);
     struct put_summary put, newest = {0};
     for (;;) {
         if (put_history_next(&history, &put) != CA_OK)
@@ -292,7 +289,7 @@ int undo_abort(const struct publication *target, const char *id)
 
 void undo_print_live(const struct publication *target)
 {
-    SCOPED(put_history) history = history_of(target);
+    SCOPED(put_history) history = history_until(target, target->id);
     struct put_summary put;
     char name[VERSION_NOTE_SIZE];
     if (put_history_next(&history, &put) != CA_OK || put.count == 0)

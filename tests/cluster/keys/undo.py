@@ -65,7 +65,8 @@ def test_a_rollback_names_the_private_keys_that_return(sandbox):
     def named(said):
         return sorted(re.findall(r"earlier value of the private key (\S+)", said))
     shell, flags = Shell(sandbox), ["t/", "--delete", "--large", "--private", "*.key"]
-    old = {"plain": "1", "same.key": "0", "rotated.key": "1", "deleted.key": "2", "large.key": "1" * 1100000}
+    old = {"plain": "1", "same.key": "0", "rotated.key": "1", "deleted.key": "2", "large.key": "1" * 1100000,
+           "deleted": "5"}
     new = {"plain": "2", "same.key": "0", "rotated.key": "3", "added.key": "4", "large.key": "2" * 1100000}
     good = publish(shell, write_files(sandbox.dir + "/old", old), *flags)
     bad = publish(shell, write_files(sandbox.dir + "/new", new), *flags)
@@ -91,7 +92,8 @@ def check_shared_prefix(sandbox, run, renew=lambda: None):
     renew()
     theirs = publish_as("team", {"x": "new"}, "t/conf.d/")
     said = undo("pipeline", publish_as("pipeline", {}), code=10)
-    check("change %s, in which team" % theirs in said and "--to" in said, said)
+    writer = re.search(r"change %s, in which (\S+) changed .* --to" % theirs, said)
+    check(writer and writer[1] in run("pipeline", "history", "t/conf.d/"), said)
     same(run("team", "get", "t/conf.d/x", "--raw"), "new")
     run("operator", "put", "t/c", "1")
     undo("operator", publish_as("team", {"x": "newer"}, "t/conf.d/"))
@@ -104,7 +106,7 @@ def test_a_job_with_a_certificate_does_not_undo_the_publish_of_another_team(sand
     node = Node(sandbox)
     wait_for("names of writers", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
     for name in "pipeline", "team", "colleague":
-        sign(name, "--read", "*", "--write-keys", "t/")
+        sign(name, "--read-keys", "t/", "--write-keys", "t/")
     check_shared_prefix(sandbox, node.run, lambda: sign("pipeline", "--new-key"))
 
 
