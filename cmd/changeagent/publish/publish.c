@@ -211,20 +211,24 @@ static bool is_spared(const struct publish *publish, const struct ca_row *row)
     return row_is_lock(row) || key_matches(publish, &publish->options.excluded, SPAN_OF(row->key));
 }
 
+static void hash_value(const struct ca_row *row, uint8_t hash[HASH_SIZE])
+{
+    struct sha256_state state;
+    sha256_begin(&state);
+    sha256_add(&state, SPAN_OF(row->data));
+    sha256_end(&state, hash);
+}
+
 /* With --delete, notes a key if it is private and is deleted. An index stands for its file. */
 static void note_private_deletion(struct publish *publish, const struct ca_row *row)
 {
     SCOPED(split_index) index = {0};
-    struct sha256_state state;
     struct span key = SPAN_OF(row->key), name = split_file_name(key, strlen(publish->prefix));
     if (source_tree_has_key(&publish->tree, name) || is_spared(publish, row) ||
         !(row_is_private(row) || key_matches(publish, &publish->options.private_files, key)))
         return;
-    if (span_equal(name, key) || !split_index_decode(SPAN_OF(row->data), &index)) {
-        sha256_begin(&state);
-        sha256_add(&state, SPAN_OF(row->data));
-        sha256_end(&state, index.sha256);
-    }
+    if (span_equal(name, key) || !split_index_decode(SPAN_OF(row->data), &index))
+        hash_value(row, index.sha256);
     (void)string_table_add(&publish->deleted_private, SPAN(index.sha256, HASH_SIZE));
 }
 
@@ -245,6 +249,17 @@ static enum ca_code look_ahead(struct publish *publish, const char *after)
          ahead.from.next++)
         note_private_deletion(publish, row);
     return code;
+}
+
+/* Returns true for a new file, and for a link with other bytes, whose target may be a new file. */
+static bool may_be_moved(const struct publish *publish, const struct source_file *file,
+                         const struct ca_row *current)
+{
+    uint8_t hash[HASH_SIZE], current_hash[HASH_SIZE];
+    if (current == NULL || file->target_key == NULL || !publish->flags->deletes_missing)
+        return current == NULL;
+    hash_value(current, current_hash);
+    return source_file_sha256(file, hash) && memcmp(hash, current_hash, HASH_SIZE) != 0;
 }
 
 static bool is_moved_private_file(const struct publish *publish, const struct source_file *file)
@@ -275,7 +290,7 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
     *is_private = file->is_private || (!file->is_public && row_is_private(current));
     if (*is_private || file->is_public)
         return CA_OK;
-    *is_private = current == NULL && is_moved_private_file(publish, file);
+    *is_private = may_be_moved(publish, file, current) && is_moved_private_file(publish, file);
     enum ca_code code = current == NULL && !*is_private
                             ? private_history_find(&publish->private_history, file->key, is_private)
                             : CA_OK;
@@ -348,7 +363,8 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
             report_lock(publish, file, current);
         return CA_OK;
     }
-    enum ca_code code = current == NULL ? look_ahead(publish, file->key) : CA_OK;
+    enum ca_code code =
+        may_be_moved(publish, file, current) ? look_ahead(publish, file->key) : CA_OK;
     if (code == CA_OK)
         code = find_mark(publish, file, current, &is_private);
     if (code != CA_OK)

@@ -153,6 +153,19 @@ def test_a_moved_file_stays_private(sandbox: Any) -> None:
     same({key.split("//")[0] for key in private_keys(shell)}, {"t/a", "t/large", "t/m/3", "t/z"})
 
 
+def test_a_link_that_is_turned_to_a_moved_file_becomes_private(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"example": "none\n", "old": "hunter\n"})
+    (source / "link").symlink_to("example")
+    publish(shell, source, "t/", "--private", "old")
+    (source / "old").rename(source / "new")
+    (source / "link").unlink()
+    (source / "link").symlink_to("new")
+    shown = shell.run("publish", source, "t/", "--delete")
+    check("hunter" not in shown, shown)
+    same(private_keys(shell), ["t/link", "t/new"])
+
+
 def test_a_diff_that_deletes_a_private_key_hides_added_files(sandbox: Any) -> None:
     shell = Shell(sandbox)
     pages = {"b": bytes(1 << 20), "c": bytes(1 << 20)}  # the deletion is not on the first page of a scan
