@@ -15,7 +15,7 @@ from staged import StagedScenario, mixes_releases
 SEEDS_FOR_SHARES = 20
 
 
-class Rollouts(Suite):
+class Releases(Suite):
     """The seeds of a worker share one node. After a failure, it starts another, so that the old one can be examined."""
     jobs_per_processor = 8
     seeds_per_worker = None
@@ -37,7 +37,7 @@ class Rollouts(Suite):
 
     def play(self, seed: int) -> Result:
         if self.sandbox is None:
-            self.sandbox = harness.Sandbox("rollouts", False)
+            self.sandbox = harness.Sandbox("releases", False)
             self.server = Server(self.sandbox)
         scenario, failure = StagedScenario(self.server, seed), ""
         try:
