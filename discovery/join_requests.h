@@ -3,6 +3,7 @@
 #define DISCOVERY_JOIN_REQUESTS_H
 
 #include "discovery/join.h"
+#include "protocol/message.h"
 #include "protocol/net/rpc.h"
 
 struct join_requests {

@@ -4,6 +4,7 @@
 #include "common/endpoint.h"
 #include "common/restore_conflict.h"
 #include "protocol/log/cursor.h"
+#include "protocol/message.h"
 #include "protocol/net/tcp_path.h"
 
 #include <stdio.h>

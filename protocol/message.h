@@ -7,20 +7,9 @@
 
 #include "common/bytes.h"
 #include "common/err.h"
+#include "protocol/message_limits.h"
 
-enum {
-    TEXTS_MAX = 64,
-    PROTOCOL_VERSION = 1,
-    CLUSTER_ID_SIZE = 16,
-    TXID_SIZE = 16,
-    FRAME_BYTES_MAX = 10 << 20, /* of a message between processes or between servers */
-};
-
-/* A bounded list of texts. */
-struct texts {
-    struct span at[TEXTS_MAX];
-    uint32_t count;
-};
+enum { PROTOCOL_VERSION = 1 };
 
 enum message_type {
     MESSAGE_NONE,

@@ -7,7 +7,7 @@
 #define VALIDATOR_PUT_JSON_H
 
 #include "protocol/log/change.h"
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 /* Appends the body, with the changes that match `selector` (protocol/tables/selector.h). */
 void put_json_write(const uint8_t cluster[CLUSTER_ID_SIZE], struct span record,

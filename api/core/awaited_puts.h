@@ -6,7 +6,7 @@
 #ifndef API_CORE_AWAITED_PUTS_H
 #define API_CORE_AWAITED_PUTS_H
 
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 enum { AWAITED_PUTS_MAX = 16, AWAITED_PUTS_KEEP_MS = 2000 };
 

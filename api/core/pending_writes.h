@@ -9,7 +9,7 @@
 #include "api/core/usage.h"
 #include "protocol/log/effect.h"
 #include "protocol/log/entry.h"
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 #include "protocol/net/frontend_route.h"
 
 enum {

@@ -3,7 +3,7 @@
 #define GATEWAY_HTTP_ROUTE_H
 
 #include "common/err.h"
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 enum route_name {
 #define ROUTE(name, method, path, right, params, sentence) ROUTE_##name,

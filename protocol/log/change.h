@@ -14,7 +14,7 @@
 #include "common/bytes.h"
 #include "common/err.h"
 #include "common/hash.h"
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 /* ---- parts of a body ------------------------------------------------------------------------- */
 

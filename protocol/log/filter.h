@@ -7,7 +7,7 @@
 #define PROTOCOL_LOG_FILTER_H
 
 #include "common/err.h"
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 enum { FILTER_TAG_MAX = 256 };
 

@@ -5,8 +5,9 @@
 #ifndef PROTOCOL_LOG_KEY_TAGS_H
 #define PROTOCOL_LOG_KEY_TAGS_H
 
+#include "common/err.h"
 #include "common/string_table.h"
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 struct key_tags {
     struct string_table keys;

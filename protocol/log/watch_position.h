@@ -7,7 +7,8 @@
 #ifndef PROTOCOL_LOG_WATCH_POSITION_H
 #define PROTOCOL_LOG_WATCH_POSITION_H
 
-#include "protocol/message.h"
+#include "common/err.h"
+#include "protocol/message_limits.h"
 
 enum watch_phase {
     WATCH_START,      /* the client has no state */

@@ -1,6 +1,7 @@
 #include "protocol/net/channel.h"
 
 #include "common/clock.h"
+#include "protocol/message.h"
 
 #include <assert.h>
 #include <errno.h>

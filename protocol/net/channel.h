@@ -11,8 +11,9 @@
 #define PROTOCOL_NET_CHANNEL_H
 
 #include "common/loop.h"
-#include "protocol/message.h"
 #include "protocol/net/bound_endpoint.h"
+
+struct message;
 
 /* Bytes that may wait in this process for a destination that does not read. */
 #define CHANNEL_BACKLOG_MAX MiB(64)

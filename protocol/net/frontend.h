@@ -12,9 +12,10 @@
 #include "protocol/zmtp/payloads.h"
 #include "protocol/net/pub_socket.h"
 #include "protocol/net/zap.h"
-#include "protocol/message.h"
 #include "protocol/zmtp/zmtp_socket.h"
 #include "protocol/net/frontend_route.h"
+
+struct message;
 
 enum { FRONTEND_TOPIC_MAX = 300, FRONTEND_BATCH_MAX = 256 };
 

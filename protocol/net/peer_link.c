@@ -8,6 +8,7 @@
 #include "protocol/net/peer_link.h"
 
 #include "common/log.h"
+#include "protocol/message.h"
 #include "protocol/zmtp/zmtp_socket.h"
 
 #include <assert.h>

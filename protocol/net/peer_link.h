@@ -8,10 +8,11 @@
 #ifndef PROTOCOL_NET_PEER_LINK_H
 #define PROTOCOL_NET_PEER_LINK_H
 
-#include "protocol/message.h"
 #include "protocol/net/dialer.h"
 #include "protocol/net/handshakes.h"
 #include "protocol/net/zap.h"
+
+struct message;
 
 enum {
     PEER_LINK_PEERS_MAX = 32,

@@ -1,6 +1,7 @@
 /* rpc.c - the frames of requests and replies. */
 #include "protocol/net/rpc.h"
 
+#include "protocol/message.h"
 #include "protocol/zmtp/zmtp_frame.h"
 
 static const struct zmtp_options connect_options = {

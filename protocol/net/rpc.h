@@ -4,8 +4,9 @@
 #ifndef PROTOCOL_NET_RPC_H
 #define PROTOCOL_NET_RPC_H
 
-#include "protocol/message.h"
 #include "protocol/zmtp/zmtp_socket.h"
+
+struct message;
 
 /* Limits and times. A caller with a loop copies them and sets `message`. Memory is soft, because
  * the client library is a guest in another program. */

@@ -1,6 +1,7 @@
 #include "storage/index/query.h"
 
 #include "common/clock.h"
+#include "protocol/message.h"
 #include "storage/index/filter_scan.h"
 #include "storage/index/change_reader.h"
 

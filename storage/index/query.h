@@ -6,8 +6,10 @@
 #define STORAGE_INDEX_QUERY_H
 
 #include "protocol/log/filter.h"
-#include "protocol/message.h"
 #include "storage/index/segment_set.h"
+
+struct message_page;
+struct message_read;
 
 /* The unit tests raise this limit for an emulated processor. */
 #ifndef QUERY_TIME_MS

@@ -1,5 +1,6 @@
 #include "storage/index/query_count.h"
 
+#include "protocol/message.h"
 #include "storage/index/filter_scan.h"
 #include "storage/index/change_reader.h"
 

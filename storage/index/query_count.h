@@ -8,6 +8,9 @@
 
 #include "storage/index/query.h"
 
+struct message_weigh;
+struct message_weighed;
+
 /* Bounds of one request. */
 enum {
     QUERY_COUNT_SEGMENTS_MAX = 16,

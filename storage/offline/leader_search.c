@@ -1,6 +1,7 @@
 #include "storage/offline/leader_search.h"
 
 #include "common/clock.h"
+#include "protocol/message.h"
 #include "protocol/net/dialer.h"
 #include "protocol/net/handshakes.h"
 

@@ -2,7 +2,7 @@
 #ifndef TESTS_KIT_TEXTS_KIT_H
 #define TESTS_KIT_TEXTS_KIT_H
 
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 #include <string.h>
 

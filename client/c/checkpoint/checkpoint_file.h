@@ -6,7 +6,7 @@
 
 #include "client/changeagent.h"
 #include "common/err.h"
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 enum { CHECKPOINT_FILE_VERSION = 1 };
 

@@ -5,7 +5,7 @@
 
 #include "client/changeagent.h"
 #include "client/c/follow/follow.h"
-#include "protocol/message.h"
+#include "protocol/message_limits.h"
 
 struct topics {
     struct span at[FOLLOW_TOPICS_MAX];

@@ -23,6 +23,7 @@
 #include "client/c/handle/wait_log.h"
 #include "common/hash.h"
 #include "protocol/log/change.h"
+#include "protocol/message.h"
 #include "protocol/net/rpc.h"
 #include "protocol/net/sub_socket.h"
 

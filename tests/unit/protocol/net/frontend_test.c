@@ -2,6 +2,7 @@
 #include "protocol/net/frontend.h"
 
 #include "common/clock.h"
+#include "protocol/message.h"
 #include "protocol/wire.h"
 #include "tests/kit/steady_clock_kit.h"
 #include "tests/kit/test.h"

@@ -2,6 +2,7 @@
 #include "protocol/net/peer_link.h"
 
 #include "common/clock.h"
+#include "protocol/message.h"
 #include "tests/kit/hostname_kit.h"
 
 #include <arpa/inet.h>
