@@ -13,6 +13,7 @@ CONFIG = """node
     data = "{name}"
     credentials = "ca/{name}.cred"
     address = "{address}"
+    role = "{role}"
 {servers}storage
     ballast_mib = 0
     disk_low_mib = 1
@@ -26,8 +27,10 @@ api
 """
 # Each machine runs with its own group id. The kernel repeats lost packets in real time, so none may be dropped.
 FIREWALL = """add table ip cuts; add set ip cuts groups { typeof meta skgid; }
+add set ip cuts hidden { typeof ip daddr; }
 add chain ip cuts out { type filter hook output priority 0; }
-add rule ip cuts out tcp dport 7600-7604 meta skgid @groups reject with tcp reset"""
+add rule ip cuts out tcp dport 7600-7604 meta skgid @groups reject with tcp reset
+add rule ip cuts out tcp dport { 7603, 7604 } meta skgid < 1000 ip daddr @hidden reject with tcp reset"""
 LARGE_FILE = "large.bin"
 READS = ("--read-keys", PREFIX, "--read-keys", ".release/" + PREFIX, "--read-keys", "/" + PREFIX)
 
@@ -46,8 +49,12 @@ def set_cut(group: int, is_cut: bool) -> None:
 
 
 class Cluster:
-    def __init__(self, size: int) -> None:
+    def __init__(self, size: int, has_replica: bool) -> None:
         self.addresses = {"n%d" % number: "127.0.0.%d" % number for number in range(1, size + 1)}
+        voters = dict(self.addresses)
+        if has_replica:
+            self.addresses["replica"] = "127.0.0.%d" % (size + 1)
+        self.lost: dict[str, str] = {}  # how each member was lost
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.was_restored = False
         self.disturbed = 0.0  # when a node was last started
@@ -57,9 +64,10 @@ class Cluster:
         run("authority", "sign", "ca", "client", "edge", "cron", "other", *READS)
         os.environ.update(CHANGEAGENT_ENDPOINTS=",".join(self.addresses.values()),
                           CHANGEAGENT_CREDENTIALS=os.path.abspath("ca/operator.cred"))
-        servers = "".join('    server = "%s"\n' % address for address in self.addresses.values())
+        servers = "".join('    server = "%s"\n' % address for address in voters.values())
         for name, address in self.addresses.items():
-            pathlib.Path(name + ".zpl").write_text(CONFIG.format(name=name, address=address, servers=servers))
+            pathlib.Path(name + ".zpl").write_text(CONFIG.format(
+                name=name, address=address, servers=servers, role="voter" if name in voters else "replica"))
         self.start()
 
     def start(self) -> None:
@@ -74,6 +82,36 @@ class Cluster:
         process = self.processes.pop(name)
         os.killpg(process.pid, signal.SIGKILL)
         process.wait()
+
+    def send(self, name: str, number: int) -> None:
+        """Signals all processes of a node."""
+        pid = self.processes[name].pid
+        for each in [pid, *pathlib.Path("/proc/%d/task/%d/children" % (pid, pid)).read_text().split()]:
+            os.kill(int(each), number)
+
+    def node_named(self, name: str) -> str:
+        """Resolves the name `leader`."""
+        if name != "leader":
+            return name
+        return next(name for name, address in self.addresses.items() if name in self.processes and json.loads(
+            run("status", "-o", "json", "--endpoints", address).stdout)["role"] == "leader")
+
+    def lose(self, name: str, how: str) -> None:
+        """The machines still reach a hidden member, but the command line and the gateway do not."""
+        self.lost[name] = how
+        if how == "killed":
+            self.kill(name)
+        elif how == "paused":
+            self.send(name, signal.SIGSTOP)
+        else:
+            subprocess.run(["nft", "add element ip cuts hidden { %s }" % self.addresses[name]], check=True)
+
+    def recover(self) -> None:
+        subprocess.run(["nft", "flush set ip cuts hidden"], check=True)
+        for name in self.processes:
+            self.send(name, signal.SIGCONT)
+        self.start()
+        self.lost.clear()
 
     def back_up(self) -> None:
         shutil.rmtree("backup", ignore_errors=True)
@@ -94,6 +132,9 @@ class Cluster:
         run("cluster", "config", "set", "retention.min_records=1")
         time.sleep(12)
         run("cluster", "config", "set", "retention.min_records=0")
+
+    def value(self, key: str) -> str:
+        return run("get", key, "--raw", "--linearizable").stdout.strip()
 
     def files(self) -> dict[str, str]:
         """The files that the prefix stands for."""

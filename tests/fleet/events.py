@@ -3,6 +3,7 @@ import os
 import signal
 import time
 
+import certificates
 from fleet import Fleet
 from machine import Machine
 from programs import require, run
@@ -22,6 +23,15 @@ class MachineEvents:
         if "load" in words:
             machine.reload_by_hand()
         self.fleet.expect_edit_to_stay(machine)
+
+    def mend(self, machine: Machine) -> None:
+        """Takes back all edits by hand."""
+        files = machine.files()
+        source = self.fleet.sources.get(files.get("app.conf", ""), files)
+        for name in sorted(files.keys() | source.keys()):
+            if files.get(name) != source.get(name):
+                machine.edit(name, source.get(name, "gone"), True)
+        self.fleet.kept_edits.pop(machine, None)
 
     def stray(self, machine: Machine) -> None:
         """The service writes a file that --audit-ignore names."""
@@ -113,6 +123,22 @@ class MachineEvents:
         self.fleet.has_retired = True
         del self.fleet.machines[machine.home.name]
 
+    def renew(self, machine: Machine, kind: str) -> None:
+        certificates.publish(machine, kind)
+
+    def clone(self, machine: Machine, name: str) -> None:
+        """Starts another host under the same consumer name."""
+        clone = self.fleet.machines[name] = Machine(name, machine.traits | {"clone"})
+        clone.name = machine.name
+        clone.start()
+
+    def discard(self, machine: Machine) -> None:
+        """Unlike `retire`, it leaves the consumer alone."""
+        machine.end(signal.SIGKILL)
+        machine.cut(False)
+        self.fleet.kept_edits.pop(machine, None)
+        del self.fleet.machines[machine.home.name]
+
     def repair(self, machine: Machine) -> None:
         for name in (*OBSTACLES, "hung"):
             (machine.home / name).unlink(missing_ok=True)
@@ -127,14 +153,24 @@ class FleetEvents:
         self.fleet, self.cluster = fleet, fleet.cluster
 
     def join(self, name: str, *traits: str) -> None:
-        self.fleet.machines[name] = Machine(name, set(traits))
-        self.fleet.machines[name].start()
+        machine = Machine(name, set(traits))
+        if machine.has("renewing"):
+            certificates.enroll(machine)
+        self.fleet.machines[name] = machine
+        machine.start()
 
     def outage(self, seconds: str, *names: str) -> None:
-        for name in set(names) & self.cluster.processes.keys():
+        for name in set(map(self.cluster.node_named, names)) & self.cluster.processes.keys():
             self.cluster.kill(name)
         time.sleep(float(seconds))
         self.cluster.start()
+
+    def lose(self, name: str, how: str) -> None:
+        """The member stays `killed`, `paused` or `hidden` until `recover`."""
+        self.cluster.lose(self.cluster.node_named(name), how)
+
+    def recover(self) -> None:
+        self.cluster.recover()
 
     def trim(self) -> None:
         self.cluster.trim()

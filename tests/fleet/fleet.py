@@ -20,9 +20,12 @@ class Undoable(NamedTuple):
 
 class Fleet:
     def __init__(self, traits: set[str]) -> None:
-        self.cluster = Cluster(3 if "three-nodes" in traits else 1)
+        self.cluster = Cluster(3 if "three-nodes" in traits else 1, "replica" in traits)
+        self.has_subdirectory = "watched" in traits
         self.has_patches = "patches" in traits
         self.write_flags = ["--large"] if "large" in traits else []
+        self.sources: dict[str, dict[str, str]] = {}  # the files that were last published with each content
+        self.trials: set[str] = set()  # the contents that the step `trial` has released
         self.machines: dict[str, Machine] = {}
         self.kept_edits: dict[Machine, KeptEdit] = {}  # those that nothing has given `sync` a reason to undo
         self.is_releasing = False  # a release may be open, or its machines may still be reverting

@@ -6,29 +6,38 @@ import shutil
 import signal
 import sqlite3
 import subprocess
+import sys
 import time
 
 from cluster import LARGE_FILE, READS, as_files, set_cut
-from programs import EARLIER_PROGRAMS, PREFIX, PROGRAMS, require, run
+from programs import EARLIER_PROGRAMS, LEVEL7, PREFIX, PROGRAMS, ROOT, require, run
 from service import COMMANDS, OBSTACLES, Load, Service, contents
 
 FLAGS = {"mode": ("mode", "0640"), "allow-empty": ("allow-empty", None), "keep-old": ("keep-old", "5s"),
          "check-at-dir": ("check-at-dir", None), "min-interval": ("min-interval", "4s"),
          "command-timeout": ("command-timeout", "8s"), "health-interval": ("health-interval", "2s"),
          "no-audit": ("audit-interval", "0"), "hold": ("for", "1h"), "expire": ("expire", "60s"),
-         "no-hard-links": ("no-hard-links", None), "private-group": ("private-group", "77"), "cron": ("once", None)}
+         "no-hard-links": ("no-hard-links", None), "private-group": ("private-group", "77"), "cron": ("once", None),
+         "audit-interval": ("audit-interval", "5s")}
 REJECTED = {"misnamed", "crowded", "revoked"}  # the cluster does not store the reports of such a machine
+MIRRORS = ("python", "node")
+WITH_HOST_NAME = ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"']
 
 
 class Machine:
     def __init__(self, name: str, traits: set[str]) -> None:
         self.traits, self.number = traits, int(name[1:])
         self.name = ("cron." if "cron" in traits else "edge.") + name
+        self.prefix = PREFIX
         self.home = pathlib.Path(name).absolute()
         self.home.mkdir()
         self.live, self.service = self.home / "live", Service(self.home)
         self.environment = {**os.environ, "LOADED": "loaded" if self.has("reload") else "live/app.conf",
                             "AT_DIR": "yes" * self.has("check-at-dir")}
+        if self.has("turned"):
+            endpoints = self.environment["CHANGEAGENT_ENDPOINTS"].split(",")
+            first = self.number % len(endpoints)
+            self.environment["CHANGEAGENT_ENDPOINTS"] = ",".join(endpoints[first:] + endpoints[:first])
         self.process: subprocess.Popen[bytes] | None = None
         self.is_paused = self.is_cut = False
         self.connected = 0.0  # since when
@@ -58,10 +67,12 @@ class Machine:
     # ---- the process ----
 
     def settings(self) -> list[tuple[str, str | None]]:
-        prefix = PREFIX + "$ROLE/" if self.has("mistyped") else "/" + PREFIX if self.has("astray") else PREFIX
-        settings: list[tuple[str, str | None]] = [
-            ("prefix", prefix), ("consumer", self.name), ("credentials", "../ca/%s.cred" % self.certificate),
-            ("sqlite", "live.db") if self.has("sqlite") else ("audit-ignore", "*.pid")]
+        prefix = PREFIX + "$ROLE/" if self.has("mistyped") else "/" + PREFIX if self.has("astray") else self.prefix
+        settings: list[tuple[str, str | None]] = [("prefix", prefix), ("consumer", self.name)]
+        if not self.has("renewing"):
+            settings.append(("credentials", "../ca/%s.cred" % self.certificate))
+        if self.has("sqlite") or not self.has("level7"):
+            settings.append(("sqlite", "live.db") if self.has("sqlite") else ("audit-ignore", "*.pid"))
         for trait in sorted(self.traits & COMMANDS.keys()):
             is_url = self.has("url") and trait in ("reload", "health")
             settings.append((trait.removesuffix("-constant"),
@@ -70,6 +81,8 @@ class Machine:
         return settings + ([("wait", "20s")] if self.has("cron") else [])
 
     def arguments(self) -> list[str]:
+        if self.has(*MIRRORS):
+            return [self.prefix, self.name, "../ca/%s.cred" % self.certificate]
         directory = [] if self.has("sqlite") else [str(self.live)]
         if not self.has("config", "instance"):
             (_, prefix), *flags = self.settings()
@@ -80,11 +93,21 @@ class Machine:
         run("sync", "--config", str(self.home / "sync.zpl"), "--check-config", "--credentials", "ca/edge.cred")
         return ["--config", "sync.zpl"] if self.has("config") else ["--instance", str(self.home / "sync")]
 
+    def program(self) -> list[str | pathlib.Path]:
+        checkout = LEVEL7 if self.has("level7") else ROOT
+        if self.has("python"):
+            return [sys.executable, "-B", ROOT / "tests/fleet/mirror.py", checkout / "client/python"]
+        if self.has("node"):
+            return ["node", ROOT / "tests/fleet/mirror.mjs", checkout / "build/node/index.js"]
+        if self.has("level7"):
+            return [LEVEL7 / "build/bin/changeagent", "sync"]
+        return [(EARLIER_PROGRAMS if self.has("earlier") else PROGRAMS) / "changeagent", "sync"]
+
     def spawn(self, arguments: list[str]) -> subprocess.Popen[bytes]:
-        programs = EARLIER_PROGRAMS if self.has("earlier") else PROGRAMS
+        host = [*WITH_HOST_NAME, self.home.name] if self.has("clone") else []
         with open(self.home / "log", "a") as log:
             print("#### started", file=log, flush=True)
-            return subprocess.Popen([programs / "changeagent", "sync", *arguments], cwd=self.home, env=self.environment,
+            return subprocess.Popen([*host, *self.program(), *arguments], cwd=self.home, env=self.environment,
                                     stdin=subprocess.DEVNULL, stdout=log, stderr=log, group=1000 + self.number)
 
     def start(self) -> None:
@@ -120,6 +143,7 @@ class Machine:
             code = self.process.wait()
             require(code in (0, -number) or self.has("revoked"), "sync-exits", self.name, "exit code %d" % code)
         self.process = None
+        (self.home / "busy").unlink(missing_ok=True)  # a long reload ends with its `sync`
 
     def pause(self, is_paused: bool) -> None:
         if self.is_running() and is_paused != self.is_paused:
@@ -149,8 +173,9 @@ class Machine:
             with contextlib.closing(sqlite3.connect(self.home / "live.db", timeout=0)) as database:
                 rows = database.execute("SELECT key, CAST(data AS TEXT) FROM changes").fetchall()
             return as_files({key: data or "" for key, data in rows})
-        return {path.name: "large" if path.name == LARGE_FILE else path.read_text().strip()
-                for path in sorted(self.live.resolve().glob("*")) if path.suffix != ".pid"}
+        root = self.live.resolve()
+        return {str(path.relative_to(root)): "large" if path.name == LARGE_FILE else path.read_text().strip()
+                for path in sorted(root.rglob("*")) if path.suffix != ".pid" and not path.is_dir()}
 
     def original(self) -> dict[str, str]:
         """The files as `sync` has written them."""
@@ -160,13 +185,15 @@ class Machine:
         return self.files() != self.original()
 
     def edit(self, name: str, content: str, in_place: bool) -> None:
-        """An edit in place also changes every version that shares the file."""
+        """An edit in place also changes every version that shares the file. The content may be `gone` or `empty`."""
         if not self.files() or self.has("sqlite"):
             return
         self.originals.setdefault(self.version(), self.files())
-        if not in_place:
+        if not in_place or content == "gone":
             (self.live / name).unlink(missing_ok=True)
-        (self.live / name).write_text(content + "\n")
+        if content == "gone":
+            return
+        (self.live / name).write_text("" if content == "empty" else content + "\n")
         (self.live / name).chmod(0o640 if self.has("mode") and not self.has("render-constant") else 0o644)
         if content == self.original().get(name):  # or the other group would be an edit that is_edited does not see
             os.chown(self.live / name, -1, self.live.stat().st_gid)
@@ -190,7 +217,7 @@ class Machine:
         return (self.home / ".live.sync/good").is_symlink()
 
     def is_ordinary(self) -> bool:
-        return not self.has("astray", "mistyped", *REJECTED)
+        return not self.has("astray", "mistyped", "renewing", *REJECTED)
 
     def is_well(self) -> bool:
         return self.loaded().app.startswith("v") and not self.service.has("hung")

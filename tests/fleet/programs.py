@@ -9,6 +9,7 @@ from typing import Any
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ.get("CHANGEAGENT_BIN", ROOT / "build/bin"))
 EARLIER_PROGRAMS = ROOT / "build/level10/build/bin"
+LEVEL7 = ROOT / "build/level7"
 PREFIX = "web/"
 BEGIN = time.monotonic()
 

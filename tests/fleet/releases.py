@@ -59,6 +59,19 @@ class Releases:
                                        *(flag for word in words for flag in OPTIONS.get(word, ())))
         self.job = start(*self.command)
 
+    def trial(self, content: str) -> None:
+        """Opens a release on all machines, which stays open until `conclude` unless it fails."""
+        self.fleet.is_releasing = True
+        self.fleet.kept_edits.clear()
+        self.fleet.trials.add(content)
+        write_source(self.fleet, content, False)
+        note("  exit code %d" % run(*publish_command("--stages", "100%", "--bake", "0s", "--no-promote", "--expect",
+                                                     "1", "--wait", "15s"), check=False).returncode)
+
+    def conclude(self, action: str) -> None:
+        note("  exit code %d" % run("release", action, PREFIX, check=False).returncode)
+        self.fleet.is_releasing = self.is_open()
+
     def status(self) -> dict[str, Any]:
         done = run("release", "status", PREFIX, "-o", "json", check=False)
         return dict(json.loads(done.stdout)) if done.stdout else {"state": "none"}

@@ -1,7 +1,8 @@
 """The service of a simulated machine: the commands that `sync` runs for it, and the journal that they write.
 
 The commands run in the machine's directory. A file with the name of a fault turns that fault on. The content `typo`
-fails the check, and `bad` passes it, but neither is healthy."""
+fails the check, and `bad` passes it, but neither is healthy. A content that begins with `fatal` leaves the service
+hung, even after a revert."""
 import os
 import pathlib
 import socket
@@ -13,15 +14,20 @@ COMMANDS = {
     "render-constant": '[ ! -e render-fails ] && echo v1 >"$CHANGEAGENT_DIR/app.conf"',
     "check": 'a=none; [ -L "$CHANGEAGENT_DIR" ] && [ -z "$AT_DIR" ] && exit; '  # like `find`, which follows no link
              '[ ! -e "$CHANGEAGENT_DIR/app.conf" ] || read -r a <"$CHANGEAGENT_DIR/app.conf"; '
-             'echo "check $a" >>journal; [ ! -e check-hangs ] || sleep 100; [ ! -e check-fails ] && [ $a != typo ]',
-    "reload": '[ ! -e slow ] || sleep 3; [ ! -e reload-fails ] || exit 1; home=$PWD; cd -P live; a=none b=none; '
+             'echo "check $a" >>journal; [ ! -e check-hangs ] || sleep 100; '
+             '[ ! -e check-fails ] && [ $a != typo ] || { echo "check-failed $a" >>journal; exit 1; }',
+    "reload": '[ ! -e slow ] || sleep 3; if [ -e long-reload ]; then mv long-reload busy; sleep 40; rm -f busy; fi; '
+              '[ ! -e reload-fails ] || { echo reload-failed >>journal; exit 1; }; '
+              'home=$PWD; cd -P live; a=none b=none; '
               '[ ! -e app.conf ] || read -r a <app.conf; [ ! -e extra.conf ] || read -r b <extra.conf; '
+              'case $a in fatal*) : >"$home/hung" ;; esac; '
               'echo $a >"$home/loaded"; echo "load $a $b ${PWD##*/}" >>"$home/journal"',
     "health": 'a=none; [ ! -e slow ] || sleep 3; [ ! -e "$LOADED" ] || read -r a <"$LOADED"; '
               'if [ -e hung ]; then sleep 5; a=hung; fi; '
-              'case $a in v?) echo "health passed" >>journal ;; *) echo "health failed" >>journal; exit 1 ;; esac',
+              'case $a in v*) echo "health passed" >>journal ;; *) echo "health failed" >>journal; exit 1 ;; esac',
 }
-# `slow` and `hung` affect the service; the others keep a version from being delivered.
+# `slow` and `hung` affect the service, and with `long-reload` the next reload takes 40 s. The other faults keep a
+# version from being delivered.
 OBSTACLES = ("render-fails", "check-fails", "check-hangs", "reload-fails")
 
 
@@ -40,10 +46,18 @@ class Service:
     def __init__(self, home: pathlib.Path) -> None:
         self.home = home
 
-    def journal(self, *kinds: str) -> list[list[str]]:
+    def lines(self, *kinds: str) -> list[list[str]]:
         path = self.home / "journal"
         lines = [line.split() for line in path.read_text().splitlines()] if path.exists() else []
-        return [words[1:] for words in lines if words[0] in kinds]
+        return [words for words in lines if words[0] in kinds]
+
+    def journal(self, *kinds: str) -> list[list[str]]:
+        return [words[1:] for words in self.lines(*kinds)]
+
+    def has_failed(self, content: str) -> bool:
+        """The last reload has failed, or the last check has rejected this content."""
+        return (self.lines("load", "reload-failed")[-1:] == [["reload-failed"]]
+                or self.lines("check", "check-failed")[-1:] == [["check-failed", content]])
 
     def loads(self) -> list[Load]:
         """The reloads that `sync` has caused."""

@@ -12,9 +12,11 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
+from kit.node_library import need_library
 from plan import Planner
-from programs import EARLIER_PROGRAMS, PROGRAMS, ROOT
+from programs import EARLIER_PROGRAMS, LEVEL7, PROGRAMS, ROOT
 from seeds import Result, Suite
+from watched_plan import WatchedPlanner
 
 HERE = pathlib.Path(__file__).parent
 CLOCK = ROOT / "build/plain/tests/fleet"
@@ -55,6 +57,7 @@ class Fleet(Suite):
     @staticmethod
     def add_options(parser: argparse.ArgumentParser) -> None:
         parser.add_argument("--stories", nargs="*", metavar="NAME", help="instead of seeds, play all or some stories")
+        parser.add_argument("--watched", action="store_true", help="draw the plans that test the views of machines")
         parser.add_argument("--steps", help="instead of seeds, play these steps, which are separated by semicolons")
 
     @contextlib.contextmanager
@@ -70,16 +73,28 @@ class Fleet(Suite):
         if subprocess.run([*NAMESPACES, "true"], capture_output=True).returncode != 0:
             self.skip("the simulated fleet", seeds, "it needs root, to create namespaces")
             yield []
-        elif not EARLIER_PROGRAMS.exists():
-            mixed = [seed for seed in seeds if any("earlier" in step for step in self.steps_of(seed))]
-            self.skip("the simulated fleet", mixed, "tests/cluster/build-older has not built the earlier release")
-            yield [seed for seed in seeds if seed not in mixed]
-        else:
-            yield seeds
+            return
+        playable = seeds
+        for trait, is_there, reason in (
+                ("earlier", EARLIER_PROGRAMS.exists(), "tests/cluster/build-older has not built the earlier release"),
+                ("level7", LEVEL7.exists(), "tests/cluster/build-older has not built the release of feature level 7"),
+                ("node", shutil.which("node"), "node is not installed")):
+            if not is_there and (skipped := self.seeds_with(trait, playable)):
+                self.skip("the simulated fleet", skipped, reason)
+                playable = [seed for seed in playable if seed not in skipped]
+        if self.seeds_with("node", playable):
+            need_library()
+        yield playable
+
+    def seeds_with(self, trait: str, seeds: list[int]) -> list[int]:
+        return [seed for seed in seeds
+                if any(step.startswith("join ") and trait in step.split() for step in self.steps_of(seed))]
 
     def steps_of(self, seed: int) -> list[str]:
         if self.scripts:
             return list(self.scripts.values())[seed]
+        if self.options.watched:
+            return WatchedPlanner(seed).steps()
         return Planner(seed, seed % 4 == 0, self.has_new_flags).steps()
 
     def play(self, seed: int) -> Result:

@@ -1,25 +1,20 @@
 """The step `quiet`: leaves the fleet alone, and then compares the views of its machines with the machines."""
 import collections
 import json
-import socket
 import stat
-import subprocess
 import time
 
 from fleet import Fleet
 from machine import Machine
-from programs import PREFIX, PROGRAMS, Violation, note, require, run
+from programs import PREFIX, Violation, note, require, run
+from readings import get, start_gateway
 
 QUIET_S = 100
 
 
 def read_gateway() -> dict[str, str]:
-    gateway = subprocess.Popen([PROGRAMS / "changeagent-gateway", "--credentials", "ca/operator.cred",
-                                "--read-threads", "1"])
-    time.sleep(2)
-    with socket.create_connection(("127.0.0.1", 7680)) as connection:
-        connection.sendall(b"GET /machines HTTP/1.0\r\nHost: localhost\r\n\r\n")
-        body = connection.makefile().read().partition("\n\n")[2]
+    gateway = start_gateway()
+    body = get("/machines")
     gateway.kill()
     gateway.wait()
     return {row["name"]: row["state"] for row in json.loads(body)["machines"]}

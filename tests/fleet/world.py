@@ -8,6 +8,7 @@ from fleet import Fleet
 from programs import Violation, note, run
 from releases import Releases
 from views import quiet
+from watch import Watch
 from writes import Writes
 
 # These steps give a release no reason to fail.
@@ -22,6 +23,7 @@ class World:
         time.sleep(3)
         if "large" in traits:
             run("cluster", "config", "set", "limits.changes=8")
+        self.watch = Watch(self.fleet) if "watched" in traits else None
 
     def play(self, name: str, *words: str) -> None:
         self.releases.is_disturbed |= name not in HARMLESS
@@ -30,13 +32,18 @@ class World:
             time.sleep(float(words[0]))
         elif name == "quiet":
             quiet(self.fleet)
+        elif name == "compare":
+            assert self.watch, "`compare` needs a watched cluster"
+            self.watch.compare(dict(word.split("=") for word in words))
         elif not hasattr(self.machine_events, name):
             getattr(next(owner for owner in self.others if hasattr(owner, method)), method)(*words)
         elif words[0] in self.fleet.machines:
             getattr(self.machine_events, name)(self.fleet.machines[words[0]], *words[1:])
-        if name not in (*HARMLESS, "quiet", "edit"):
+        if name not in (*HARMLESS, "quiet", "compare", "edit"):
             self.fleet.changed = time.monotonic()
         self.fleet.check_edits()
+        if self.watch:
+            self.watch.end_step()
 
 
 def main() -> int:

@@ -21,9 +21,12 @@ def write_source(fleet: Fleet, content: str, is_large: bool) -> None:
         files["zone.db"] = content + " " * 20000
     if is_large:  # more files than fit into a put, and one that does not fit into a key
         files |= {"part%d.conf" % number: content for number in range(8)} | {LARGE_FILE: "x" * 1100000}
+    if fleet.has_subdirectory:
+        files["sub/static.conf"] = "static"
+    fleet.sources[content] = files
     shutil.rmtree("source", ignore_errors=True)
-    pathlib.Path("source").mkdir()
     for name, text in files.items():
+        pathlib.Path("source", name).parent.mkdir(exist_ok=True)
         pathlib.Path("source", name).write_text(text + "\n")
 
 

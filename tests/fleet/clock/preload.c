@@ -101,12 +101,21 @@ int fortified_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
     return poll(fds, count, timeout_ms);
 }
 
-int epoll_wait(int epfd, struct epoll_event *events, int maxevents, int timeout)
+int epoll_pwait(int epfd, struct epoll_event *events, int maxevents, int timeout,
+                const sigset_t *ss)
 {
     int ready = timeout > 0 ? poll(&(struct pollfd){.fd = epfd, .events = POLLIN}, 1, timeout) : 1;
     if (timeout < 0)
         reads = 0;
-    return ready > 0 ? epoll_pwait(epfd, events, maxevents, timeout < 0 ? -1 : 0, NULL) : ready;
+    if (ready <= 0)
+        return ready;
+    return (int)syscall(SYS_epoll_pwait, epfd, events, maxevents, timeout < 0 ? -1 : 0, ss,
+                        KERNEL_SIGSET_SIZE);
+}
+
+int epoll_wait(int epfd, struct epoll_event *events, int maxevents, int timeout)
+{
+    return epoll_pwait(epfd, events, maxevents, timeout, NULL);
 }
 
 int clock_nanosleep(clockid_t clock_id, int flags, const struct timespec *req, struct timespec *rem)
