@@ -14,7 +14,7 @@ $(OUT)/tests/sim/sim: $(SIM_OBJECTS) $(SIM_CORE)
 .PHONY: sim
 sim:
 	@$(MAKE) --no-print-directory -s VARIANT=$(SIM_VARIANT) build/$(SIM_VARIANT)/tests/sim/sim
-	@build/$(SIM_VARIANT)/tests/sim/sim $(if $(TRACE),--trace $(TRACE)) $(if $(SEED),--seed $(SEED),--jobs $(or $(JOBS),2) --from $(or $(FROM),1) \
+	@build/$(SIM_VARIANT)/tests/sim/sim $(if $(TRACE),--trace $(TRACE)) $(if $(SEED),--seed $(SEED),--jobs $(or $(JOBS),$(shell scripts/job-count)) --from $(or $(FROM),1) \
 		--seeds $(or $(SEEDS),40))
 	@$(if $(SEED),true,build/$(SIM_VARIANT)/tests/sim/sim --scenarios $(or $(STARTS),200))
 	@$(if $(SEED),true,build/$(SIM_VARIANT)/tests/sim/sim --cells 1)
