@@ -1,7 +1,8 @@
 # make                Build everything that is installed.
 # make all            Build only the programs, into build/bin/.
-# make check T=NAME   Build and run one unit test, such as T=holders or T=storage/log/journal.
-# make unit           Run all unit tests, with sanitizers and segments of 8 MiB.
+# make quick          Run the fast unit tests, without sanitizers.
+# make check T=FILE   Run one file of unit tests with sanitizers, such as T=holders. NAME=word selects tests by name.
+# make unit           Run all unit tests, with sanitizers and segments of 8 MiB. UNIT_VARIANT=plain is faster.
 # make unit-long      Run all unit tests with segments of the real size.
 # make tidy           Check formatting, function lengths, layers, call cycles and vocabulary.
 # make analyze        Lint and type-check the files that scripts/analyze.skip does not list.
@@ -18,6 +19,9 @@
 # their usual meaning, and WERROR=1 makes warnings errors.
 
 MAKEFLAGS += --no-builtin-rules # or make tries them on every header
+
+empty :=
+space := $(empty) $(empty)
 
 VARIANT ?= plain
 OUT     := build/$(VARIANT)
@@ -78,7 +82,7 @@ PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-a
 out_of   = $(if $(and $(filter cov,$(VARIANT)),$(filter-out consensus,$(1))),build/plain,$(OUT))
 objects  = $(patsubst %.c,$(call out_of,$(1))/%.o,$(wildcard $(1)/*.c $(1)/*/*.c))
 
-.PHONY: all programs help help-all check unit unit-long clean tidy analyze format docs docs-check protocol-inner
+.PHONY: all programs help help-all quick check unit unit-long clean tidy analyze format docs docs-check protocol-inner
 all: programs
 	@mkdir -p build/bin && for program in $(PROGRAMS); do cmp -s $(OUT)/bin/$$program build/bin/$$program || \
 		cp --remove-destination $(OUT)/bin/$$program build/bin/ || exit; done
@@ -123,7 +127,10 @@ $(OUT)/common/version.o: CFLAGS_ALL += -DCHANGEAGENT_VERSION='"$(shell cat VERSI
 $(OUT)/common/version.o: VERSION
 
 # ---- tests ---------------------------------------------------------------------------------
-UNIT_TESTS := $(patsubst %.c,%,$(shell find tests/unit -name '*_test.c'))
+# The slow ones start first, so that none is left running alone at the end.
+UNITS_slow := $(patsubst %,tests/unit/%_test,$(shell grep '^[a-z]' tests/unit/slow.txt))
+UNITS_fast := $(filter-out $(UNITS_slow),$(patsubst %.c,%,$(shell find tests/unit -name '*_test.c')))
+UNIT_TESTS := $(UNITS_slow) $(UNITS_fast)
 $(OUT)/tests/unit/%_test: $(OUT)/tests/unit/%_test.o $(OUT)/libcommands.a $(OUT)/libinternal.a
 	@mkdir -p $(@D)
 	$(LINK) $^ -lcmocka $(LIBS) -o $@
@@ -134,19 +141,22 @@ HAS_GOLD := $(shell command -v ld.gold)
 
 # Optimising the tests themselves takes longer than it saves.
 build/san/tests/unit/%.o build/long/tests/unit/%.o: CFLAGS_ALL += -O0
+build/plain/tests/unit/%.o: CFLAGS_ALL += -O0 -g0 -U_FORTIFY_SOURCE
+build/plain/tests/unit/delivery/release/release_model_test.o: CFLAGS_ALL += -O2 # the model is part of the test
+# Copying the debug information of the product would take most of the time of each link. `make check` keeps it.
+build/plain/tests/unit/%_test: LIBS += -Wl,--strip-debug
 
 unit-programs: $(UNIT_TESTS:%=$(OUT)/%)
-sanitized-programs: unit-programs $(OUT)/tests/sim/sim $(OUT)/tests/transcripts/transcript
+pure-programs: unit-programs $(OUT)/tests/sim/sim $(OUT)/tests/transcripts/transcript
 
 -include $(wildcard tests/*/rules.mk)
 include scripts/install.mk scripts/static.mk
 
 # What several suites of scripts/test need. It is built first, because they run at the same time. The Python library
 # is compiled once, and not by each program that a test starts.
-.PHONY: quick-programs test-programs unit-programs sanitized-programs
+.PHONY: quick-programs test-programs unit-programs pure-programs
 test-programs: quick-programs node-sqlite rig-programs
-quick-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a $(OUT)/protocol-inner $(OUT)/table-pages node-library node-tools \
-	$(addprefix $(OUT)/tests/,cluster/load cluster/bank cluster/clock.so cluster/keys_client cluster/report_client conformance/driver)
+quick-programs: cluster-programs $(OUT)/libcommands.a $(OUT)/protocol-inner $(OUT)/table-pages node-library node-tools
 	@/usr/bin/python3 -m compileall -q --invalidation-mode checked-hash client/python
 
 # These unit tests never wait for a clock, so scripts/test runs them in idle time: UNITS=untimed, and UNITS=timed for the rest.
@@ -154,25 +164,29 @@ UNITS_untimed := $(filter-out %/journal_crash_test %/ballot_stale_test %/restore
 	$(filter tests/unit/consensus/raft/% tests/unit/storage/log/% tests/unit/storage/offline/%,$(UNIT_TESTS)))
 UNITS_timed := $(filter-out $(UNITS_untimed),$(UNIT_TESTS))
 
-unit:
-	@$(MAKE) --no-print-directory VARIANT=san unit-programs
-	@scripts/run-tests $(addprefix build/san/,$(if $(UNITS),$(UNITS_$(UNITS)),$(UNIT_TESTS)))
+# A build for the tests uses the whole machine, unless the caller has chosen a number of jobs.
+BUILD_FLAGS = --no-print-directory -s $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell scripts/job-count))
 
-unit-long:
-	@$(MAKE) --no-print-directory VARIANT=long unit-programs
-	@scripts/run-tests $(UNIT_TESTS:%=build/long/%)
+UNIT_VARIANT ?= san
+UNIT_PROGRAMS = $(addprefix build/$(UNIT_VARIANT)/,$(if $(UNITS),$(UNITS_$(UNITS)),$(UNIT_TESTS)))
+quick: UNITS = fast
+quick: UNIT_VARIANT = plain
+unit-long: UNIT_VARIANT = long
+quick unit unit-long:
+	@$(MAKE) $(BUILD_FLAGS) VARIANT=$(UNIT_VARIANT) $(UNIT_PROGRAMS)
+	@scripts/run-tests $(UNIT_PROGRAMS)
 
-CHECKED = $(filter %/$(T)_test,$(UNIT_TESTS))
+CHECKED = $(if $(T),$(filter %/$(T)_test,$(UNIT_TESTS)),$(if $(NAME),$(basename $(shell grep -rl '^TEST(\w*$(NAME)\w*)' tests/unit))))
 check:
-	@[ -n "$(CHECKED)" ] || { echo "make check T=NAME: there is no NAME_test.c in tests/unit/ for T=$(T)"; exit 2; }
-	@$(MAKE) --no-print-directory -s VARIANT=san $(CHECKED:%=build/san/%)
-	@for test in $(CHECKED:%=build/san/%); do $$test || exit; done
+	@[ -n "$(CHECKED)" ] || { echo "make check: tests/unit/ has no $(if $(T),file $(T)_test.c,test with NAME=$(NAME))"; exit 2; }
+	@$(MAKE) $(BUILD_FLAGS) VARIANT=san $(CHECKED:%=build/san/%)
+	@for test in $(CHECKED:%=build/san/%); do TEST_FILTER='$(NAME)' $$test || exit; done
 
 # Prints the comments of the form "# make TARGET  text" from the files that follow.
 LIST_TARGETS := awk -F '  +' '/^\# make/ { printf "  %-36s %s\n", substr($$1, 3), $$2 }'
 help:
 	@$(LIST_TARGETS) Makefile scripts/*.mk tests/*/rules.mk | \
-		grep -E '^  make( (all|install|check|unit|cluster|tidy|analyze|format|docs|clean|help-all)( [A-Z]+=\S+)?)?  '
+		grep -E '^  make( (all|install|quick|check|unit|cluster|tidy|analyze|format|docs|clean|help-all)( [A-Z]+=\S+)?)?  '
 
 # The groups of help-all, as folders of tests/. Any other folder counts as a test of real clusters.
 HELP_pure       := transcripts sim models fuzz tsan coverage mutants

@@ -13,23 +13,32 @@ $(OUT)/tests/cluster/clock.so: tests/cluster/kit/clock.c
 	@mkdir -p $(@D)
 	$(CC) -std=gnu17 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -fPIC -shared $< -o $@
 
-RUN_CLUSTER = LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run
+# conftest.py builds these before it runs a test. A test builds what it needs for Node, and an earlier release, by itself.
+.PHONY: cluster-programs cluster-quick cluster cluster-long
+cluster-programs: all $(CLUSTER_CLIENTS) $(OUT)/libinternal.a \
+	$(addprefix $(OUT)/tests/,cluster/clock.so conformance/driver rigs/disk bench/fleet_watchers bench/fleet_clock.so)
 
-.PHONY: cluster-quick cluster cluster-long
-cluster-long: $(OUT)/tests/bench/fleet_clock.so
-cluster-quick cluster cluster-long: all $(CLUSTER_CLIENTS) $(OUT)/tests/cluster/clock.so $(OUT)/libinternal.a \
-	$(OUT)/tests/conformance/driver node-library node-tools
+PYTEST = LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 -m pytest -v
+# A word of CLUSTER_TESTS with a slash is a folder, a file or FILE::TEST. Other words are parts of names.
+CLUSTER_PATHS = $(foreach word,$(CLUSTER_TESTS),$(if $(findstring /,$(word)),$(word)))
+CLUSTER_WORDS = $(subst $(space), or ,$(filter-out $(CLUSTER_PATHS),$(CLUSTER_TESTS)))
+CLUSTER_SELECTION = $(or $(addprefix tests/cluster/,$(strip $(CLUSTER_PATHS))),tests/cluster) -k '$(CLUSTER_WORDS)'
+
 cluster-quick:
-	@$(RUN_CLUSTER) --quick $(CLUSTER_TESTS)
+	@$(PYTEST) -n auto -m quick $(CLUSTER_SELECTION)
 
-cluster cluster-long: node-sqlite $(OUT)/tests/rigs/disk
-	@tests/cluster/build-older
-	@$(RUN_CLUSTER) $(if $(filter cluster-long,$@),--long) $(CLUSTER_TESTS)
+# A build during the run would disturb the tests that measure time.
+cluster: node-tools node-sqlite
+	@$(if $(CLUSTER_TESTS),true,tests/cluster/build-older)
+	@$(PYTEST) -n auto --durations 20 $(CLUSTER_SELECTION)
+
+cluster-long:
+	@$(PYTEST) --long -rfEP $(CLUSTER_SELECTION)
 
 # make outbox-long    Relay 100,000 random PostgreSQL transactions. SEED=n repeats a run.
 .PHONY: outbox-long
-outbox-long: all
-	@$(RUN_CLUSTER) --long outbox_equals_the_table
+outbox-long:
+	@$(PYTEST) --long -rfEP tests/cluster/outbox -k outbox_equals_the_table
 
 # make s3-test        Test checkpoints in a private bucket of a real MinIO server. Needs root and minio.
 .PHONY: s3-test
@@ -37,7 +46,7 @@ s3-test: all node-sqlite
 	@for program in minio curl openssl ip; do command -v $$program >/dev/null || \
 		{ echo "make s3-test: $$program is not in PATH; see CONTRIBUTING.md"; exit 2; }; done
 	@unshare --net true || { echo "make s3-test: cannot create a network namespace; run it as root"; exit 2; }
-	@$(RUN_CLUSTER) --long s3_minio.py
+	@$(PYTEST) --long -rfEP tests/cluster/checkpoints/s3_minio.py
 
 # make nemesis MINUTES=n  Test clusters under pairs of random faults. SEED=n repeats a run. Needs root.
 .PHONY: nemesis

@@ -8,6 +8,6 @@ consul-compare: all node-library node-tools
 	tests/consul/compare $(if $(REQUESTS),--requests $(REQUESTS)) $(if $(SEED),--seed $(SEED))
 	tests/consul/expiry
 consul-test: consul-compare
-	tests/cluster/run --long consul_contenders.py
-	tests/cluster/run --long --jobs 2 consul_holders.py
-	tests/cluster/run --long consul_tools.py
+	$(PYTEST) --long -rfEP tests/cluster/gateway/consul_contenders.py
+	$(PYTEST) --long -rfEP -n 2 tests/cluster/gateway/consul_holders.py
+	$(PYTEST) --long -rfEP tests/cluster/gateway/consul_tools.py

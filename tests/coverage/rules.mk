@@ -1,8 +1,6 @@
 # make coverage       List the branches of the Raft core that no unit test, transcript or simulation takes.
 # Those of the core include it, or a kit that does.
 CORE_KITS  := $(shell grep -lE '"(consensus/|tests/kit/raft_kit)' tests/kit/*_kit.h)
-empty      :=
-space      := $(empty) $(empty)
 CORE_TESTS := $(shell grep -rlE '"(consensus/|$(subst $(space),|,$(CORE_KITS)))' tests/unit --include='*_test.c')
 
 .PHONY: coverage

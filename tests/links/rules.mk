@@ -1,5 +1,4 @@
 # make links          Test servers and clients on slow and distant links. LINKS=word selects scenarios. Needs root.
 .PHONY: links
-links cluster-quick cluster cluster-long: $(OUT)/tests/bench/fleet_watchers
-links: all node-library
+links: all node-library $(OUT)/tests/bench/fleet_watchers
 	@tests/links/run $(LINKS)

@@ -5,5 +5,5 @@ $(OUT)/tests/transcripts/transcript: $(OUT)/tests/transcripts/transcript.o $(SIM
 
 .PHONY: transcripts transcripts-rewrite
 transcripts transcripts-rewrite:
-	@$(MAKE) --no-print-directory -s VARIANT=san build/san/tests/transcripts/transcript
-	@build/san/tests/transcripts/transcript $(if $(findstring rewrite,$@),--rewrite) tests/transcripts/*.txt
+	@$(MAKE) --no-print-directory -s VARIANT=$(SIM_VARIANT) build/$(SIM_VARIANT)/tests/transcripts/transcript
+	@build/$(SIM_VARIANT)/tests/transcripts/transcript $(if $(findstring rewrite,$@),--rewrite) tests/transcripts/*.txt

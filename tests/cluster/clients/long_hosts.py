@@ -123,7 +123,6 @@ def test_validators_and_checkpoints_have_the_longest_names(sandbox):
 
     restart_node(node)
     check(url in command(node, "validator", "list", "-o", "json"), "the URL is truncated")
-    run_older(LEVEL7, "validator", "list", "--endpoints", node.places()["api"])
     price(node, 1)
     check(validator.asked == 1, "the validator was not asked")
     rows = listed(node)
@@ -132,3 +131,11 @@ def test_validators_and_checkpoints_have_the_longest_names(sandbox):
     check(os.path.getsize("fetched.sqlite") == rows[0]["bytes"], "the checkpoint was not downloaded")
     gateway = Gateway(sandbox, [node], listen="%s:%d" % (host, tool.free_ports(1)[0]))
     check(host in gateway.url, gateway.url)
+
+
+def test_an_earlier_release_lists_a_validator_with_the_longest_url(sandbox):
+    node = wait_level(one_node(sandbox), 9)
+    for name, url in ("short", "http://127.0.0.1:1/"), ("prices", "http://%s:1/%s" % (HOSTS[0], "p" * 200)):
+        command(node, "validator", "set", name, "--url", url, "--tag", "other")
+    restart_node(node)
+    check("short" in run_older(LEVEL7, "validator", "list", "--endpoints", node.places()["api"]), "it lists nothing")

@@ -43,18 +43,19 @@ class Skipped(Exception):
 
 
 def long_only(test):
-    """Marks a test that only `run --long` selects. Other runs do not count it."""
+    """Marks a test that only `pytest --long` selects. Other runs do not count it."""
     test.is_long = True
     return test
 
 
 def has_long_form(test):
-    """Marks a test that does more with `run --long`. Only such a test may use `sandbox.long` or `sandbox.times`."""
+    """Marks a test that does more with `pytest --long`. Only such a test may use `sandbox.long` or `sandbox.times`."""
     test.has_long_form = True
     return test
 
 
 def check(condition, text):
+    __tracebackhide__ = True
     if not condition:
         raise Failed(text)
 
@@ -285,7 +286,7 @@ class Sandbox:
 
     @property
     def long(self):
-        check(self.is_long is not None, "mark this test with @has_long_form, or `run --long` leaves it out")
+        check(self.is_long is not None, "mark this test with @has_long_form, or `pytest --long` leaves it out")
         return self.is_long
 
     def say(self, text):

@@ -1,4 +1,4 @@
-"""Pauses the processes of a test at random, as a busy machine does, for `run --stall`.
+"""Pauses the processes of a test at random, as a busy machine does, for `pytest --stall`.
 
 It stops them with ptrace. Many tests use SIGSTOP and SIGCONT themselves, and our signals would undo theirs."""
 import contextlib
@@ -44,10 +44,10 @@ def pause(pid, seconds):
 
 
 class RandomPauses:
-    """Pauses one process after the other: the test itself, or one of its descendants."""
+    """Pauses one process after the other: this one, or one of its descendants."""
 
-    def __init__(self, test_pid, longest_s):
-        self.log = tempfile.TemporaryFile("w+")
+    def __init__(self, longest_s):
+        self.log, test_pid = tempfile.TemporaryFile("w+"), os.getpid()
         self.pid = os.fork()
         if self.pid == 0:
             try:
@@ -64,10 +64,11 @@ class RandomPauses:
 
     def run(self, test_pid, longest_s):
         random.seed()
-        begin, runner = time.monotonic(), os.getppid()
-        while os.getppid() == runner:
+        begin = time.monotonic()
+        while os.getppid() == test_pid:
             time.sleep(random.expovariate(1 / GAP_S))
-            pid, seconds = random.choice(family_of(test_pid)), longest_s * random.random() ** 2  # most are short
+            pid = random.choice([pid for pid in family_of(test_pid) if pid != os.getpid()])
+            seconds = longest_s * random.random() ** 2  # most are short
             program = os.path.basename(read_proc("/proc/%d/cmdline" % pid).split("\0")[0])
             name = "the test" if pid == test_pid else program
             print("at %.1f s, %s (%d) was paused for %.1f s" % (time.monotonic() - begin, name, pid, seconds),

@@ -1,10 +1,12 @@
 """The programs of the earlier releases, which ../build-older builds."""
 import os
 import re
+import signal
+import subprocess
 
 from kit.commands import execute
 from kit.files import read_text
-from kit.harness import ROOT, Skipped, tool, wait_leader
+from kit.harness import ROOT, TESTS, Skipped, tool, wait_leader
 
 OLDER = os.path.join(ROOT, "build", "older")
 PREVIOUS = os.path.join(ROOT, "build", "previous")
@@ -17,6 +19,11 @@ LEVEL = int(re.search(r"#define SETTINGS_FEATURE_LEVEL (\d+)", read_text(ROOT, "
 
 
 def older_programs(release=OLDER):
+    """Builds the release if it is missing. That time does not count against the limit of the test."""
+    if not os.path.exists(os.path.join(release, "done")):
+        left_s = signal.alarm(0)
+        subprocess.run([os.path.join(TESTS, "build-older"), os.path.basename(release)], check=True)
+        signal.alarm(left_s)
     if not os.path.exists(os.path.join(release, "done")):
         raise Skipped("the release of feature level %d is not built; tests/cluster/build-older needs its commit, "
                       "which a shallow clone or a source archive lacks" % LEVELS[release])

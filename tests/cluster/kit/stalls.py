@@ -25,7 +25,7 @@ def excused_if(has_stalled: Callable[[], object]) -> Iterator[None]:
 
 def repeated_if_disturbed(test: Callable[[Sandbox], None]) -> Callable[[Sandbox], None]:
     """The test still fails unless one attempt passes completely. Each attempt must start its own cluster. The
-    runner lists and counts the repeats."""
+    output of pytest lists and counts the repeats."""
     @functools.wraps(test)
     def repeat(sandbox: Sandbox) -> None:
         for _ in range(ATTEMPTS - 1):

@@ -10,7 +10,7 @@ has its own network, mounts and process ids, so background jobs end with it. The
 its paths, and $ROOT is the source tree. A node runs at the default address, unless the page or its setup starts one.
 
 The shell first reads setup/PAGE.sh, if it exists, which creates what the page presumes. It may use the functions in
-PRELUDE. To run one page: tests/cluster/run samples_of_PAGE
+PRELUDE. To run one page: pytest tests/cluster/manual/pages.py -k PAGE
 """
 import functools
 import glob
