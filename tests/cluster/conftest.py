@@ -151,9 +151,9 @@ def command_for(item):
     return " ".join(words + ["--repeat", str(options.repeat)] * (options.repeat > 1))
 
 
-@pytest.fixture
+@pytest.fixture(autouse=True)
 def sandbox(request):
-    """The directory and the processes of a test. The directory of a test that has failed is kept."""
+    """The directory, the processes and the time limit of a test. The directory of a test that has failed is kept."""
     item, options = request.node, request.config.option
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
     signal.signal(signal.SIGHUP, signal.SIG_DFL)  # under nohup, the programs would ignore it too

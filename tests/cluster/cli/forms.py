@@ -124,7 +124,7 @@ def test_forms_of_backup_verify_and_restore(sandbox) -> None:
     execute(CHANGEAGENTD, "--data", data, "--restore-only", backup, "--unless-restored", code=0)
 
 
-def test_forms_of_the_help(_sandbox) -> None:
+def test_forms_of_the_help() -> None:
     daily = execute(CHANGEAGENT, code=2).stdout
     check(len(daily.splitlines()) < 24 and max(map(len, daily.splitlines())) <= 80, daily)
     commands = re.findall(r"^  (?!changeagent )([a-z]+) ", cli("--help"), re.M)
@@ -141,7 +141,7 @@ def flags_by_heading(command: str) -> dict[str, list[str]]:
     return {title: re.findall(r"^  (?:-., )?(--[a-z-]+)", body, re.M) for title, body in sections}
 
 
-def test_help_of_publish_and_sync_has_every_flag_under_a_heading(_sandbox) -> None:
+def test_help_of_publish_and_sync_has_every_flag_under_a_heading() -> None:
     for command, samples in [("publish", {"Staged releases": "--bake", "Large changes": "--in-parts"}),
                              ("sync", {"Reporting to the cluster": "--consumer", "Running once": "--wait"})]:
         groups = flags_by_heading(command)

@@ -33,7 +33,7 @@ def test_data_comes_back_byte_for_byte_and_deleted_keys_are_gone(sandbox):
     check(code == 0 and out.startswith("2 changes"), "not one put of two changes: %s" % out)
 
 
-def test_who_waits_learns_why(_sandbox):
+def test_who_waits_learns_why():
     code, _, err = run("127.0.0.1:1,none.invalid", "head", "-v", "--timeout", "2500")
     waits = [line for line in err.splitlines() if "waits:" in line]
     check(code == 4 and len(waits) == 1, err)
@@ -41,7 +41,7 @@ def test_who_waits_learns_why(_sandbox):
         check(reason in waits[0] and reason in err.splitlines()[-1], err)
 
 
-def test_a_word_that_is_no_host_ends_the_command_at_once(_sandbox):
+def test_a_word_that_is_no_host_ends_the_command_at_once():
     code, _, err = run("no..host", "head")
     check(code == 2 and "no address found for no..host:" in err and "tcp://no..host:7600" in err, "%d %s" % (code, err))
     code, _, err = run("tcp://no..host:7600", "head", "--timeout", "300")  # it may be about to start
@@ -87,7 +87,7 @@ def shown_on_terminal(columns, *words):
     return shown.decode().splitlines()
 
 
-def test_help_fits_the_terminal_and_groups_the_verbs(_sandbox):
+def test_help_fits_the_terminal_and_groups_the_verbs():
     code, out, _ = run("127.0.0.1", "help")
     for title in ("Write and read", "Nodes and members", "Copies of the log", "Settings of the cluster",
                   "Access control", "Others"):
@@ -97,14 +97,14 @@ def test_help_fits_the_terminal_and_groups_the_verbs(_sandbox):
         check(len(lines) > 10 and max(map(len, lines)) <= 100, "%s: %r" % (words[0], max(lines, key=len)))
 
 
-def test_help_begins_with_delivery_and_has_one_line_for_each_command(_sandbox):
+def test_help_begins_with_delivery_and_has_one_line_for_each_command():
     listing = run("127.0.0.1", "--help")[1].decode().split("\nchangeagent help COMMAND")[0]
     check(listing.split("\n\n")[2].startswith("Deliver files:\n  publish "), listing)
     for line in listing.splitlines():
         check(len(line) <= 80 and not line.startswith("   "), line)
 
 
-def test_three_shells_complete_verbs_actions_and_flags(_sandbox):
+def test_three_shells_complete_verbs_actions_and_flags():
     def fish(typed):
         return execute("fish", "-c", "%s completion fish | source; complete -C '%s %s'" % (CHANGEAGENT, CHANGEAGENT,
                                                                                            typed), code=0).stdout

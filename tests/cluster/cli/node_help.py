@@ -26,7 +26,7 @@ def test_the_help_of_a_node_lists_every_option(sandbox: Sandbox) -> None:
     check("heartbeats" in usage and "(10 to 60000) [default 100]" in usage, usage)
 
 
-def test_the_help_of_each_daemon_fits_100_columns_and_shows_values(_sandbox: Sandbox) -> None:
+def test_the_help_of_each_daemon_fits_100_columns_and_shows_values() -> None:
     for daemon in DAEMONS:
         usage = execute(os.path.join(os.path.dirname(CHANGEAGENTD), "changeagent" + daemon), "--help", code=0).stdout
         wide = [line for line in usage.splitlines() if len(line) > 100]

@@ -96,7 +96,7 @@ def test_python_reads_by_key_and_in_the_past(sandbox):
         check(follower.next(60).ttl == 1 and follower.next(60).delete, "the key did not expire")
 
 
-def test_python_rejects_bad_arguments_about_keys(_):
+def test_python_rejects_bad_arguments_about_keys():
     with changeagent.Client("ipc:///nonexistent") as client:
         for word, call, options in (
                 *(("ttl", client.put, {"key": "k", "ttl": ttl}) for ttl in (0, -1, 1.5, True, 315360001)),

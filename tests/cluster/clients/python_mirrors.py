@@ -87,7 +87,7 @@ def test_python_mirror_publishes_whole_states(sandbox):
     check(not [thread for thread in threading.enumerate() if "mirror" in thread.name], "a thread is left")
 
 
-def test_python_mirror_without_a_state_does_not_pretend_to_be_empty(_):
+def test_python_mirror_without_a_state_does_not_pretend_to_be_empty():
     with changeagent.Client(NOWHERE) as client:
         mirror = client.mirror("f/")
         for read in (lambda: mirror["k"], lambda: mirror.get("k"), lambda: "k" in mirror, lambda: len(mirror),

@@ -310,7 +310,7 @@ def test_gateway_speaks_tls_and_refuses_to_be_open(sandbox):
         line.close()
 
 
-def test_gateway_has_no_flags_without_effect(_sandbox):
+def test_gateway_has_no_flags_without_effect():
     def run(*words):
         done = execute(os.path.join(tool.BIN, "changeagent-gateway"), *words)
         return done.returncode, done.stdout + done.stderr
@@ -321,7 +321,7 @@ def test_gateway_has_no_flags_without_effect(_sandbox):
         check(flag not in helped and code == 100 and flag + ": is not known" in said, "%s: %d %s" % (flag, code, said))
 
 
-def test_the_help_lists_the_permissions_of_a_token(_sandbox):
+def test_the_help_lists_the_permissions_of_a_token():
     usage = execute(os.path.join(tool.BIN, "changeagent-gateway"), "--help", code=0).stdout
     for flag in "--read", "--write", "--read-keys", "--write-keys", "--report-as", "--monitor", "--limit":
         check(re.search(r"\[%s[] ]" % flag, usage), "%s is missing" % flag)
