@@ -176,6 +176,7 @@ quick unit unit-long:
 	@$(MAKE) $(BUILD_FLAGS) VARIANT=$(UNIT_VARIANT) $(UNIT_PROGRAMS)
 	@scripts/run-tests $(UNIT_PROGRAMS)
 
+NAME :=# only from the command line, because some systems export this variable
 CHECKED = $(if $(T),$(filter %/$(T)_test,$(UNIT_TESTS)),$(if $(NAME),$(basename $(shell grep -rl '^TEST(\w*$(NAME)\w*)' tests/unit))))
 check:
 	@[ -n "$(CHECKED)" ] || { echo "make check: tests/unit/ has no $(if $(T),file $(T)_test.c,test with NAME=$(NAME))"; exit 2; }

@@ -157,7 +157,7 @@ def sandbox(request):
     item, options = request.node, request.config.option
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
     signal.signal(signal.SIGHUP, signal.SIG_DFL)  # under nohup, the programs would ignore it too
-    request.config.stash[SLOTS].take(groups.group_of(item.path))
+    request.config.stash[SLOTS].take(next(filter(item.get_closest_marker, groups.GROUPS), None))
     set_interrupt_handler(interrupt)
     pauses = RandomPauses(options.stall_seconds) if options.stall else None
     box = harness.Sandbox(item.originalname.removeprefix("test_"), options.long if has_long_form(item) else None)

@@ -1,4 +1,4 @@
 # make links          Test servers and clients on slow and distant links. LINKS=word selects scenarios. Needs root.
 .PHONY: links
-links: all node-library $(OUT)/tests/bench/fleet_watchers
-	@tests/links/run $(LINKS)
+links: all node-library
+	@$(PYTEST) --long -rfEP -n 12 tests/cluster/link_scenarios.py -k '$(subst $(space), or ,$(strip $(LINKS)))'

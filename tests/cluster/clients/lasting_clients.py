@@ -10,7 +10,7 @@ from kit.files import text_of
 from kit.gateway import EVENTS, Gateway, send
 from kit.harness import check, status, wait_for, wait_leader
 from kit.keys import Model
-from kit.node_library import NODE_LIBRARY
+from kit.node_library import NODE_LIBRARY, need_library
 from kit.nodes import one_node, wait_level
 from kit.python_library import LIBRARY, changeagent, front_of, proxy
 
@@ -57,6 +57,7 @@ class Clients:
 
     def start(self, kind, endpoints):
         """`kind` is watch or follow. `endpoints` returns those for one program."""
+        need_library()
         start = ["app/"] if kind == "watch" else ["--since", "0"]
         self.run("c " + kind, CHANGEAGENT, "-e", ",".join(endpoints()), kind, *start)
         self.run("python " + kind, "/usr/bin/python3", "-c", PYTHON, kind, *endpoints())

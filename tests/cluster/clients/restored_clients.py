@@ -9,6 +9,7 @@ from kit.files import text_of
 from kit.gate import Failover
 from kit.harness import ROOT, check, load_module, run_tool, wait_for
 from kit.members import make_node
+from kit.node_library import need_library
 from kit.nodes import one_node
 from kit.retention import trim_with_noise
 
@@ -16,6 +17,8 @@ LANGUAGES = "c", "python", "node"
 
 
 def open_client(sandbox, language, *endpoints):
+    if language == "node":
+        need_library()
     driver = load_module("conformance", os.path.join(ROOT, "tests", "conformance", "run")).Driver(language)
     sandbox.processes.append(driver.process)
     driver.call("open", endpoints=list(endpoints), timeout_ms=10000)

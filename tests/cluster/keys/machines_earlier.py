@@ -23,6 +23,7 @@ class MixedFleet:
 
     def __init__(self, sandbox: Sandbox, nodes: list[tool.Node]) -> None:
         need_library()
+        older_programs(LEVEL7)
         self.publisher = Fleet(sandbox, nodes[0])
         self.publisher.endpoint, self.processes = endpoints_of(nodes), {}
         self.publisher.publish(version("v1"))

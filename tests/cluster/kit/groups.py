@@ -6,10 +6,11 @@ import re
 from kit.files import read_text
 from kit.harness import TESTS, check
 
-MARKS = {"quick": "the sample that quick.txt lists",
-         "idle": "waits for a machine to fall silent, and uses little processor time",
-         "heavy": "moves much data, or has short timeouts",
-         "timed": "expects a number of requests within a time, or measures a delay"}
+GROUPS = {"idle": "waits for a machine to fall silent or for a slow link, and uses little processor time",
+          "heavy": "moves much data, or has short timeouts",
+          "timed": "expects a number of requests within a time, or measures a delay",
+          "alone": "loads the whole machine, so no other test runs beside it"}
+MARKS = {"quick": "the sample that quick.txt lists", **GROUPS}
 # Most files are in no group, and run first. The heavy and the timed ones follow in this order: the longest tests first,
 # so that none is left running alone at the end.
 FILES = {

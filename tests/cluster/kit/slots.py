@@ -17,8 +17,8 @@ class Slots(NamedTuple):
     def take(self, group):
         """Waits for a slot, which this process then keeps. An idle test needs none."""
         file = os.open(self.path, os.O_RDWR)
-        fcntl.lockf(file, fcntl.LOCK_SH, 1, PRESENT)
-        if group == "idle":
+        fcntl.lockf(file, fcntl.LOCK_EX if group == "alone" else fcntl.LOCK_SH, 1, PRESENT)
+        if group in ("idle", "alone"):
             return
         count = {"timed": self.jobs, "heavy": self.jobs + 1, None: 2 * self.jobs}[group]
         fcntl.lockf(file, fcntl.LOCK_SH, 0, count + 1)  # no other test may use a slot beyond those of this group
