@@ -1,7 +1,9 @@
 """Lets pytest run the tests with real processes. pyproject.toml has its settings, which fork a process for each test.
 
-A test gets the fixture `sandbox`, and kit/groups.py decides its marks. The last line of a run is
+A test gets the fixture `sandbox`, and cluster/kit/groups.py decides its marks. The last line of a run is
 `N passed, N failed, N skipped`, as scripts/suites.sh requires.
+
+This file is not in cluster/, because pytest 7.2 looks there too late if its command names no path.
 """
 import contextlib
 import ctypes
@@ -15,7 +17,7 @@ import tempfile
 import pytest
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(__file__))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "cluster"))
 from kit import groups, harness, slots  # noqa: E402
 from kit.random_pauses import RandomPauses, family_of  # noqa: E402
 from kit.totals import Totals  # noqa: E402
