@@ -426,6 +426,9 @@ void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_
 void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, uint64_t history,
                      bool is_stale, uint64_t now_ms)
 {
+    /* Its last report must stay, even if the release ends while the service is still reloading. */
+    if (rules->part.has_left)
+        return;
     bool is_void = plan->state == TRIAL_PLAN_UNREADABLE || plan->history != history;
     const struct trial_plan seen = is_void ? (struct trial_plan){0} : *plan;
     rules->has_event = true;

@@ -2,7 +2,8 @@
 import signal
 
 from kit.credentials import Node
-from kit.harness import Sandbox, check, wait_for
+from kit.files import text_of
+from kit.harness import PATIENCE_S, Sandbox, check, wait_for
 from kit.stages import Fleet, Machine, staged, start_fleet, version
 
 V2, V3 = version("v2"), version("v3")
@@ -32,6 +33,21 @@ def test_a_machine_signs_off_before_its_first_health_check_and_is_then_forgotten
         check(leaving.name + " has signed off" in said and "failed" not in said and "left out" not in said, said)
     said = consumers(fleet)
     check(said.count("signed off") == 2 and "failed" not in said, said)
+
+
+def test_a_machine_that_signs_off_stays_known_if_the_release_ends_before_it_exits(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    leaving = add(fleet, "edge.slow")
+    for hold in "holds-health-v2", "holds-reload-v1":
+        (leaving.home / hold).touch()
+    publisher = fleet.start_publisher(V2, *staged(2))
+    leaving.wait_event("holds-health", "v2")
+    leaving.process.terminate()
+    fleet.finish(publisher, 0)
+    wait_for("the canary to keep v2", lambda: "has ended" in text_of(fleet.home / "edge.canary.log"))
+    (leaving.home / "holds-reload-v1").unlink()
+    check(leaving.process.wait(PATIENCE_S) == 0, "sync has failed")
+    check("signed off" in consumers(fleet), consumers(fleet))
 
 
 def test_an_approval_after_the_canary_was_replaced_says_what_to_do(sandbox: Sandbox) -> None:

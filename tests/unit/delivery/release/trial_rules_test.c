@@ -86,6 +86,16 @@ TEST(health_runs_after_each_interval_and_at_the_end_of_the_bake)
     CHECK(answers(&machine, ANSWER_NONE));
 }
 
+TEST(a_machine_that_has_left_keeps_its_report_when_the_release_ends)
+{
+    struct machine machine;
+    CHECK(begin_trial(&machine));
+    machine.facts.is_stopping = machine.facts.signs_off = true;
+    CHECK(take(&machine, STEP_REVERT, true) && fails(&machine, FAILURE_STOPPED));
+    see(&machine, TRIAL_PLAN_ABORTED);
+    CHECK(take(&machine, STEP_WAIT, true) && fails(&machine, FAILURE_STOPPED));
+}
+
 TEST(a_machine_that_is_unhealthy_at_the_call_can_still_become_ready)
 {
     struct machine machine;
