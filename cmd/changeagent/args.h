@@ -60,6 +60,8 @@ struct args {
     struct confirm_args confirm; /* of delete */
     struct publish_args publish;
     struct diff_args diff;
+    struct enroll_args enroll;
+    struct serve_args serve;
     struct machines_args machines;
     struct release_args release;
     struct rollback_args rollback;

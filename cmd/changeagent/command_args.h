@@ -31,6 +31,15 @@ struct rollout_args {
     uint64_t expect;
 };
 
+struct enroll_args {
+    const char *ticket, *evidence;
+};
+
+struct serve_args {
+    const char *check;
+    uint64_t per_day;
+};
+
 struct machines_args {
     const char *prefix, *states;
 };

@@ -2,6 +2,7 @@
 #include "cmd/changeagent/admin/authority_names.h"
 #include "cmd/changeagent/admin/authority_revoke.h"
 #include "cmd/changeagent/admin/authority_rights.h"
+#include "cmd/changeagent/admin/authority_serve.h"
 #include "cmd/changeagent/admin/credentials_text.h"
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
@@ -110,6 +111,7 @@ int verb_authority(const struct args *args)
     const char *action = args->action->name;
     int code = strcmp(action, "new") == 0      ? run_new(args)
                : strcmp(action, "list") == 0   ? run_list(args)
+               : strcmp(action, "serve") == 0  ? authority_serve(args)
                : strcmp(action, "revoke") == 0 ? authority_revoke(args, false)
                : strcmp(action, "resend") == 0 ? authority_revoke(args, true)
                                                : run_sign(args);

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/text.h"
+#include "protocol/tables/revocations.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -158,7 +159,8 @@ void authority_batch_add(struct authority_batch *batch, const struct credentials
     uint32_t number = string_table_add(&batch->names, SPAN_TEXT(credentials->name));
     if (number == name_count)
         bytes_append(&batch->files, &(struct batch_file){0}, sizeof(struct batch_file));
-    if (string_table_add(&batch->keys, SPAN(credentials->public_key, KEY_SIZE)) == key_count)
+    if (string_table_add(&batch->keys, SPAN(credentials->public_key, REVOCATION_WRITER_SIZE)) ==
+        key_count)
         bytes_append(&batch->holders, &number, sizeof number);
     struct batch_file *file = file_at(batch, number);
     file_wipe(&file->text);
@@ -185,7 +187,7 @@ struct span authority_batch_find_key(const struct authority_batch *batch,
                                      const uint8_t key[KEY_SIZE])
 {
     const uint32_t *holders = (const void *)batch->holders.data;
-    uint32_t number = string_table_find(&batch->keys, SPAN(key, KEY_SIZE));
+    uint32_t number = string_table_find(&batch->keys, SPAN(key, REVOCATION_WRITER_SIZE));
     return number != STRING_TABLE_NONE ? string_table_text(&batch->names, holders[number])
                                        : SPAN("", 0);
 }

@@ -21,7 +21,8 @@ void authority_batch_close(struct authority_batch *batch);
 
 bool authority_batch_has(const struct authority_batch *batch, struct span name);
 
-/* Returns the first name with this key, or an empty span. It is borrowed until the next add. */
+/* Returns the first name with this key, or an empty span. It is borrowed until the next add. Keys
+ * are compared as in issued.h. */
 struct span authority_batch_find_key(const struct authority_batch *batch,
                                      const uint8_t key[KEY_SIZE]);
 

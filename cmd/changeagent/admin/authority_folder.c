@@ -238,6 +238,18 @@ bool authority_make(struct authority *authority, const char *dir, const char *cl
            write_cluster_key(authority, cluster) && issued_save(&authority->issued, dir);
 }
 
+void authority_forget(struct authority *authority, struct span name)
+{
+    char path[AUTHORITY_PATH_MAX], copy[AUTHORITY_PATH_MAX];
+    authority_path(authority, name, path);
+    snprintf(copy, sizeof copy, "%.2900s/public/%.*s.cred", authority->dir, (int)name.size,
+             (const char *)name.data);
+    if ((unlink(copy) == 0 || errno == ENOENT) && (unlink(path) == 0 || errno == ENOENT))
+        issued_remove(&authority->issued, name);
+    else
+        complain(path, strerror(errno), "it or its public copy cannot be removed");
+}
+
 void authority_close(struct authority *authority)
 {
     signing_keys_close(&authority->keys);

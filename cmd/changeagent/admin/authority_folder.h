@@ -34,6 +34,10 @@ bool authority_make(struct authority *authority, const char *dir, const char *cl
 
 void authority_close(struct authority *authority);
 
+/* Removes the files of a name, and then marks its lines for removal by issued_save. If a file
+ * cannot be removed, the lines stay, because authority_open would restore them. */
+void authority_forget(struct authority *authority, struct span name);
+
 /* Returns the number of seconds for which the newest certificate of a name was signed, or 0 if that
  * is not known. `until` is its end. */
 uint64_t authority_lifetime_s(const struct authority *authority, const struct issued_line *line,

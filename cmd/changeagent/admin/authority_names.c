@@ -40,11 +40,11 @@ static bool check_line(const struct signing *signing, enum certificate_role role
     const struct issued_line *former = issued_find(&signing->authority->issued, name);
     struct span other = find_other_holder(signing, name, key);
     if (other.size > 0)
-        return ARGS_REJECT(signing->args,
-                           "%.*s: this is the key of %.*s; each name needs its own key, so run "
-                           "changeagent key new on each machine",
-                           (int)name.size, (const char *)name.data, (int)other.size,
-                           (const char *)other.data);
+        return ARGS_REJECT(
+            signing->args,
+            "%.*s: this is the key of %.*s, or begins like it; each name needs its own key, so run "
+            "changeagent key new on each machine",
+            (int)name.size, (const char *)name.data, (int)other.size, (const char *)other.data);
     if (signing->args->new_key || former == NULL || former->revoked ||
         span_equal(former->key, key) || !span_is(former->role, certificate_role_name(role)))
         return true;

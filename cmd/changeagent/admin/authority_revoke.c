@@ -64,7 +64,8 @@ static int send_all(struct ca *ca, const struct revoked_keys *revoked)
 static void add_if_lost(struct authority *authority, struct span name, struct span text)
 {
     uint8_t key[KEY_SIZE];
-    if (keys_parse(text, key) != ERR_NONE || issued_find_key(&authority->issued, text) != NULL)
+    const struct issued_line *line = issued_find_key(&authority->issued, text);
+    if (keys_parse(text, key) != ERR_NONE || (line != NULL && span_equal(line->key, text)))
         return;
     print_stderr("warning: %s/issued has no certificate for this key; revoking it for 3650 days. "
                  "If the key is mistyped, the key that you meant to revoke stays valid",
@@ -149,21 +150,24 @@ static int resend_revocations(struct ca *ca, const struct authority *authority)
     return code;
 }
 
+bool authority_connect(const struct args *args, const struct ca_options *base, struct ca **ca)
+{
+    struct args by_operator = *args;
+    char path[AUTHORITY_PATH_MAX];
+    if (args->credentials == NULL && getenv("CHANGEAGENT_CREDENTIALS") == NULL &&
+        args->key_file == NULL)
+        by_operator.credentials = path_join(path, sizeof path, args->words[1], "operator.cred");
+    return args_open(&by_operator, base, ca) == CA_OK;
+}
+
 int authority_revoke(const struct args *args, bool resends)
 {
     const struct ca_options reads_own_writes = {.linearizable = true};
     struct authority authority = {0};
-    struct args by_operator = *args;
     struct ca *ca = NULL;
-    char path[AUTHORITY_PATH_MAX];
     int code = EXIT_SYSTEM;
-    if (authority_open(&authority, args->words[1], !resends)) {
-        authority_path(&authority, SPAN_TEXT("operator"), path);
-        bool is_given = args->credentials != NULL || getenv("CHANGEAGENT_CREDENTIALS") != NULL ||
-                        args->key_file != NULL;
-        by_operator.credentials = is_given ? args->credentials : path;
-        code = args_open(&by_operator, &reads_own_writes, &ca) == CA_OK ? EXIT_OK : EXIT_USAGE;
-    }
+    if (authority_open(&authority, args->words[1], !resends))
+        code = authority_connect(args, &reads_own_writes, &ca) ? EXIT_OK : EXIT_USAGE;
     if (code == EXIT_OK)
         code = resends ? resend_revocations(ca, &authority) : revoke_names(ca, args, &authority);
     ca_close(ca);

@@ -4,6 +4,9 @@
 
 #include "cmd/changeagent/args.h"
 
+/* Opens a handle like args_open, with DIR/operator.cred unless the user gave other credentials. */
+bool authority_connect(const struct args *args, const struct ca_options *base, struct ca **ca);
+
 /* Runs `authority revoke`, or `authority resend`, and returns the exit code. */
 int authority_revoke(const struct args *args, bool resends);
 

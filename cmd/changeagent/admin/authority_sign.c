@@ -149,7 +149,7 @@ static void set_end(const struct signing *signing, uint64_t lifetime_s,
 static int sign(const struct signing *signing, enum certificate_role role, struct span name,
                 const struct span *key, const struct issued_line *former)
 {
-    SCOPED(bytes) old_body = {0}, text = {0};
+    SCOPED(bytes) old_body = {0};
     SCOPED(credentials) credentials = {0};
     struct certificate certificate = {0};
     const char *reason;
@@ -177,12 +177,13 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
         role != CERTIFICATE_SERVER && !credentials.has_secret && certificate.until < former_until &&
         memcmp(certificate.key, credentials.public_key, KEY_SIZE) == 0;
     memcpy(certificate.key, credentials.public_key, KEY_SIZE);
-    if (certificate_sign(&certificate, &signing->authority->keys, &text, &reason) != ERR_NONE)
+    reason = authority_sign_certificate(signing, &certificate, &credentials);
+    if (reason != NULL)
         return authority_refuse_name(signing->args, reason, name);
-    complete(signing, &certificate, bytes_span(&text), &credentials);
     compare_trust(signing, &credentials);
     authority_batch_add(signing->batch, &credentials);
-    issued_add(&signing->authority->issued, &certificate, bytes_span(&text), lifetime_s);
+    issued_add(&signing->authority->issued, &certificate, SPAN_TEXT(credentials.certificate),
+               lifetime_s);
     return EXIT_OK;
 }
 
@@ -204,6 +205,19 @@ int authority_sign_all(const struct signing *signing)
             code = sign(signing, role, line->name, NULL, line);
     }
     return code;
+}
+
+const char *authority_sign_certificate(const struct signing *signing,
+                                       const struct certificate *certificate,
+                                       struct credentials *to)
+{
+    SCOPED(bytes) text = {0};
+    const char *reason;
+    if (certificate_sign(certificate, &signing->authority->keys, &text, &reason) != ERR_NONE)
+        return reason;
+    memcpy(to->public_key, certificate->key, KEY_SIZE);
+    complete(signing, certificate, bytes_span(&text), to);
+    return NULL;
 }
 
 int authority_refuse_name(const struct args *args, const char *why, struct span name)

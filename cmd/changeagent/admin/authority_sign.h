@@ -31,6 +31,12 @@ int authority_sign_name(const struct signing *signing, enum certificate_role rol
 /* Signs every name that `from` knows and has not revoked. */
 int authority_sign_all(const struct signing *signing);
 
+/* Signs a finished certificate, and fills in the credentials except for the secret key. It adds
+ * nothing to the batch. Returns NULL, or a constant string that says what is wrong. */
+const char *authority_sign_certificate(const struct signing *signing,
+                                       const struct certificate *certificate,
+                                       struct credentials *to);
+
 /* Reports a usage error about a name. */
 int authority_refuse_name(const struct args *args, const char *why, struct span name);
 

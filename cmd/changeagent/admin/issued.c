@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { BYTES_MAX = INT32_MAX, LINE_WORDS = 6 };
+enum { BYTES_MAX = INT32_MAX, LINE_WORDS = 6, KEY_ID_CHARACTERS = 20 /* 16 bytes in Z85 */ };
 
 struct key_entry {
     const struct issued_line *first;
@@ -50,9 +50,14 @@ static struct key_entry *key_at(const struct issued *issued, uint32_t number)
     return (struct key_entry *)(void *)issued->by_key.data + number;
 }
 
+static struct span id_of(struct span key)
+{
+    return SPAN(key.data, min_u64(key.size, KEY_ID_CHARACTERS));
+}
+
 static struct key_entry *find_key(const struct issued *issued, struct span key)
 {
-    uint32_t number = string_table_find(&issued->keys, key);
+    uint32_t number = string_table_find(&issued->keys, id_of(key));
     return number != STRING_TABLE_NONE ? key_at(issued, number) : NULL;
 }
 
@@ -67,7 +72,7 @@ static void index_name(struct issued *issued, struct issued_line *line)
 
 static void index_key(struct issued *issued, const struct issued_line *line)
 {
-    uint32_t count = issued->keys.count, number = string_table_add(&issued->keys, line->key);
+    uint32_t count = issued->keys.count, number = string_table_add(&issued->keys, id_of(line->key));
     if (number == count)
         bytes_append(&issued->by_key, &(struct key_entry){.first = line}, sizeof(struct key_entry));
     key_at(issued, number)->is_revoked |= line->revoked;
@@ -124,6 +129,8 @@ static void write_marks(struct issued *issued)
     struct bytes marked = {0};
     for (size_t i = 0; i < issued->line_count; i++) {
         const struct issued_line *line = &issued->lines[i];
+        if (line->is_removed)
+            continue;
         struct span last = line->lifetime.size > 0 ? line->lifetime : line->certificate;
         bytes_append_span(&marked, SPAN_TEXT(line->revoked ? "revoked " : "valid "));
         bytes_append(&marked, line->role.data, (size_t)(last.data + last.size - line->role.data));
@@ -256,7 +263,15 @@ void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[
 void issued_revoke(struct issued *issued, const struct issued_line *line)
 {
     issued->lines[line - issued->lines].revoked = true;
-    key_at(issued, string_table_find(&issued->keys, line->key))->is_revoked = true;
+    key_at(issued, string_table_find(&issued->keys, id_of(line->key)))->is_revoked = true;
+    issued->has_marks = true;
+}
+
+void issued_remove(struct issued *issued, struct span name)
+{
+    for (const struct issued_line *line = issued_find(issued, name); line != NULL;
+         line = line->older)
+        issued->lines[line - issued->lines].is_removed = true;
     issued->has_marks = true;
 }
 

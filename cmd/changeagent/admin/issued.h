@@ -1,7 +1,8 @@
 /* issued.h - the file in which an authority records its certificates, indexed by name and key.
  *
  * A line is STATE ROLE NAME PUBLICKEY END CERTIFICATE LIFETIME. The lifetime is in seconds, and
- * may be missing. Functions that fail have said on stderr why. */
+ * may be missing. Keys are compared by their first 16 bytes, because a revocation covers all keys
+ * that begin with those. A function that fails has reported the reason on stderr. */
 #ifndef CMD_CHANGEAGENT_ADMIN_ISSUED_H
 #define CMD_CHANGEAGENT_ADMIN_ISSUED_H
 
@@ -12,7 +13,7 @@ enum { ISSUED_END_SIZE = 21 };
 
 /* It borrows from the text of the file. */
 struct issued_line {
-    bool revoked;
+    bool revoked, is_removed;
     struct span role, name, key, certificate, lifetime;
     const struct issued_line *older; /* the previous line of this name, or NULL */
 };
@@ -25,7 +26,7 @@ struct issued {
     struct string_table names, keys;
     struct bytes by_name, by_key; /* what is known of each, by its number in those tables */
     struct bytes added;           /* lines that are not yet in `text` */
-    bool has_marks;               /* some lines are revoked, but not yet in `text` */
+    bool has_marks;               /* some lines are revoked or removed, but not yet in `text` */
 };
 
 /* Reads DIR/issued. A file above the limit is rejected without being read. */
@@ -55,6 +56,9 @@ void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[
 
 /* Marks one of the lines as revoked. */
 void issued_revoke(struct issued *issued, const struct issued_line *line);
+
+/* Marks all lines of a name, so that issued_save leaves them out. */
+void issued_remove(struct issued *issued, struct span name);
 
 /* Replaces DIR/issued atomically and durably, with the added lines and the marks. Afterwards,
  * `issued` is empty. */

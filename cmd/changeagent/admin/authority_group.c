@@ -1,0 +1,375 @@
+#include "cmd/changeagent/admin/authority_group.h"
+
+#include "client/program/print_text.h"
+#include "cmd/changeagent/admin/authority_rights.h"
+#include "cmd/changeagent/admin/authority_sign.h"
+#include "common/clock.h"
+#include "common/text.h"
+#include "common/time_parse.h"
+
+#include <assert.h>
+#include <unistd.h>
+
+enum {
+    DEFAULT_FOR_S = 90 * SIGNER_DAY_S,
+    FOR_MIN_S = 7 * SIGNER_DAY_S,
+    FOR_QUIET_S = 2 * (CERTIFICATE_WARNING_S + SIGNER_DAY_S),
+    DEFAULT_PER_DAY = 2000,
+    MACHINE_CHANGES_S = 1,
+    MACHINE_BYTES_S = 256,
+    TICKET_CHANGES_S = 10,
+    TICKET_BYTES_S = 16384,
+};
+
+/* The authority while it is locked. Without --also, `also` is empty. */
+struct folder {
+    const struct authority_group *group;
+    struct authority own, also;
+    struct authority_batch batch;
+    struct signing signing;
+    uint64_t now_s, new_today;
+};
+
+static bool folder_open(struct folder *folder, const struct authority_group *group)
+{
+    const struct args *args = group->args;
+    bool is_open = authority_open(&folder->own, args->words[1], true) &&
+                   (args->also == NULL || authority_open(&folder->also, args->also, false));
+    folder->group = group;
+    folder->now_s = clock_wall_ns(NULL) / 1000000000;
+    folder->signing = (struct signing){.authority = &folder->own,
+                                       .also = args->also != NULL ? &folder->also : NULL,
+                                       .from = &folder->own,
+                                       .batch = &folder->batch};
+    return is_open;
+}
+
+static bool folder_save(struct folder *folder)
+{
+    bool is_saved =
+        folder->batch.names.count == 0 || authority_batch_write(&folder->batch, &folder->own);
+    (void)fflush(stdout);
+    return is_saved;
+}
+
+static void folder_close(struct folder *folder)
+{
+    authority_batch_close(&folder->batch);
+    authority_close(&folder->own);
+    authority_close(&folder->also);
+}
+
+/* ---- facts ----------------------------------------------------------------------------------- */
+
+/* `newest` is the newest line of a name, or NULL. */
+static struct signer_holder holder_of(const struct folder *folder, const struct issued_line *newest)
+{
+    SCOPED(bytes) body = {0};
+    struct certificate certificate;
+    const char *reason;
+    if (newest == NULL)
+        return (struct signer_holder){0};
+    struct signer_holder holder = {
+        .kind = SIGNER_KIND_OTHER, .name = newest->name, .is_revoked = newest->revoked};
+    if (certificate_read_text(newest->certificate, &body, &certificate, &reason) != ERR_NONE)
+        return holder;
+    holder.kind = signer_rules_kind(folder->group->name, &certificate);
+    memcpy(holder.key, certificate.key, KEY_SIZE);
+    for (const struct issued_line *line = newest; line != NULL; line = line->older)
+        holder.until_s = max_u64(holder.until_s, certificate_until(line->certificate));
+    return holder;
+}
+
+static struct signer_holder find_in(const struct folder *folder, const struct issued *issued,
+                                    const uint8_t key[KEY_SIZE])
+{
+    char text[KEY_TEXT_SIZE];
+    keys_print(key, text);
+    const struct issued_line *line = issued_find_key(issued, SPAN_TEXT(text));
+    return holder_of(folder, line != NULL ? issued_find(issued, line->name) : NULL);
+}
+
+/* While the authority is replaced, a key may be enrolled or revoked in only one of the folders. */
+static struct signer_holder find_holder(const struct folder *folder, const uint8_t key[KEY_SIZE])
+{
+    const struct issued *own = &folder->own.issued, *also = &folder->also.issued;
+    struct signer_holder holder = find_in(folder, own, key), other = find_in(folder, also, key);
+    if (holder.kind == SIGNER_KIND_UNKNOWN)
+        holder = other;
+    holder.until_s = max_u64(holder.until_s, other.until_s);
+    holder.is_revoked = issued_is_revoked(own, key) || issued_is_revoked(also, key);
+    return holder;
+}
+
+/* A name that was copied from the other authority is not new. */
+static uint64_t count_new_today(const struct folder *folder)
+{
+    const struct issued *issued = &folder->own.issued;
+    uint64_t count = 0, lifetime_s;
+    for (size_t i = 0; i < issued->line_count; i++) {
+        const struct issued_line *line = &issued->lines[i];
+        count += line->older == NULL && parse_u64(line->lifetime, &lifetime_s) &&
+                 certificate_until(line->certificate) + SIGNER_DAY_S > folder->now_s + lifetime_s &&
+                 holder_of(folder, line).kind == SIGNER_KIND_MACHINE &&
+                 issued_find(&folder->also.issued, line->name) == NULL;
+    }
+    return count;
+}
+
+/* ---- signing --------------------------------------------------------------------------------- */
+
+/* This cannot fail, because authority_group_open has tried the largest certificate. */
+static struct certificate certify(const struct folder *folder, const struct signer_holder *holder,
+                                  struct credentials *credentials)
+{
+    struct certificate certificate = folder->group->rights;
+    certificate.name = holder->name;
+    certificate.until = holder->until_s;
+    memcpy(certificate.key, holder->key, KEY_SIZE);
+    const char *fault = authority_sign_certificate(&folder->signing, &certificate, credentials);
+    assert(fault == NULL);
+    return certificate;
+}
+
+/* Signatures are deterministic, so the file is up to date if signing again would reproduce it.
+ * `expected` gets that text. */
+static bool is_up_to_date(const struct folder *folder, const struct signer_holder *holder,
+                          struct bytes *expected)
+{
+    SCOPED(credentials) credentials = {0}, stored = {0};
+    SCOPED(bytes) text = {0};
+    char path[AUTHORITY_PATH_MAX], wrong[CREDENTIALS_WRONG_MAX];
+    authority_path(&folder->own, holder->name, path);
+    if (credentials_read(&stored, path, wrong) != ERR_NONE)
+        return false;
+    (void)certify(folder, holder, &credentials);
+    credentials_print(&credentials, expected);
+    credentials_print(&stored, &text);
+    return span_equal(bytes_span(&text), bytes_span(expected));
+}
+
+static void sign(struct folder *folder, struct span name, uint64_t until_s,
+                 struct group_request *request)
+{
+    SCOPED(credentials) credentials = {0};
+    struct signer_holder holder = {.name = name, .until_s = until_s};
+    memcpy(holder.key, request->content.key, KEY_SIZE);
+    const struct certificate certificate = certify(folder, &holder, &credentials);
+    authority_batch_add(&folder->batch, &credentials);
+    issued_add(&folder->own.issued, &certificate, SPAN_TEXT(credentials.certificate),
+               folder->group->for_s);
+    credentials_print(&credentials, &request->reply);
+}
+
+static bool is_taken(const struct folder *folder, struct span name)
+{
+    return issued_find(&folder->own.issued, name) != NULL ||
+           issued_find(&folder->also.issued, name) != NULL ||
+           authority_batch_has(&folder->batch, name);
+}
+
+static void sign_new_name(struct folder *folder, uint64_t until_s, struct group_request *request)
+{
+    char name[CERTIFICATE_NAME_MAX + 1], digits[2 * SIGNER_RANDOM_SIZE + 1];
+    uint8_t suffix[SIGNER_RANDOM_SIZE];
+    do {
+        random_fill(suffix, sizeof suffix);
+        hex_encode(suffix, sizeof suffix, digits);
+        snprintf(name, sizeof name, "%s.%s.%s", folder->group->args->words[2],
+                 request->content.host, digits);
+    } while (is_taken(folder, SPAN_TEXT(name)));
+    sign(folder, SPAN_TEXT(name), until_s, request);
+    folder->new_today++;
+}
+
+static void answer(struct folder *folder, struct group_request *request)
+{
+    SCOPED(bytes) file = {0};
+    const struct authority_group *group = folder->group;
+    struct signer_facts facts = {.group = group->name,
+                                 .for_s = group->for_s,
+                                 .now_s = folder->now_s,
+                                 .request = request->is_malformed ? NULL : &request->content,
+                                 .writer = find_holder(folder, request->writer),
+                                 .holder = find_holder(folder, request->content.key),
+                                 .needs_check = group->args->serve.check != NULL &&
+                                                request->check != GROUP_CHECK_PASSED,
+                                 .is_day_full = folder->new_today >= group->per_day};
+    facts.is_up_to_date =
+        facts.holder.kind == SIGNER_KIND_MACHINE && is_up_to_date(folder, &facts.holder, &file);
+    const struct signer_decision decision = signer_rules_decide(&facts);
+    switch (decision.step) {
+    case SIGNER_STEP_REFUSE:
+        authority_group_refuse(request, decision.reason);
+        break;
+    case SIGNER_STEP_CHECK:
+        request->check = GROUP_CHECK_WANTED;
+        break;
+    case SIGNER_STEP_ENROLL:
+        sign_new_name(folder, decision.until_s, request);
+        break;
+    case SIGNER_STEP_RENEW:
+        sign(folder, facts.holder.name, decision.until_s, request);
+        break;
+    case SIGNER_STEP_REPEAT:
+        bytes_append_span(&request->reply, bytes_span(&file));
+        break;
+    }
+}
+
+/* ---- the start ------------------------------------------------------------------------------- */
+
+static bool read_rights(struct authority_group *group, const struct folder *folder)
+{
+    SCOPED(credentials) largest = {0};
+    const struct args *args = group->args;
+    struct certificate *rights = &group->rights;
+    char longest[CERTIFICATE_NAME_MAX];
+    const char *fault;
+    rights->role = CERTIFICATE_CLIENT;
+    if (!authority_rights_set(args, false, rights))
+        return false;
+    if (!certificate_may_write(rights)) {
+        rights->changes_s = args->has_changes_s ? args->changes_s : MACHINE_CHANGES_S;
+        rights->bytes_s = args->has_bytes_s ? args->bytes_s : MACHINE_BYTES_S;
+    }
+    if (key_prefixes_add(&rights->write_keys, SPAN_TEXT(group->prefixes.request), &fault) &&
+        key_prefixes_add(&rights->read_keys, SPAN_TEXT(group->prefixes.reply), &fault)) {
+        struct certificate sample = *rights;
+        sample.name = SPAN(memset(longest, 'x', sizeof longest), sizeof longest);
+        sample.until = UINT32_MAX + UINT64_C(1);
+        fault = authority_sign_certificate(&folder->signing, &sample, &largest);
+    }
+    return fault == NULL || ARGS_REJECT(args, "with the permissions for renewals: %s", fault);
+}
+
+static int sign_ticket(struct folder *folder)
+{
+    const struct authority_group *group = folder->group;
+    const struct args flags = {.write_keys = {{group->prefixes.request}, 1},
+                               .read_keys = {{group->prefixes.reply}, 1},
+                               .limits = {{"consumers=1"}, 1},
+                               .has_changes_s = true,
+                               .changes_s = TICKET_CHANGES_S,
+                               .has_bytes_s = true,
+                               .bytes_s = TICKET_BYTES_S};
+    struct signing signing = folder->signing;
+    signing.args = &flags;
+    int code = authority_sign_name(&signing, CERTIFICATE_CLIENT, SPAN_TEXT(group->ticket), NULL);
+    return code != EXIT_OK || folder_save(folder) ? code : EXIT_SYSTEM;
+}
+
+static int provide_ticket(struct folder *folder)
+{
+    const char *name = folder->group->ticket;
+    const struct issued_line *line = issued_find(&folder->own.issued, SPAN_TEXT(name));
+    char path[AUTHORITY_PATH_MAX];
+    if (line == NULL)
+        return sign_ticket(folder);
+    if (holder_of(folder, line).kind != SIGNER_KIND_TICKET)
+        return args_usage(folder->group->args,
+                          "%s exists, but is not a client with --write-keys %s; sign it again, or "
+                          "choose another group",
+                          name, folder->group->prefixes.request);
+    authority_path(&folder->own, line->name, path);
+    if (line->revoked || access(path, F_OK) != 0)
+        print_stderr("note: %s is %s; for a new ticket, run: changeagent authority sign %s client "
+                     "%s --new-key",
+                     path, line->revoked ? "revoked" : "missing", folder->own.dir, name);
+    return EXIT_OK;
+}
+
+static void print_warnings(const struct folder *folder)
+{
+    const struct authority_group *group = folder->group;
+    const struct signer_holder shared =
+        holder_of(folder, issued_find(&folder->own.issued, group->name));
+    authority_rights_warn(group->args);
+    if (group->for_s < FOR_QUIET_S)
+        print_stderr("warning: with a --for below 62d, doctor and sync warn about certificates "
+                     "that are not yet due for renewal");
+    if (!shared.is_revoked && shared.until_s > folder->now_s)
+        print_stderr("warning: the certificate %s may report in the name of every machine of the "
+                     "group; revoke it when no machine uses it any more",
+                     group->args->words[2]);
+}
+
+static void note_expiry(struct authority_group *group, const struct folder *folder,
+                        const char *name)
+{
+    const struct issued_line *line = issued_find(&folder->own.issued, SPAN_TEXT(name));
+    char end[ISSUED_END_SIZE];
+    if (line == NULL || line->revoked)
+        return;
+    uint64_t until_s = certificate_until(line->certificate);
+    issued_print_end(until_s, end);
+    if (until_s <= folder->now_s + CERTIFICATE_WARNING_S)
+        snprintf(group->warning, sizeof group->warning,
+                 "%s.cred expires at %s; renew it with `changeagent authority sign`, and replace "
+                 "its copies",
+                 name, end);
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+int authority_group_open(struct authority_group *group, const struct args *args)
+{
+    SCOPED(folder) folder = {0};
+    *group = (struct authority_group){.args = args,
+                                      .name = SPAN_TEXT(args->words[2]),
+                                      .prefixes = enroll_keys_of(SPAN_TEXT(args->words[2]), NULL),
+                                      .for_s = DEFAULT_FOR_S};
+    group->per_day = args->serve.per_day > 0 ? args->serve.per_day : DEFAULT_PER_DAY;
+    snprintf(group->ticket, sizeof group->ticket, "%s" ENROLL_TICKET_SUFFIX, args->words[2]);
+    if (!enroll_label_is_valid(group->name))
+        return args_usage(args, "the group must have " ENROLL_LABEL_RULE);
+    if (args->for_time != NULL && (!duration_parse(args->for_time, &group->for_s) ||
+                                   group->for_s < FOR_MIN_S || group->for_s > AUTHORITY_FOR_MAX_S))
+        return args_usage(args, "--for takes 7d to 3650d, not '%s'", args->for_time);
+    if (!folder_open(&folder, group))
+        return EXIT_SYSTEM;
+    if (!read_rights(group, &folder))
+        return EXIT_USAGE;
+    print_warnings(&folder);
+    return provide_ticket(&folder);
+}
+
+bool authority_group_answer(const struct authority_group *group, struct group_request *requests,
+                            size_t count)
+{
+    SCOPED(folder) folder = {0};
+    if (!folder_open(&folder, group))
+        return false;
+    folder.new_today = count_new_today(&folder);
+    for (struct group_request *request = requests; request < requests + count; request++)
+        if (request->reply.size == 0 &&
+            authority_batch_find_key(&folder.batch, request->content.key).size == 0)
+            answer(&folder, request);
+    return folder_save(&folder);
+}
+
+void authority_group_refuse(struct group_request *request, const char *reason)
+{
+    print_stderr("refused %s: %s", request->is_malformed ? "a request" : request->content.host,
+                 reason);
+    bytes_append_span(&request->reply, SPAN_TEXT(ENROLL_REFUSAL));
+    bytes_append_span(&request->reply, SPAN_TEXT(reason));
+}
+
+bool authority_group_maintain(struct authority_group *group, uint64_t log_time_s)
+{
+    SCOPED(folder) folder = {0};
+    struct issued *issued = &folder.own.issued;
+    if (!folder_open(&folder, group))
+        return false;
+    group->warning[0] = '\0';
+    note_expiry(group, &folder, group->ticket);
+    note_expiry(group, &folder, "operator");
+    for (uint32_t i = 0; i < issued->names.count; i++) {
+        struct span name = string_table_text(&issued->names, i);
+        const struct signer_holder holder = holder_of(&folder, issued_find(issued, name));
+        if (signer_rules_forgets(&holder, min_u64(folder.now_s, log_time_s)))
+            authority_forget(&folder.own, name);
+    }
+    return !issued->has_marks || issued_save(issued, folder.own.dir);
+}

@@ -1,0 +1,28 @@
+/* enroll_hook.h - runs the shell command of `enroll --evidence` or `authority serve --check`.
+ *
+ * The command gets the request's evidence on stdin, and its host and key as CHANGEAGENT_HOST and
+ * CHANGEAGENT_PUBLIC_KEY. Nothing from a request becomes part of the command's text. */
+#ifndef CMD_CHANGEAGENT_ENROLL_ENROLL_HOOK_H
+#define CMD_CHANGEAGENT_ENROLL_ENROLL_HOOK_H
+
+#include "client/changeagent.h"
+#include "cmd/changeagent/enroll/enroll_message.h"
+
+#include <sys/types.h>
+
+/* The caller sets the first three members. */
+struct enroll_hook {
+    const struct enroll_request *request;
+    struct bytes *output; /* gets what the command prints; if NULL, that goes to stderr */
+    uint64_t end_ms;      /* the command is killed at this time */
+    pid_t pid;
+    int output_fd, start_error;
+};
+
+void enroll_hook_start(struct enroll_hook *hook, const char *command);
+
+/* Waits for the command, and keeps the connections of `ca` alive meanwhile. A stop signal kills the
+ * command. Returns NULL if it has succeeded, and otherwise a constant string with the reason. */
+const char *enroll_hook_finish(struct enroll_hook *hook, struct ca *ca);
+
+#endif
