@@ -37,7 +37,7 @@ const struct option checkpointer_option_table[] = {
            "checkpoint is due"),
     OPTION("s3_region", s3_region, OPTION_TEXT, NULL, 0, 0,
            "S3 region; if it is set, requests to the store are signed with the AWS_* keys in the "
-           "environment, or those in ~/.aws/credentials"),
+           "environment, or those of an AWS profile"),
     OPTION_END,
 };
 

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-enum { CONNECT_S = 20, SILENT_S = 60 };
+enum { CONNECT_S = 20, SILENT_S = 60, PROCESS_WAIT_MS = 100 };
 
 struct request {
     url_transfer_sink *call;
@@ -77,6 +77,20 @@ static CURL *begin(struct url_transfer *transfer, struct request *request, const
     return curl;
 }
 
+/* Gets the keys for a signed request. The profile may have changed since the start. */
+static enum err get_keys(struct url_transfer *transfer, struct s3_settings *settings)
+{
+    const char *failure = s3_check_credentials(settings);
+    while (failure == NULL && settings->key_id == NULL)
+        if (s3_process_step(&transfer->process, settings, PROCESS_WAIT_MS) == ERR_DENIED)
+            failure = transfer->process.failure;
+    if (failure == NULL)
+        return ERR_NONE;
+    snprintf(transfer->reason, sizeof transfer->reason, "%s", failure);
+    transfer->was_denied = false;
+    return ERR_UNREACHABLE;
+}
+
 static void perform(struct url_transfer *transfer, struct request *request)
 {
     _Static_assert(sizeof transfer->reason >= CURL_ERROR_SIZE, "libcurl's message fits");
@@ -95,6 +109,8 @@ static enum err finish(struct url_transfer *transfer, const struct request *requ
     const struct s3_reply *reply = &request->reply;
     transfer->was_denied =
         advice != NULL ? s3_reply_may_need_signature(reply) : s3_reply_is_denial(reply);
+    if (advice == NULL && s3_reply_may_need_signature(reply)) /* they may have been revoked */
+        transfer->process.keys = (struct s3_process_keys){0};
     if (request->full || (request->code == CURLE_OK && is_success(reply))) {
         transfer->reason[0] = '\0';
         return ERR_NONE;
@@ -122,6 +138,8 @@ static enum err read_url(struct url_transfer *transfer, const char *url, struct 
     do {
         curl_easy_setopt(begin(transfer, request, is_head ? "HEAD" : "GET"), CURLOPT_NOBODY,
                          (long)is_head);
+        if (read.region[0] != '\0')
+            TRY(get_keys(transfer, &request->settings));
         if (s3_curl_prepare_read(&request->curl, &request->settings, &read))
             perform(transfer, request);
     } while (s3_read_retry(&read, &request->settings, &request->reply));
@@ -149,14 +167,10 @@ enum err url_transfer_size(struct url_transfer *transfer, const char *url, uint6
 
 static enum err change_url(struct url_transfer *transfer, const char *url, struct request *request)
 {
-    const char *advice =
-        transfer->s3_region != NULL ? s3_check_credentials(&request->settings) : NULL;
-    if (advice != NULL) { /* the credentials file has changed since the start */
-        snprintf(transfer->reason, sizeof transfer->reason, "%s", advice);
-        transfer->was_denied = false;
-        return ERR_UNREACHABLE;
-    }
-    if (transfer->s3_region == NULL) {
+    const char *advice = NULL;
+    if (transfer->s3_region != NULL) {
+        TRY(get_keys(transfer, &request->settings));
+    } else {
         curl_easy_setopt(transfer->curl, CURLOPT_NETRC, (long)CURL_NETRC_OPTIONAL);
         advice = "set s3_region for S3, or check the user and password in ~/.netrc";
     }

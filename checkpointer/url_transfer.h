@@ -6,6 +6,7 @@
 #ifndef CHECKPOINTER_URL_TRANSFER_H
 #define CHECKPOINTER_URL_TRANSFER_H
 
+#include "client/c/checkpoint/s3_process.h"
 #include "common/bytes.h"
 #include "common/err.h"
 
@@ -18,6 +19,7 @@ struct url_transfer {
     uint32_t silent_s;     /* a transfer ends after so long without a byte */
     char reason[400];      /* why the last one failed, for the log */
     bool was_denied;       /* the last one got status 401 or 403, or 400 without a signature */
+    struct s3_process process;
 };
 
 /* ERR_NOMEM. */

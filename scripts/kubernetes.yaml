@@ -163,4 +163,4 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
-# checksum: bc0123282abd24c9
+# checksum: e330bd0d885eae90

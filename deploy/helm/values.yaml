@@ -103,6 +103,8 @@ checkpointer:
   s3:
     region: ""
     secret: ""  # a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  # Instead of that Secret: an existing ServiceAccount that has an IAM role. See "S3 with a role" in docs/kubernetes.md.
+  serviceAccountName: ""
   # A ConfigMap whose key ca.crt replaces the trusted CA certificates, for a store with a private CA.
   caConfigMap: ""
   # The work directory needs three times the size of the state.

@@ -38,6 +38,8 @@ VARIANTS = [
      "checkpointer": {"enabled": True, "store": "http://files/cp"},
      "backup": {"enabled": True, "storage": {"existingClaim": "own"}}},
     {"discovery": "kubernetes", "rbac": {"create": False}, "replicas": 1, "restore": {"claim": "own", "backup": "x"},
+     "checkpointer": {"enabled": True, "store": "https://s3.example.com/cp", "s3": {"region": "eu-north-1"},
+                      "serviceAccountName": "own"},
      "gateway": {"enabled": True, "tlsSecret": "tls",
                  "serviceMonitor": {"enabled": True, "tlsConfig": {"serverName": "example.com"}}}},
 ]

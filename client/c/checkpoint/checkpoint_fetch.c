@@ -151,6 +151,8 @@ static enum err receive(struct checkpoint_fetch *fetch, uint32_t wait_ms)
     }
     if (fetch->http == NULL)
         TRY(call_server(fetch, now));
+    if (checkpoint_http_awaits_keys(fetch->http))
+        fetch->heard_ms = now;
     uint64_t before = fetch->size;
     enum err err = checkpoint_http_step(fetch->http, wait_ms);
     if (fetch->size > before) {

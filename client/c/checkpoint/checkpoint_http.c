@@ -1,6 +1,7 @@
 #include "client/c/checkpoint/checkpoint_http.h"
 
 #include "client/c/checkpoint/s3_curl.h"
+#include "client/c/checkpoint/s3_process.h"
 #include "client/c/checkpoint/s3_profile.h"
 #include "client/c/checkpoint/shared_library.h"
 
@@ -43,6 +44,7 @@ struct checkpoint_http {
     CURL *easy;
     struct s3_settings settings;
     struct s3_profile profile;
+    struct s3_process process;
     struct s3_read read;
     struct s3_curl request;
     struct s3_reply reply;
@@ -158,6 +160,17 @@ static enum err on_finished(struct checkpoint_http *http, CURLcode code)
         return result_of(http, code);
     (void)http->curl.multi_remove_handle(http->multi, http->easy);
     http->curl.easy_reset(http->easy);
+    if (!checkpoint_http_awaits_keys(http))
+        TRY(start_request(http));
+    return ERR_BUSY;
+}
+
+static enum err await_keys(struct checkpoint_http *http, uint32_t wait_ms)
+{
+    enum err err = s3_process_step(&http->process, &http->settings, wait_ms);
+    if (err == ERR_DENIED)
+        snprintf(http->reason, sizeof http->reason, "%s", http->process.failure);
+    TRY(err);
     TRY(start_request(http));
     return ERR_BUSY;
 }
@@ -165,6 +178,8 @@ static enum err on_finished(struct checkpoint_http *http, CURLcode code)
 enum err checkpoint_http_step(struct checkpoint_http *http, uint32_t wait_ms)
 {
     int running = 0, left;
+    if (checkpoint_http_awaits_keys(http))
+        return await_keys(http, wait_ms);
     if (http->curl.multi_perform(http->multi, &running) != CURLM_OK)
         return ERR_NOMEM;
     if (running > 0 && wait_ms > 0) {
@@ -174,6 +189,11 @@ enum err checkpoint_http_step(struct checkpoint_http *http, uint32_t wait_ms)
     }
     const CURLMsg *message = http->curl.multi_info_read(http->multi, &left);
     return message != NULL ? on_finished(http, message->data.result) : ERR_BUSY;
+}
+
+bool checkpoint_http_awaits_keys(const struct checkpoint_http *http)
+{
+    return http->read.region[0] != '\0' && http->settings.key_id == NULL;
 }
 
 const char *checkpoint_http_reason(const struct checkpoint_http *http)
@@ -191,5 +211,6 @@ void checkpoint_http_close(struct checkpoint_http *http)
         http->curl.easy_cleanup(http->easy);
     if (http->multi != NULL)
         (void)http->curl.multi_cleanup(http->multi);
+    s3_process_close(&http->process);
     free(http);
 }

@@ -22,10 +22,13 @@ MUST_USE enum err checkpoint_http_open(struct checkpoint_http **gives, const cha
  * ended:
  * ERR_NONE: all that the server has was read.
  * ERR_NOT_FOUND: there is no such file.
- * ERR_DENIED: the server rejects the request or its credentials.
+ * ERR_DENIED: the server rejects the request or its credentials, or credential_process failed.
  * ERR_GAP: the server can only send it from the start.
  * ERR_UNREACHABLE: anything else; to read on later may help. Or an error of the sink. */
 MUST_USE enum err checkpoint_http_step(struct checkpoint_http *http, uint32_t wait_ms);
+
+/* Returns true while it waits for credential_process, which has its own time limit. */
+bool checkpoint_http_awaits_keys(const struct checkpoint_http *http);
 
 /* Lends a sentence about the failure, until the close. */
 const char *checkpoint_http_reason(const struct checkpoint_http *http);

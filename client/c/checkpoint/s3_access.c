@@ -40,9 +40,11 @@ static bool fits_in_header(const char *value)
 
 const char *s3_check_credentials(const struct s3_settings *settings)
 {
+    if (settings->key_id == NULL && settings->command != NULL)
+        return NULL;
     if (settings->key_id == NULL || settings->secret == NULL)
         return "a private bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the "
-               "environment, or a profile with keys in ~/.aws/credentials";
+               "environment, or a profile with keys in ~/.aws/credentials or credential_process";
     if (!fits_in_header(settings->key_id) ||
         (settings->token != NULL && !fits_in_header(settings->token)))
         return "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN must each be one line of at most 8192 "

@@ -8,11 +8,12 @@
 
 #include "client/c/checkpoint/s3_reply.h"
 
-enum { S3_URL_MAX = 8192, S3_TOKEN_MAX = 8192 };
+enum { S3_URL_MAX = 8192, S3_TOKEN_MAX = 8192, S3_COMMAND_MAX = 4096 };
 
 /* The strings are borrowed, and NULL if they are not set. */
 struct s3_settings {
     const char *key_id, *secret, *token;
+    const char *command;              /* credential_process; see s3_process.h */
     const char *endpoint, *region;    /* AWS_ENDPOINT_URL and AWS_REGION */
     const char *s3_endpoint;          /* AWS_ENDPOINT_URL_S3 */
     const char *store, *store_region; /* only a checkpointer has these */
@@ -21,7 +22,8 @@ struct s3_settings {
 /* Reads the AWS_* variables. An empty one counts as not set. */
 struct s3_settings s3_settings_from_environment(void);
 
-/* Returns NULL if the credentials can be used, and otherwise what to do about them. */
+/* Returns NULL if the credentials can be used or a command provides them, and otherwise what to do
+ * about them. */
 const char *s3_check_credentials(const struct s3_settings *settings);
 
 /* Returns true if the URL has the scheme, host and port of the store or an endpoint, or matches

@@ -19,7 +19,7 @@ struct s3_curl {
 };
 
 /* Prepares a request that follows no redirect. It is signed for `region` unless that is NULL, and
- * s3_check_credentials must then accept the settings. Returns false if libcurl rejects an option.
+ * the settings must then have valid keys. Returns false if libcurl rejects an option.
  */
 bool s3_curl_prepare(struct s3_curl *curl, const struct s3_settings *settings, const char *url,
                      const char *region);

@@ -1,14 +1,16 @@
-/* s3_profile.h - the keys of a profile in the shared credentials file of the AWS tools.
+/* s3_profile.h - the credentials of a profile in the files of the AWS tools.
  *
- * Only keys that stand in the file are used. Roles, single sign-on and ~/.aws/config are not. */
+ * Keys are read from the credentials file, and credential_process from that or the config file.
+ * No other setting is used, and no program is run here. */
 #ifndef CLIENT_C_CHECKPOINT_S3_PROFILE_H
 #define CLIENT_C_CHECKPOINT_S3_PROFILE_H
 
 #include "client/c/checkpoint/s3_access.h"
 
-/* A value that was truncated is still too long for s3_check_credentials. */
+/* A value that was truncated is still too long to be accepted. */
 struct s3_profile {
     char key_id[S3_TOKEN_MAX + 2], secret[S3_TOKEN_MAX + 2], token[S3_TOKEN_MAX + 2];
+    char command[S3_COMMAND_MAX + 2];
 };
 
 /* Does nothing if `settings` has a key id. Otherwise it replaces all credentials in `settings` with

@@ -25,7 +25,7 @@ struct s3_signature {
     char text[2 * S3_TOKEN_MAX + 1024];
 };
 
-/* s3_check_credentials must accept the settings. Returns false if the URL has no scheme, or the
+/* The settings must have valid keys. Returns false if the URL has no scheme, or the
  * headers are too long. */
 bool s3_signature_create(const struct s3_settings *settings, const struct s3_request *request,
                          struct s3_signature *signature);

@@ -11,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Refused } from "./errors.js";
 import { BODY_MAX, S3Read, describeError, isTrusted } from "./s3.js";
+import { ProcessFailed, runCredentialProcess } from "./s3_process.js";
 import { removeAbandoned, temporaryPath } from "./temporary.js";
 
 const FAILURES_MAX = 3, RESTARTS_MAX = 3, REDIRECTS_MAX = 5, PAUSE_MS = 500, CONNECT_MS = 10000, CHUNK_BYTES = 256 << 10;
@@ -72,7 +73,7 @@ async function readError(body: IncomingMessage): Promise<string> {
   return text.slice(0, BODY_MAX);
 }
 
-/** Follows redirects, and repeats the request with a signature if the store needs one. Throws StatusError. */
+/** Follows redirects, and repeats the request with a signature if the store needs one. Throws StatusError or ProcessFailed. */
 async function request(address: string, offset: number, silenceMs: number, signal: AbortSignal): Promise<IncomingMessage> {
   const read = new S3Read(address, process.env), range: Record<string, string> = offset > 0 ? { range: `bytes=${offset}-` } : {};
   const ca = await readAuthorities(address);
@@ -88,6 +89,7 @@ async function request(address: string, offset: number, silenceMs: number, signa
     }
     const text = await readError(body);
     if (!read.retry(status, text)) throw new StatusError(status, describeError(status, text, read.advice));
+    if (read.command) read.setKeys(await runCredentialProcess(read.command, signal));
   }
 }
 
@@ -153,7 +155,7 @@ export class CheckpointCopy {
       try {
         await this.#receive(await request(this.listed.url, this.#size, silenceMs, signal));
       } catch (error) {
-        if (error instanceof Unusable || error instanceof Refused || signal.aborted) throw error;
+        if (error instanceof Unusable || error instanceof Refused || error instanceof ProcessFailed || signal.aborted) throw error;
         if (error instanceof StatusError && [404, 410].includes(error.status)) throw new Unusable("missing", error.message);
         if (error instanceof StatusError && [400, 401, 403].includes(error.status)) throw error;
         failures = this.#size === before ? failures + 1 : 0;

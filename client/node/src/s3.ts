@@ -28,18 +28,21 @@ export function isTrusted(url: string, environment: Environment): boolean {
   return origin !== "" && (endpoints.map(originOf).includes(origin) || AWS_ORIGIN.test(origin));
 }
 
-/** Returns the settings of the profile in the shared credentials file, with their names in uppercase. */
-function readProfile(environment: Environment): Environment {
-  const settings: Record<string, string> = {};
+/** Returns the settings of the profile in the config or credentials file, with their names in uppercase. */
+function readProfile(environment: Environment, file: "config" | "credentials"): Environment {
+  const settings: Record<string, string> = {}, profile = environment.AWS_PROFILE || "default";
+  const path = file === "config" ? environment.AWS_CONFIG_FILE : environment.AWS_SHARED_CREDENTIALS_FILE;
+  const isTitle = (line: string): boolean => file === "credentials" || line.startsWith("[default]")
+    ? line.startsWith(`[${profile}]`) : /^\[profile [ "']*(.*?)[ "']*\]/.exec(line)?.[1] === profile;
   let text: string, isInside = false;
   try {
-    text = readFileSync(environment.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), ".aws", "credentials"), "utf8");
+    text = readFileSync(path || join(homedir(), ".aws", file), "utf8");
   } catch {
     return {};
   }
   for (const line of text.split("\n").map((raw) => raw.trim())) {
-    if (line.startsWith("[")) isInside = line.startsWith(`[${environment.AWS_PROFILE || "default"}]`);
-    const [, name, value = ""] = /^(\w+)\s*=\s*(\S*)/.exec(line) ?? [];
+    if (line.startsWith("[")) isInside = isTitle(line);
+    const [, name, value = ""] = /^(credential_process)\s*=\s*(.*)/i.exec(line) ?? /^(\w+)\s*=\s*(\S*)/.exec(line) ?? [];
     if (isInside && name) settings[name.toUpperCase()] = value;
   }
   return settings;
@@ -75,6 +78,8 @@ export class S3Read {
   region = "";
   /** Why a read that was denied is not signed. */
   advice = "";
+  /** A credential_process, whose result setKeys() must get before the next request. */
+  command = "";
   #keys: Environment = {};
   #wasRedirected = false;
   #isRegionCorrected = false;
@@ -93,7 +98,9 @@ export class S3Read {
   retry(status: number, body: string): boolean {
     if (this.region) return status === 400 && this.#correctRegion(body);
     if (![400, 401, 403].includes(status)) return false; // some stores report a missing signature with 400
-    this.#keys = this.environment.AWS_ACCESS_KEY_ID ? this.environment : readProfile(this.environment);
+    this.#keys = this.environment.AWS_ACCESS_KEY_ID ? this.environment : readProfile(this.environment, "credentials");
+    if (!this.#keys.AWS_ACCESS_KEY_ID)
+      this.command = this.#keys.CREDENTIAL_PROCESS || readProfile(this.environment, "config").CREDENTIAL_PROCESS || "";
     this.advice = this.#whyNotSigned();
     if (this.advice) return false;
     this.url.pathname = encodePath(this.url.pathname);
@@ -102,6 +109,11 @@ export class S3Read {
     this.region = "";
     this.advice = "AWS_REGION or AWS_DEFAULT_REGION must be the name of a region, without whitespace";
     return false;
+  }
+
+  setKeys(keys: Environment): void {
+    this.#keys = keys;
+    this.command = "";
   }
 
   /** Returns the headers that sign the request; none if it is not signed. */
@@ -120,10 +132,11 @@ export class S3Read {
   }
 
   #whyNotSigned(): string {
-    const { AWS_ACCESS_KEY_ID: keyId, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token = "" } = this.#keys;
+    const { AWS_ACCESS_KEY_ID: keyId = "", AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token = "" } = this.#keys;
     if (this.#wasRedirected) return "requests are not signed after a redirect";
-    if (!keyId || !secret)
-      return "a private bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, or a profile with keys in ~/.aws/credentials";
+    if (!this.command && !(keyId && secret))
+      return "a private bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, " +
+        "or a profile with keys in ~/.aws/credentials or credential_process";
     if (![keyId, token].every((value) => /^[ -~]{0,8192}$/.test(value)))
       return "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN must each be one line of at most 8192 ASCII characters";
     return isTrusted(this.address, this.environment) ? "" : "the request was not signed, because AWS_ENDPOINT_URL does not name this server";

@@ -18,7 +18,7 @@ import urllib.parse
 import urllib.request
 from typing import Any, Callable, Dict, Iterator, NamedTuple, Optional
 
-from . import _s3
+from . import _s3, _s3_process
 from .errors import Refused
 
 BUFFER_BYTES, FAILURES_MAX, RESTARTS_MAX, REDIRECTS_MAX, PAUSE_S = 1 << 20, 3, 3, 5, 0.5
@@ -95,8 +95,8 @@ def _read_error(error: urllib.error.HTTPError) -> bytes:
     return b""
 
 
-def _request(url: str, offset: int, timeout_s: float) -> Any:
-    """Repeats the request with a signature if the store needs one. Raises _StatusError."""
+def _request(url: str, offset: int, timeout_s: float, cancelled: threading.Event) -> Any:
+    """Repeats the request with a signature if the store needs one. Raises _StatusError or _s3_process.Failed."""
     read = _s3.Read(url, os.environ)
     while True:
         redirects = _Redirects()
@@ -106,6 +106,8 @@ def _request(url: str, offset: int, timeout_s: float) -> Any:
             body = _read_error(error)
             if not read.retry(error.code, body, redirects.was_used):
                 raise _StatusError(error.code, _s3.describe(error.code, body, read.advice)) from None
+        if read.command:
+            read.set_keys(_s3_process.run(read.command, cancelled))
 
 
 class Copy:
@@ -196,7 +198,7 @@ class Copy:
     def _receive(self, checkpoint: Checkpoint) -> bool:
         """Uses one connection. Returns False if the server cannot continue where the copy ends."""
         try:
-            response = _request(checkpoint.url, self._size, self._silence_s)
+            response = _request(checkpoint.url, self._size, self._silence_s, self._cancelled)
         except _StatusError as error:
             if error.status in (404, 410):
                 raise Rejected(str(error)) from None
@@ -222,6 +224,8 @@ class Copy:
                 if not self._receive(checkpoint):
                     restarts, reason = restarts + 1, "the server cannot resume a download"
                     self._clear()
+            except _s3_process.Failed as error:
+                reason, is_final = str(error), True
             except (OSError, ValueError, http.client.HTTPException) as error:
                 reason = str(error) or type(error).__name__
                 is_silent = isinstance(getattr(error, "reason", error), socket.timeout) and self._size == before

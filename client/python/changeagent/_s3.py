@@ -45,23 +45,30 @@ def is_trusted(url: str, environment: Mapping[str, str]) -> bool:
     return origin is not None and (origin in endpoints or origin.is_aws())
 
 
-def _read_profile(environment: Mapping[str, str]) -> Dict[str, str]:
-    """Returns the settings of the profile in the shared credentials file, with their names in uppercase."""
-    path = environment.get("AWS_SHARED_CREDENTIALS_FILE") or os.path.expanduser("~/.aws/credentials")
-    section, is_inside = "[%s]" % (environment.get("AWS_PROFILE") or "default"), False
-    settings = {}
+def _read_section(path: str, title: str) -> Dict[str, str]:
+    """Returns the settings of the section that matches the pattern, with their names in uppercase."""
+    settings, is_inside = {}, False
     with contextlib.suppress(OSError), open(path, encoding="utf-8-sig", errors="surrogateescape") as file:
         for line in map(str.strip, file):
-            is_inside = line.startswith(section) if line.startswith("[") else is_inside
-            match = re.match(r"(\w+)\s*=\s*(\S*)", line)
+            is_inside = bool(re.match(r"\[(%s)\]" % title, line)) if line.startswith("[") else is_inside
+            match = re.match(r"(\w+)\s*=\s*(.*)", line)
             if is_inside and match:
-                settings[match[1].upper()] = match[2]
+                name = match[1].upper()
+                settings[name] = re.sub(r"\s.*", "", match[2]) if name in _KEYS else match[2]
     return settings
 
 
-def _find_keys(environment: Mapping[str, str]) -> Tuple[str, ...]:
-    source = environment if environment.get("AWS_ACCESS_KEY_ID") else _read_profile(environment)
-    return tuple(source.get(name, "") for name in _KEYS)
+def _find_credentials(environment: Mapping[str, str]) -> Tuple[Tuple[str, ...], str]:
+    """Returns the keys, and the profile's credential_process if there is no key id."""
+    profile = re.escape(environment.get("AWS_PROFILE") or "default")
+    path = environment.get("AWS_SHARED_CREDENTIALS_FILE") or os.path.expanduser("~/.aws/credentials")
+    source = environment if environment.get("AWS_ACCESS_KEY_ID") else _read_section(path, profile)
+    keys = tuple(source.get(name, "") for name in _KEYS)
+    if keys[0]:
+        return keys, ""
+    path = environment.get("AWS_CONFIG_FILE") or os.path.expanduser("~/.aws/config")
+    title = "profile [ \"']*%s[ \"']*" % profile + ("|default" if profile == "default" else "")
+    return keys, source.get("CREDENTIAL_PROCESS", "") or _read_section(path, title).get("CREDENTIAL_PROCESS", "")
 
 
 def _region_in_host(url: str) -> str:
@@ -96,13 +103,14 @@ class Read:
         self.url = url
         self.region = ""  # to sign for; empty: the request is not signed
         self.advice = ""  # why a read that was denied is not signed
+        self.command = ""  # a credential_process, whose result set_keys() must get before the next request
         self._environment, self._is_region_corrected = environment, False
         self._key_id = self._secret = self._token = ""
 
     def _why_not_signed(self) -> str:
-        if not self._key_id or not self._secret:
+        if not self.command and not (self._key_id and self._secret):
             return ("a private bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, "
-                    "or a profile with keys in ~/.aws/credentials")
+                    "or a profile with keys in ~/.aws/credentials or credential_process")
         if not all(re.fullmatch("[ -~]{0,8192}", value) for value in (self._key_id, self._token)):
             return "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN must each be one line of at most 8192 ASCII characters"
         if not is_trusted(self.url, self._environment):
@@ -126,7 +134,7 @@ class Read:
             return status == 400 and self._correct_region(body)
         if not is_denied:
             return False
-        self._key_id, self._secret, self._token = _find_keys(self._environment)
+        (self._key_id, self._secret, self._token), self.command = _find_credentials(self._environment)
         self.advice = self._why_not_signed()
         if self.advice:
             return False
@@ -137,6 +145,10 @@ class Read:
             self.region = ""
             self.advice = "AWS_REGION or AWS_DEFAULT_REGION must be the name of a region, without whitespace"
         return not self.advice
+
+    def set_keys(self, keys: Tuple[str, ...]) -> None:
+        self._key_id, self._secret, self._token = keys
+        self.command = ""
 
     def headers(self, now_s: float) -> Dict[str, str]:
         """Returns the headers that sign the request; none if it is not signed."""

@@ -5,8 +5,8 @@
 {{- if not (regexMatch "^https?://" $checkpointer.store) -}}
 {{- fail "set checkpointer.store to the http(s) URL of a bucket" -}}
 {{- end -}}
-{{- if ne (empty $checkpointer.s3.region) (empty $checkpointer.s3.secret) -}}
-{{- fail "S3 needs both checkpointer.s3.region and checkpointer.s3.secret" -}}
+{{- if and $checkpointer.s3.secret (not $checkpointer.s3.region) -}}
+{{- fail "checkpointer.s3.secret needs checkpointer.s3.region" -}}
 {{- end -}}
 # A StatefulSet, because a checkpointer finds the files that it must delete by its name and its work directory.
 apiVersion: apps/v1
@@ -26,6 +26,9 @@ spec:
     spec:
       {{- include "changeagent.podSettings" (list . $checkpointer) | nindent 6 }}
       {{- include "changeagent.spread" (list $name (dict "nodes" "ScheduleAnyway" "zones" "ScheduleAnyway") $checkpointer.affinity) | nindent 6 }}
+      {{- with $checkpointer.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
       containers:
         - name: checkpointer

@@ -11,7 +11,7 @@ from kit.harness import ROOT, check, long_only, run_tool, wait_for
 from kit.machine import isolate, need_program
 from kit.node_library import plain_node
 from kit.retention import cut_log, wait_first_id
-from kit.s3 import ODD_PATH, consume, expect_outputs, prepare, run_once
+from kit.s3 import ODD_PATH, CredentialProcess, consume, expect_outputs, prepare, run_once
 
 ENDPOINT, REGION = "https://127.0.0.1:9000", "eu-north-1"
 BUCKET = ENDPOINT + "/my-bucket"
@@ -40,7 +40,7 @@ def credentials_for(statement):
                            "--data-urlencode", "Policy=" + json.dumps(policy), service="sts")
     check(status == 200, body)
     names = {"AWS_ACCESS_KEY_ID": "AccessKeyId", "AWS_SECRET_ACCESS_KEY": "SecretAccessKey",
-             "AWS_SESSION_TOKEN": "SessionToken"}
+             "AWS_SESSION_TOKEN": "SessionToken", "AWS_CREDENTIAL_EXPIRATION": "Expiration"}
     return dict(ADMIN, **{name: re.search("<%s>(.*?)<" % tag, body).group(1) for name, tag in names.items()})
 
 
@@ -97,6 +97,22 @@ def test_consumers_start_from_a_private_bucket_of_minio(sandbox):
     os.rename(path, path + ".part")
     os.truncate(path + ".part", 100000)
     check(run_tool(node, "checkpoint", "get", "--file", path)[0] == 0, "the download was not resumed")
+
+
+@long_only
+def test_credential_process_provides_temporary_credentials_of_minio(sandbox):
+    node = start(sandbox)
+    write(node, {"key": "end"})
+    keys = credentials_for({"Effect": "Allow", "Action": ["s3:*"], "Resource": ["arn:aws:s3:::my-bucket*"]})
+    role = CredentialProcess(sandbox, "a", keys)
+    role.configure(Expiration=keys["AWS_CREDENTIAL_EXPIRATION"])
+    maker = Maker(sandbox, [node], "m", BUCKET + "/cp", s3_region=REGION)
+    expect_outputs({"checkpointer": run_once(maker, role.environment)}, "event=checkpoint_listed")
+    environment = dict(role.environment, AWS_ENDPOINT_URL=ENDPOINT)
+    expect_outputs(consume(sandbox, node, environment, "end"), '{"reset":1}', '"end"')
+    check(len(role.take_runs()) == 4, "the checkpointer and each consumer must run the program once")
+    role.configure(SessionToken=None)
+    expect_outputs(consume(sandbox, node, environment, "end"), "InvalidToken")
 
 
 @long_only

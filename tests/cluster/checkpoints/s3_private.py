@@ -7,15 +7,18 @@ import re
 import ssl
 import subprocess
 import threading
+import time
 import types
 import urllib.parse
 
+import pytest
 from kit.changes import write
 from kit.checkpoints import Maker, fill_lamps, listed, wait_listed
 from kit.files import read_text, write_file
 from kit.harness import ROOT, check
 from kit.node_library import NODE_LIBRARY, need_library, plain_node
-from kit.s3 import ODD_PATH, SECRET, StoreHandler, consume, expect_outputs, is_signed, prepare, run_once
+from kit.s3 import (ODD_PATH, SECRET, CredentialProcess, StoreHandler, consume, expect_outputs, is_signed, prepare,
+                    run_once)
 
 REGION, TOKEN = "eu-north-1", "session/token+" * 400
 KEYS = dict(SECRET, AWS_SECRET_ACCESS_KEY="a/b+c@d:e?f#g", AWS_SESSION_TOKEN=TOKEN)
@@ -169,6 +172,83 @@ def test_keys_come_from_the_environment_or_else_from_a_profile(sandbox):
     check(not bucket.leaks, "credentials were sent: %r" % bucket.leaks)
 
 
+def test_credential_process_runs_only_for_a_signed_request_without_other_keys(sandbox):
+    node, bucket, maker = start(sandbox)
+    role = CredentialProcess(sandbox, "a", KEYS)
+    os.environ.update(role.environment, AWS_ENDPOINT_URL=bucket.endpoint, AWS_PROFILE="tenant")
+    role.configure(role.command + r"""  $HOME;* --a="b \"c\d" '\e "' f\ g "" #""", 'profile "tenant"',
+                   Expiration="2100-01-01T00:00:00.123456789+01:00")
+    arguments = r'<$HOME;*><--a=b "c\d><\e "><f g><><#>'
+    expect_outputs({"checkpointer": run_once(maker, {})}, "event=checkpoint_listed")
+    check(role.take_runs() == [arguments], "the checkpointer must run the program once")
+    with_keys, with_command = (os.path.join(sandbox.dir, name) for name in ("keys", "command"))
+    write_file(with_keys, PROFILES)
+    write_file(with_command, "[tenant]\ncredential_process=%s other" % role.command)
+    for bucket.mode, environment, texts, runs in (
+            ("cut", {}, LOADED, [arguments] * 6),  # a resumed download gets new credentials
+            ("private", {"AWS_SHARED_CREDENTIALS_FILE": with_command}, LOADED, ["<other>"] * 3),
+            ("private", {"AWS_SHARED_CREDENTIALS_FILE": with_keys}, LOADED, []),
+            ("private", KEYS, LOADED, []), ("public", {}, LOADED, []),
+            ("private", {"AWS_ENDPOINT_URL": ""}, ["AWS_ENDPOINT_URL does not name"], []),
+            ("redirect", {}, ["not signed after a redirect"], [])):
+        expect_outputs(consume(sandbox, node, environment, "end"), *texts)
+        seen = role.take_runs()
+        check(seen == runs, "%s, %s: %r" % (bucket.mode, list(environment), seen))
+
+
+def test_a_failure_of_credential_process_is_reported_without_its_output(sandbox):
+    node, bucket, maker = start(sandbox)
+    role = CredentialProcess(sandbox, "a", KEYS)
+    os.environ.update(role.environment, AWS_ENDPOINT_URL=bucket.endpoint)
+    role.configure(role.command + " fail")
+    expect_outputs({"checkpointer": run_once(maker, {})}, "event=store_failed", "credential_process failed")
+    role.configure(Expiration="9999-12-31T23:59:59Z")
+    expect_outputs({"checkpointer": run_once(maker, {})}, "event=checkpoint_listed")
+    for command, fields, text in (
+            (role.command + " fail", {}, "failed"), (role.command + "-missing", {}, "cannot be started"),
+            (role.command + " 'a", {}, "must be a command"), ("yes", {}, "printed more than"),
+            ("echo must-not-be-logged", {}, "must print JSON"), (None, {"Version": 2}, "must print JSON"),
+            (None, {"SessionToken": "must-not-be-logged\n"}, "must print JSON"),
+            (None, {"Expiration": "2020-01-01T00:00:00Z"}, "printed an Expiration")):
+        role.configure(command, **fields)
+        outputs = consume(sandbox, node, {}, "end")
+        expect_outputs(outputs, "checkpoint not loaded", "credential_process " + text)
+        check(not re.search(r"must-not-be|token\+", str(outputs)), "the output was revealed: %r" % outputs)
+
+
+def test_a_checkpointer_replaces_credentials_that_are_rejected_or_about_to_expire(sandbox):
+    node, _, maker = start(sandbox)
+    role = CredentialProcess(sandbox, "a", KEYS)
+    role.configure(SecretAccessKey="revoked")
+    maker.start(role.environment)
+    maker.wait_event("store_failed", 60)
+    role.configure(role.command + " short", Expiration=time.strftime("%FT%TZ", time.gmtime(time.time() + 290)))
+    wait_listed(node)
+    write(node, {"key": "more"})
+    wait_listed(node, 101)
+    check(role.take_runs().count("<short>") >= 2, "credentials that were about to expire were not renewed")
+
+
+def test_python_and_node_stop_a_credential_process_that_hangs(sandbox, monkeypatch):
+    from changeagent import _s3_process
+    need_library()
+    cancelled = threading.Event()
+    cancelled.set()
+    with pytest.raises(_s3_process.Failed, match="was cancelled"):
+        _s3_process.run("sleep 600", cancelled)
+    monkeypatch.setattr(_s3_process, "LIMIT_S", 0)
+    with pytest.raises(_s3_process.Failed, match="did not finish"):
+        _s3_process.run("sleep 600", threading.Event())
+    # The timers fire only if the event loop is free, and Node exits only after its children.
+    program = """const { runCredentialProcess } = await import(process.argv[1]), later = setTimeout;
+        await runCredentialProcess("sleep 600", AbortSignal.timeout(1)).catch(console.log);
+        globalThis.setTimeout = (call, _, ...rest) => later(call, 1, ...rest);
+        await runCredentialProcess("sleep 600", new AbortController().signal).catch(console.log);"""
+    module = os.path.join(os.path.dirname(NODE_LIBRARY), "s3_process.js")
+    output = subprocess.check_output(["node", "--input-type=module", "-e", program, module], text=True, timeout=120)
+    expect_outputs({"node": output}, "was cancelled", "did not finish")
+
+
 def test_a_checkpointer_reports_the_errors_of_a_private_bucket(sandbox):
     node, bucket, maker = start(sandbox)
     maker.write(scope=["coke/*"])
@@ -201,8 +281,8 @@ def test_python_and_node_sign_for_the_same_hosts_as_c(sandbox):
                        re.findall(r"^HOST(.*)", read_text(ROOT, "tests", "fixtures", "s3_hosts.def"), re.M))]
     aws = rows[0].url
     rows += [types.SimpleNamespace(region="", url=aws, environment=environment)
-             for environment in ({"AWS_SHARED_CREDENTIALS_FILE": os.devnull}, dict(SECRET, AWS_SECRET_ACCESS_KEY=""),
-                                 dict(SECRET, AWS_SESSION_TOKEN="a\n"))]
+             for environment in ({"AWS_SHARED_CREDENTIALS_FILE": os.devnull, "AWS_CONFIG_FILE": os.devnull},
+                                 dict(SECRET, AWS_SECRET_ACCESS_KEY=""), dict(SECRET, AWS_SESSION_TOKEN="a\n"))]
     rows += [types.SimpleNamespace(region=region, url=url, environment=dict(SECRET, AWS_REGION="eu-west-1\n"))
              for region, url in ((REGION, aws), ("", "https://b.s3.amazonaws.com/f"))]
     program = """const { S3Read } = await import(process.argv[1]);

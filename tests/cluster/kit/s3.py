@@ -2,7 +2,9 @@
 import hashlib
 import hmac
 import http.server
+import json
 import os
+import pathlib
 import re
 import sys
 
@@ -40,8 +42,36 @@ def prepare(sandbox):
     certificate, key = (os.path.join(directory_in(sandbox, "tls"), name) for name in ("public.crt", "private.key"))
     make_certificate(certificate, key, "store")
     os.environ.update(SSL_CERT_FILE=certificate, NODE_EXTRA_CA_CERTS=certificate, TMPDIR=sandbox.dir,
-                      AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+                      AWS_SHARED_CREDENTIALS_FILE=os.devnull, AWS_CONFIG_FILE=os.devnull)
     return certificate, key
+
+
+class CredentialProcess:
+    """A script that prints credentials, and the `environment` in which it is the profile's credential_process."""
+
+    def __init__(self, sandbox, name, keys):
+        self.keys, self.directory = keys, pathlib.Path(directory_in(sandbox, name + " role"))
+        script = self.directory / "script"
+        script.write_text('#!/bin/sh\ncd "${0%/*}"\n{ printf "<%s>" "$@"; echo; } >>runs\n'
+                          'echo must-not-be-logged >&2\ncat output\n[ "$1" != fail ]\n')
+        script.chmod(0o755)
+        self.command, self.environment = '"%s"' % script, {"AWS_CONFIG_FILE": str(self.directory / "config")}
+        (self.directory / "runs").touch()
+        self.configure()
+
+    def configure(self, command=None, title="default", **fields):
+        (self.directory / "config").write_text(
+            "\ufeff[%s]\r\ncredential_process = %s\r\n[tenant]\ncredential_process = false\n"
+            "[profile tenant2]\ncredential_process = false\n" % (title, command or self.command), encoding="utf-8")
+        (self.directory / "output").write_text(json.dumps({
+            "Version": 1, "AccessKeyId": self.keys["AWS_ACCESS_KEY_ID"], "SessionToken": self.keys["AWS_SESSION_TOKEN"],
+            "SecretAccessKey": self.keys["AWS_SECRET_ACCESS_KEY"], **fields}, indent=2).replace("/", "\\/"))
+
+    def take_runs(self):
+        """Returns the arguments of each run since the previous call."""
+        runs = (self.directory / "runs").read_text().splitlines()
+        (self.directory / "runs").write_text("")
+        return runs
 
 
 def consume(sandbox, node, environment, last_key, tags=()):

@@ -156,6 +156,7 @@ TEST(nothing_is_sent_to_s3_when_the_keys_are_gone)
 {
     SCOPED(url_transfer) transfer;
     CHECK(unsetenv("AWS_ACCESS_KEY_ID") == 0);
+    CHECK(setenv("AWS_CONFIG_FILE", "/dev/null", 1) == 0);
     CHECK(setenv("AWS_SHARED_CREDENTIALS_FILE", "/dev/null", 1) == 0);
     CHECK(url_transfer_open(&transfer, "eu-north-1") == ERR_NONE);
     CHECK(url_transfer_delete(&transfer, "file:///nonexistent") == ERR_UNREACHABLE);

@@ -1,0 +1,72 @@
+/** Gets credentials from the credential_process of an AWS profile. No error contains the program's output. */
+import { spawn } from "node:child_process";
+
+const LIMIT_MS = 30000, COMMAND_MAX = 4096, OUTPUT_MAX = 32768;
+const QUOTED = /"((?:[^"\\]|\\.)*)"|'([^']*)'|\\(.)/g;
+const WORD = new RegExp(`(?:${QUOTED.source}|[^ \\t"'\\\\])+`, "g");
+
+export class ProcessFailed extends Error {
+  constructor(what: string) {
+    super(`credential_process ${what}`);
+  }
+}
+
+/** Uses the quoting rules of a shell, but expands nothing. */
+function split(command: string): string[] {
+  if (Buffer.byteLength(command) > COMMAND_MAX || command.replace(WORD, "").trim())
+    throw new ProcessFailed("must be a command of at most 4096 bytes with matching quotes");
+  const unquote = (_: string, double?: string, single?: string, escaped?: string): string =>
+    double?.replace(/\\(["\\])/g, "$1") ?? single ?? escaped!;
+  return command.match(WORD)!.map((word) => word.replace(QUOTED, unquote));
+}
+
+async function collect([program, ...words]: string[], signal: AbortSignal): Promise<string> {
+  const child = spawn(program!, words, { stdio: ["ignore", "pipe", "ignore"], detached: true, windowsHide: true });
+  let output = Buffer.alloc(0), timer: NodeJS.Timeout | undefined, cancel = (): void => {};
+  try {
+    return await new Promise((resolve, reject) => {
+      const fail = (what: string): void => reject(new ProcessFailed(what));
+      cancel = () => fail("was cancelled");
+      signal.addEventListener("abort", cancel);
+      timer = setTimeout(fail, LIMIT_MS, "did not finish within 30 s");
+      child.on("error", (error: NodeJS.ErrnoException) => fail(`cannot be started: ${error.code}`));
+      child.on("close", (status) => status === 0 ? resolve(output.toString()) : fail("failed; run it as the same user to see its error"));
+      child.stdout?.on("error", reject).on("data", (chunk: Buffer) => {
+        output = Buffer.concat([output, chunk]);
+        if (output.length > OUTPUT_MAX) fail("printed more than 32 KiB");
+      });
+    });
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener("abort", cancel);
+    child.stdout?.destroy();
+    if (child.pid && child.exitCode === null && child.signalCode === null)
+      process.kill(process.platform === "win32" ? child.pid : -child.pid, "SIGKILL");
+  }
+}
+
+/** A time without a zone is in UTC. */
+function isFuture(text: string): boolean {
+  return /^\d{4}-/.test(text) && Date.parse(/(z|[+-]\d\d:?\d\d)$/i.test(text) ? text : `${text}Z`) > Date.now();
+}
+
+function parse(output: string): Record<string, string> {
+  let fields: Record<string, unknown> = {};
+  try {
+    fields = { ...JSON.parse(output.trim()) as object };
+  } catch {
+    // The parser's error quotes the output.
+  }
+  const values = ["AccessKeyId", "SecretAccessKey", "SessionToken", "Expiration"].map((name) => fields[name] ?? "");
+  const [keyId, secret, token = "", expiration] = values as string[];
+  if (fields.Version !== 1 || !keyId || !secret || !values.every((value) => typeof value === "string" && /^[ -~]{0,8192}$/.test(value)))
+    throw new ProcessFailed("must print JSON with Version 1, AccessKeyId and SecretAccessKey");
+  if (expiration && !isFuture(expiration)) throw new ProcessFailed("printed an Expiration that is not an RFC 3339 time in the future");
+  return { AWS_ACCESS_KEY_ID: keyId, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token };
+}
+
+/** Returns the credentials under the names of their environment variables. Throws ProcessFailed. */
+export async function runCredentialProcess(command: string, signal: AbortSignal): Promise<Record<string, string>> {
+  signal.throwIfAborted();
+  return parse(await collect(split(command), signal));
+}
