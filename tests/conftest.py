@@ -159,6 +159,8 @@ def sandbox(request):
     item, options = request.node, request.config.option
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
     signal.signal(signal.SIGHUP, signal.SIG_DFL)  # under nohup, the programs would ignore it too
+    # No test may run the credential_process of the developer's own profile.
+    os.environ.update(AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
     request.config.stash[SLOTS].take(next(filter(item.get_closest_marker, groups.GROUPS), None))
     set_interrupt_handler(interrupt)
     pauses = RandomPauses(options.stall_seconds) if options.stall else None

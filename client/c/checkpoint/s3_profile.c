@@ -30,17 +30,26 @@ static const char *skip_whitespace(const char *text)
     return text + strspn(text, WHITESPACE);
 }
 
-/* If the line is `name = VALUE`, copies the value up to the first of the characters in `ends`. */
-static void copy_value(const char *line, const char *name, const char *ends, char *value,
+/* If the line is `name = VALUE`, copies the value up to the first of the characters in `ends`,
+ * and returns true. */
+static bool copy_value(const char *line, const char *name, const char *ends, char *value,
                        size_t capacity)
 {
     if (strncasecmp(line, name, strlen(name)) != 0)
-        return;
+        return false;
     const char *equals = skip_whitespace(line + strlen(name));
     if (*equals != '=')
-        return;
+        return false;
     const char *text = skip_whitespace(equals + 1);
     span_to_string(value, capacity, SPAN(text, strcspn(text, ends)));
+    return true;
+}
+
+static void continue_command(struct s3_profile *profile, const char *line)
+{
+    size_t size = strlen(profile->command);
+    snprintf(profile->command + size, sizeof profile->command - size, " %.*s",
+             (int)strcspn(line, "\r\n"), line);
 }
 
 /* `title` follows the bracket. The config file has [default] and [profile NAME], where the name may
@@ -68,14 +77,24 @@ static void read_file(bool is_config, struct s3_profile *profile)
         return;
     char *buffer = NULL;
     size_t capacity = 0;
+    size_t command_indent = SIZE_MAX; /* lines that are indented further continue the command */
     bool is_inside = false;
     while (getline(&buffer, &capacity, file) > 0) {
         const char *line = skip_whitespace((const char *)utf8_without_bom(SPAN_TEXT(buffer)).data);
+        size_t indent = strspn(buffer, WHITESPACE);
+        if (*line == '\0' || *line == '#' || *line == ';')
+            continue;
+        if (indent > command_indent && *line != '[')
+            continue_command(profile, line);
+        else
+            command_indent = SIZE_MAX;
         if (*line == '[')
             is_inside = is_section_of(line + 1, name != NULL ? name : "default", is_config);
         if (!is_inside)
             continue;
-        copy_value(line, "credential_process", "\r\n", profile->command, sizeof profile->command);
+        if (copy_value(line, "credential_process", "\r\n", profile->command,
+                       sizeof profile->command))
+            command_indent = indent;
         if (is_config)
             continue;
         copy_value(line, "aws_access_key_id", WHITESPACE, profile->key_id, sizeof profile->key_id);

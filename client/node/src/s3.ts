@@ -40,10 +40,16 @@ function readProfile(environment: Environment, file: "config" | "credentials"): 
   } catch {
     return {};
   }
-  for (const line of text.split("\n").map((raw) => raw.trim())) {
+  let commandIndent = Infinity; // lines that are indented further continue the command
+  for (const raw of text.split("\n")) {
+    const line = raw.trim(), indent = raw.search(/\S/);
+    if (!line || /^[#;]/.test(line)) continue;
+    if (indent > commandIndent && !line.startsWith("[")) settings.CREDENTIAL_PROCESS += ` ${line}`;
+    else commandIndent = Infinity;
     if (line.startsWith("[")) isInside = isTitle(line);
     const [, name, value = ""] = /^(credential_process)\s*=\s*(.*)/i.exec(line) ?? /^(\w+)\s*=\s*(\S*)/.exec(line) ?? [];
     if (isInside && name) settings[name.toUpperCase()] = value;
+    if (isInside && name?.toUpperCase() === "CREDENTIAL_PROCESS") commandIndent = indent;
   }
   return settings;
 }

@@ -1,9 +1,10 @@
 /** Gets credentials from the credential_process of an AWS profile. No error contains the program's output. */
-import { spawn } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 
-const LIMIT_MS = 30000, COMMAND_MAX = 4096, OUTPUT_MAX = 32768;
+const LIMIT_MS = 30000, DRAIN_MS = 100, COMMAND_MAX = 4096, OUTPUT_MAX = 32768;
 const QUOTED = /"((?:[^"\\]|\\.)*)"|'([^']*)'|\\(.)/g;
 const WORD = new RegExp(`(?:${QUOTED.source}|[^ \\t"'\\\\])+`, "g");
+const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ]([\d:]+)(?:[.,]\d+)?)? *(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?)?$/i;
 
 export class ProcessFailed extends Error {
   constructor(what: string) {
@@ -20,8 +21,16 @@ function split(command: string): string[] {
   return command.match(WORD)!.map((word) => word.replace(QUOTED, unquote));
 }
 
-async function collect([program, ...words]: string[], signal: AbortSignal): Promise<string> {
-  const child = spawn(program!, words, { stdio: ["ignore", "pipe", "ignore"], detached: true, windowsHide: true });
+/** Node throws some errors of spawn(), and emits the others. */
+function start([program, ...words]: string[]): ChildProcess {
+  try {
+    return spawn(program!, words, { stdio: ["ignore", "pipe", "ignore"], detached: true, windowsHide: true });
+  } catch (error) {
+    throw new ProcessFailed(`cannot be started: ${(error as NodeJS.ErrnoException).code}`);
+  }
+}
+
+async function collect(child: ChildProcess, signal: AbortSignal): Promise<string> {
   let output = Buffer.alloc(0), timer: NodeJS.Timeout | undefined, cancel = (): void => {};
   try {
     return await new Promise((resolve, reject) => {
@@ -30,6 +39,8 @@ async function collect([program, ...words]: string[], signal: AbortSignal): Prom
       signal.addEventListener("abort", cancel);
       timer = setTimeout(fail, LIMIT_MS, "did not finish within 30 s");
       child.on("error", (error: NodeJS.ErrnoException) => fail(`cannot be started: ${error.code}`));
+      // A background job may keep the pipe open. setImmediate() lets a busy event loop read the output first.
+      child.on("exit", () => setTimeout(() => setImmediate(() => child.stdout?.destroy()), DRAIN_MS).unref());
       child.on("close", (status) => status === 0 ? resolve(output.toString()) : fail("failed; run it as the same user to see its error"));
       child.stdout?.on("error", reject).on("data", (chunk: Buffer) => {
         output = Buffer.concat([output, chunk]);
@@ -47,7 +58,8 @@ async function collect([program, ...words]: string[], signal: AbortSignal): Prom
 
 /** A time without a zone is in UTC. */
 function isFuture(text: string): boolean {
-  return /^\d{4}-/.test(text) && Date.parse(/(z|[+-]\d\d:?\d\d)$/i.test(text) ? text : `${text}Z`) > Date.now();
+  const [, day, clock = "00:00", hours = "+00", minutes = "00"] = TIME.exec(text) ?? [];
+  return day !== undefined && Date.parse(`${day}T${clock}${hours}:${minutes}`) > Date.now();
 }
 
 function parse(output: string): Record<string, string> {
@@ -68,5 +80,5 @@ function parse(output: string): Record<string, string> {
 /** Returns the credentials under the names of their environment variables. Throws ProcessFailed. */
 export async function runCredentialProcess(command: string, signal: AbortSignal): Promise<Record<string, string>> {
   signal.throwIfAborted();
-  return parse(await collect(split(command), signal));
+  return parse(await collect(start(split(command)), signal));
 }

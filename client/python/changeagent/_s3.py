@@ -47,14 +47,24 @@ def is_trusted(url: str, environment: Mapping[str, str]) -> bool:
 
 def _read_section(path: str, title: str) -> Dict[str, str]:
     """Returns the settings of the section that matches the pattern, with their names in uppercase."""
-    settings, is_inside = {}, False
+    settings: Dict[str, str] = {}
+    is_inside = False
+    command_indent: Optional[int] = None  # lines that are indented further continue the command
     with contextlib.suppress(OSError), open(path, encoding="utf-8-sig", errors="surrogateescape") as file:
-        for line in map(str.strip, file):
+        for raw in file:
+            line, indent = raw.strip(), len(raw) - len(raw.lstrip())
+            if not line or line[0] in "#;":
+                continue
+            if command_indent is not None and indent > command_indent and line[0] != "[":
+                settings["CREDENTIAL_PROCESS"] += " " + line
+            else:
+                command_indent = None
             is_inside = bool(re.match(r"\[(%s)\]" % title, line)) if line.startswith("[") else is_inside
             match = re.match(r"(\w+)\s*=\s*(.*)", line)
             if is_inside and match:
                 name = match[1].upper()
                 settings[name] = re.sub(r"\s.*", "", match[2]) if name in _KEYS else match[2]
+                command_indent = indent if name == "CREDENTIAL_PROCESS" else command_indent
     return settings
 
 

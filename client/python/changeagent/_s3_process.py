@@ -49,9 +49,10 @@ def _collect(process: subprocess.Popen[bytes], cancelled: threading.Event) -> by
 
 def _is_future(text: str) -> bool:
     """A time without a zone is in UTC. Before 3.11, Python parses only some fractions and zones."""
-    text = re.sub(r"\.\d+", "", text.upper()).replace("Z", "+00:00")
+    text = re.sub(r"[.,]\d+| *(Z|UTC|GMT)$", "", text.upper())
+    text = re.sub(r"(:\d\d) *([+-]\d\d):?(\d\d)?$", lambda zone: "%s%s:%s" % zone.groups("00"), text)
     try:
-        moment = datetime.datetime.fromisoformat(re.sub(r"([+-]\d\d)(\d\d)$", r"\1:\2", text))
+        moment = datetime.datetime.fromisoformat(text)
     except ValueError:
         return False
     return moment.replace(tzinfo=moment.tzinfo or datetime.timezone.utc).timestamp() > time.time()

@@ -196,6 +196,27 @@ def test_credential_process_runs_only_for_a_signed_request_without_other_keys(sa
         check(seen == runs, "%s, %s: %r" % (bucket.mode, list(environment), seen))
 
 
+def test_the_libraries_agree_on_wrapped_commands_dates_and_background_jobs(sandbox):
+    node, bucket, maker = start(sandbox)
+    role = CredentialProcess(sandbox, "a", KEYS)
+    os.environ.update(role.environment, AWS_ENDPOINT_URL=bucket.endpoint)
+    expect_outputs({"checkpointer": run_once(maker, KEYS)}, "event=checkpoint_listed")
+    wrapped = role.command + "\r\n  --role a\r\n# comment\n\n  ; comment\n\tb=c\ns3 =\n  addressing_style = path"
+    # The job keeps the pipe open until its reader closes it.
+    with_job = """sh -c '"$0"; while echo; do sleep 1; done &' """ + role.command
+    failures = []
+    for command, expiration, arguments in (
+            (wrapped, None, "<--role><a><b=c>"), (with_job, None, "<>"),
+            (None, "2100-01-01T00:00:00,123456789+01", "<>"), (None, "2100-01-01T00:00:00UTC", "<>"),
+            (None, "2100-01-01 00:00:00 -0800", "<>")):
+        role.configure(command, Expiration=expiration)
+        outputs, runs = consume(sandbox, node, {}, "end"), role.take_runs()
+        errors = {language: output for language, output in outputs.items() if LOADED[0] not in output}
+        if errors or runs != [arguments] * 3:
+            failures.append((command, expiration, runs, errors))
+    check(not failures, "\n".join(map(repr, failures)))
+
+
 def test_a_failure_of_credential_process_is_reported_without_its_output(sandbox):
     node, bucket, maker = start(sandbox)
     role = CredentialProcess(sandbox, "a", KEYS)
@@ -206,6 +227,7 @@ def test_a_failure_of_credential_process_is_reported_without_its_output(sandbox)
     expect_outputs({"checkpointer": run_once(maker, {})}, "event=checkpoint_listed")
     for command, fields, text in (
             (role.command + " fail", {}, "failed"), (role.command + "-missing", {}, "cannot be started"),
+            (role.command + "/below-a-file", {}, "cannot be started"),
             (role.command + " 'a", {}, "must be a command"), ("yes", {}, "printed more than"),
             ("echo must-not-be-logged", {}, "must print JSON"), (None, {"Version": 2}, "must print JSON"),
             (None, {"SessionToken": "must-not-be-logged\n"}, "must print JSON"),
