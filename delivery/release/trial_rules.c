@@ -67,6 +67,13 @@ static bool must_recall(const struct trial_rules *rules)
     return !rules->has_recalled && rules->plan.asks && is_open(&rules->plan);
 }
 
+/* That report must stay, even if the release ends while the service is still reloading. */
+static bool has_reported_leaving(const struct trial_rules *rules)
+{
+    return rules->part.has_left && rules->phase == PHASE_DONE &&
+           is_joined_and_open(rules, &rules->plan);
+}
+
 static uint64_t bake_end_ms(const struct trial_rules *rules)
 {
     return max_u64(rules->reloaded_ms, rules->arrived_ms) + rules->plan.bake_ms;
@@ -426,8 +433,7 @@ void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_
 void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, uint64_t history,
                      bool is_stale, uint64_t now_ms)
 {
-    /* Its last report must stay, even if the release ends while the service is still reloading. */
-    if (rules->part.has_left)
+    if (has_reported_leaving(rules))
         return;
     bool is_void = plan->state == TRIAL_PLAN_UNREADABLE || plan->history != history;
     const struct trial_plan seen = is_void ? (struct trial_plan){0} : *plan;
