@@ -27,6 +27,8 @@ In these rows, watchers with their own certificates get one file of 5 KB:
 These rows are about a certificate for each machine:
 
   signing   `authority sign` of one name among 20,000, against commit 880fe72b; see --before
+  enroll    500 `enroll` processes ask at once with one ticket, and then again with their own certificates. Another
+            500 send 2 KB of evidence each to a signer with --check.
   renewal   100,000 certificates are signed again and published. Three `sync` processes follow their own, and a script
             reports for the others, each with its own prefix.
 
@@ -99,7 +101,7 @@ SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.c
                "growth": fleet_delivery.growth, "cold-cpu": fleet_capacity.cold_cpu,
                "one-file": fleet_capacity.one_file, "one-node": fleet_capacity.one_node, "syncs": fleet_syncs.syncs,
                "connections": fleet_connections.connections, "signing": fleet_certificates.signing,
-               "renewal": fleet_certificates.renewal}
+               "renewal": fleet_certificates.renewal, "enroll": fleet_certificates.enrollment}
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
               "release-bytes": fleet_stages.release_bytes,
               "stages": fleet_stages.stages, "large-release": fleet_stages.large_release,
