@@ -335,11 +335,13 @@ int authority_group_open(struct authority_group *group, const struct args *args)
 }
 
 bool authority_group_answer(const struct authority_group *group, struct group_request *requests,
-                            size_t count)
+                            size_t count, uint64_t log_time_s)
 {
     SCOPED(folder) folder = {0};
     if (!folder_open(&folder, group))
         return false;
+    /* No renewal could shorten a certificate that was signed while the local clock was ahead. */
+    folder.now_s = min_u64(folder.now_s, log_time_s + ENROLL_TTL_S);
     folder.new_today = count_new_today(&folder);
     for (struct group_request *request = requests; request < requests + count; request++)
         if (request->reply.size == 0 &&

@@ -35,9 +35,10 @@ struct group_request {
 int authority_group_open(struct authority_group *group, const struct args *args);
 
 /* Decides the requests that have no reply. One that needs the check, or repeats a key that was just
- * signed, is left for another call. After a failure, none of the replies may be sent. */
+ * signed, is left for another call. After a failure, none of the replies may be sent.
+ * `log_time_s` is the time of the newest request. */
 bool authority_group_answer(const struct authority_group *group, struct group_request *requests,
-                            size_t count);
+                            size_t count, uint64_t log_time_s);
 
 /* Sets the reply to a refusal, and logs it. */
 void authority_group_refuse(struct group_request *request, const char *reason);

@@ -23,6 +23,7 @@ struct batch {
     struct enroll_keys keys[BATCH_MAX];
     bool is_sent[BATCH_MAX];
     size_t count, sent_count;
+    uint64_t newest_s; /* the log time of the newest request */
 };
 
 struct signer {
@@ -67,6 +68,7 @@ static void add_request(const struct signer *signer, struct batch *batch, const 
         return;
     struct group_request *request = &batch->requests[batch->count];
     batch->keys[batch->count++] = enroll_keys_of(signer->group.name, id);
+    batch->newest_s = max_u64(batch->newest_s, row->ts / 1000000000);
     request->is_malformed = !enroll_request_decode(&request->content, SPAN_OF(row->data));
     if (row->writer.size > 0)
         memcpy(request->writer, row->writer.data, min_u64(row->writer.size, KEY_SIZE));
@@ -138,7 +140,7 @@ static bool send_replies(struct signer *signer, struct batch *batch)
 static bool answer(struct signer *signer, struct batch *batch)
 {
     while (batch->sent_count < batch->count && !stop_signal_received()) {
-        if (!authority_group_answer(&signer->group, batch->requests, batch->count))
+        if (!authority_group_answer(&signer->group, batch->requests, batch->count, batch->newest_s))
             return fail_in_folder(signer);
         if (!send_replies(signer, batch))
             return false;

@@ -166,6 +166,10 @@ bool issued_open(struct issued *issued, const char *dir)
         index_lines(issued);
     else if (file.st_size > BYTES_MAX)
         reject_size(path);
+    else if (errno == EACCES)
+        print_stderr("%s: %s; if another user has signed or revoked, give the files back to the "
+                     "owner of the directory with chown -R",
+                     path, strerror(errno));
     else
         print_stderr("%s: %s; create the directory with `changeagent authority new DIR`", path,
                      strerror(errno));

@@ -101,11 +101,12 @@ static bool find_group(const struct credentials *credentials, char group[CERTIFI
            group[0] != '\0';
 }
 
-static void read_identity(struct identity *identity, const char *path, const char *suffix)
+static void read_identity(struct identity *identity, const char *path, bool is_ticket)
 {
-    snprintf(identity->path, sizeof identity->path, "%.4090s%s", path, suffix);
+    snprintf(identity->path, sizeof identity->path, "%.4090s%s", path, is_ticket ? "" : ".cred");
     if (credentials_read(&identity->credentials, identity->path, identity->fault) == ERR_NONE &&
-        !find_group(&identity->credentials, identity->group))
+        ((is_ticket && !identity->credentials.has_secret) ||
+         !find_group(&identity->credentials, identity->group)))
         snprintf(identity->fault, sizeof identity->fault,
                  "%.200s is not a ticket; use the file GROUP-ticket.cred that `changeagent "
                  "authority serve` writes",
@@ -160,6 +161,11 @@ static int accept_reply(const struct enrollment *enrollment, struct span reply)
     }
     if (!save(enrollment, &next))
         return EXIT_SYSTEM;
+    const char *former = enrollment->own.credentials.name;
+    if (former[0] != '\0' && strcmp(former, next.name) != 0)
+        print_stderr("enroll: warning: this machine was named %s; restart the programs that use "
+                     "its certificate, and remove the consumers of that name",
+                     former);
     puts(next.name);
     return EXIT_OK;
 }
@@ -211,7 +217,7 @@ static int request_certificate(const struct enrollment *enrollment, const struct
     }
     print_stderr("enroll: cannot ask as %s: %s: %s", identity->credentials.name,
                  ca_last_error(ca)->name, ca_last_error(ca)->detail);
-    return args_exit_code(code);
+    return code == CA_OPEN || code == CA_NO_LEADER ? EXIT_TIMEOUT : args_exit_code(code);
 }
 
 static bool collect_evidence(struct enrollment *enrollment, struct ca *ca)
@@ -277,8 +283,8 @@ int verb_enroll(const struct args *args)
     if (!enroll_label_is_valid(SPAN_TEXT(host)))
         return args_usage(args, "the host name '%s' must have " ENROLL_LABEL_RULE, host);
     int code = load_key(key_file, enrollment.request.key);
-    read_identity(&enrollment.own, key_file, ".cred");
-    read_identity(&enrollment.ticket, args->enroll.ticket, "");
+    read_identity(&enrollment.own, key_file, false);
+    read_identity(&enrollment.ticket, args->enroll.ticket, true);
     enrollment.end_ms = clock_now_ms() + min_u64(wait_ms, UINT32_MAX);
     return code == EXIT_OK ? enroll(&enrollment) : code;
 }
