@@ -71,6 +71,8 @@ DAEMON_PAGES := changeagentd.8 changeagent-checkpointer.8 changeagent-gateway.8 
 PAGES   := changeagent.1 changeagent-convert.1 $(DAEMON_PAGES) changeagent.conf.5
 SHELLS  := bash zsh fish
 UNIT_FILES := changeagent changeagent-checkpointer changeagent-gateway changeagent-outbox
+TEMPLATE_UNITS := changeagent-sync@.service changeagent-enroll@.service changeagent-enroll@.timer changeagent-signer@.service
+EXAMPLES := sync/sync.conf.example sync/sync.zpl.example enroll/enroll.conf.example
 SETTINGS := changeagent.conf checkpointer.conf gateway.conf outbox.conf
 PAGE_DAY = $(shell date -u -d @$${SOURCE_DATE_EPOCH:-$$(stat -c %Y VERSION)} +%Y-%m-%d)
 generated: $(PAGES:%=build/share/%) $(SHELLS:%=build/share/completion.%)
@@ -99,18 +101,17 @@ MANUAL = README.md scripts/kubernetes.yaml $(wildcard client/zeromq/*.c client/z
 
 # fill FILE,DIRECTORY,NAME: installs a file, and replaces the paths in it with those of this installation
 fill = sed -e 's,@prefix@,$(prefix),; s,@libdir@,$(libdir),; s,@includedir@,$(includedir),; s,@version@,$(VERSION_TEXT),' \
-	-e 's,/usr/bin/,$(bindir)/,; s,/etc/changeagent/,$(sysconfdir)/changeagent/,' \
+	-e 's,/usr/bin/,$(bindir)/,; s,/etc/changeagent/,$(sysconfdir)/changeagent/,g' \
 	-e 's,/usr/share/doc/changeagent/,$(docdir)/,' $(1) > $(DESTDIR)$(2)/$(3) && chmod 644 $(DESTDIR)$(2)/$(3)
 PLACES = $(bindir) $(libexecdir)/changeagent $(libdir)/pkgconfig $(includedir)/changeagent/client $(mandir)/man1 \
 	$(mandir)/man5 $(mandir)/man8 $(sysconfdir)/changeagent/sync $(unitdir) $(sysusersdir) $(bashcompdir) $(zshcompdir) \
-	$(fishcompdir)
+	$(fishcompdir) $(sysconfdir)/changeagent/enroll
 FILES = $(USER_PROGRAMS:%=$(bindir)/%) $(bindir)/changeagent-convert $(bindir)/reload-workers $(mandir)/man1/changeagent-convert.1 $(libdir)/libchangeagent.so $(libdir)/libchangeagent.so.1 \
 	$(libdir)/libchangeagent.a $(libdir)/pkgconfig/changeagent.pc $(mandir)/man1/changeagent.1 \
 	$(DAEMON_PAGES:%=$(mandir)/man8/%) $(mandir)/man5/changeagent.conf.5 \
-	$(UNIT_FILES:%=$(unitdir)/%.service) $(unitdir)/changeagent-sync@.service \
+	$(UNIT_FILES:%=$(unitdir)/%.service) $(TEMPLATE_UNITS:%=$(unitdir)/%) \
 	$(UNIT_FILES:%=$(sysusersdir)/%.conf) $(bashcompdir)/changeagent $(zshcompdir)/_changeagent \
-	$(fishcompdir)/changeagent.fish $(sysconfdir)/changeagent/sync/sync.conf.example \
-	$(sysconfdir)/changeagent/sync/sync.zpl.example
+	$(fishcompdir)/changeagent.fish $(EXAMPLES:%=$(sysconfdir)/changeagent/%)
 
 install: installable
 	$(INSTALL) -d $(PLACES:%=$(DESTDIR)%)
@@ -133,9 +134,8 @@ install: installable
 		$(INSTALL) -m 644 debian/$$service.sysusers $(DESTDIR)$(sysusersdir)/$$service.conf || exit; \
 		$(call fill,debian/$$service.service,$(unitdir),$$service.service) || exit; \
 	done
-	$(call fill,debian/changeagent-sync@.service,$(unitdir),changeagent-sync@.service)
-	$(call fill,debian/sync.conf.example,$(sysconfdir)/changeagent/sync,sync.conf.example)
-	$(call fill,debian/sync.zpl.example,$(sysconfdir)/changeagent/sync,sync.zpl.example)
+	for unit in $(TEMPLATE_UNITS); do $(call fill,debian/$$unit,$(unitdir),$$unit) || exit; done
+	for file in $(EXAMPLES); do $(call fill,debian/$${file#*/},$(sysconfdir)/changeagent,$$file) || exit; done
 	$(call fill,debian/changeagent.pc.in,$(libdir)/pkgconfig,changeagent.pc)
 	for file in $(SETTINGS); do \
 		[ -e $(DESTDIR)$(sysconfdir)/changeagent/$$file ] || \
@@ -164,7 +164,7 @@ node-package: node-library
 	@npm pack --silent --ignore-scripts --pack-destination build/packages >/dev/null
 
 .PHONY: systemd-test
-# make systemd-test   Install, run and remove the packages in three Debian containers. Needs root.
+# make systemd-test   Install, run and remove the packages in Debian containers. Needs root.
 systemd-test: image
 	@/usr/bin/python3 tests/install/systemd.py
 
