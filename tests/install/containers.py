@@ -115,6 +115,10 @@ class Machine:
         self.power_off()
         host("umount", self.root)
 
+    def as_image(self):
+        """The base for machines that begin with this one's files. This one must no longer be running."""
+        return "%s/upper:%s" % (self.folder, self.base)
+
     def prepare(self):
         write(self.root + "/etc/hostname", self.name + "\n")
         write(self.root + "/etc/hosts", "127.0.0.1 localhost %s\n" % self.name)

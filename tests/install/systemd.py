@@ -1,9 +1,10 @@
 """Installs, runs, upgrades and removes the packages of build/packages/ on three clean Debian systems, with the commands
 of docs/install.md and docs/backup.md. Each system is a systemd-nspawn container with systemd as PID 1, in a network
-without a way out.
+without a way out. Two more boot from an image.
 
 The steps depend on each other, so the first failure ends the run. The last line is `N passed, N failed`."""
 import contextlib
+import json
 import os
 import re
 import shutil
@@ -11,10 +12,23 @@ import sys
 import tempfile
 import time
 
-from containers import ROOT, Failed, Machine, base_system, host, isolate, read, write
+from containers import ROOT, Failed, Machine, base_system, host, isolate, read, retry, write
 
 SERVICES = ["changeagent", "changeagent-gateway", "changeagent-checkpointer", "changeagent-outbox",
-            "changeagent-sync@edge"]
+            "changeagent-signer@edge", "changeagent-sync@edge"]
+HMAC = "python3 /usr/share/doc/changeagent/docs/examples/host_hmac.py"
+# It sets and stores the host name late in the boot, after sync has first started.
+NAMER = """[Unit]
+DefaultDependencies=no
+Before=network-online.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh -c 'until journalctl -b -u changeagent-sync@edge | grep Started; do sleep 0.1; done'
+ExecStart=/bin/sh -c 'hostname web; hostname >/etc/hostname'
+[Install]
+WantedBy=network-online.target
+"""
 
 
 def manual(words, page="install.md"):
@@ -100,10 +114,11 @@ def three_servers_form_a_cluster_with_credentials(n1, n2, n3):
 
 def a_bad_release_reaches_one_machine_of_the_fleet(n1, n2, n3):
     """The three servers are also the machines."""
-    n1.run(manual("client edge"))
+    n1.run(as_operator(manual("changeagent-signer@edge")))
+    n1.wait_until("test -e ca/edge-ticket.cred")
     for machine in (n1, n2, n3):
-        shutil.copy(n1.home + "/ca/edge.cred", machine.home)
-        machine.run(manual("enable --now changeagent-sync@edge"))
+        shutil.copy(n1.home + "/ca/edge-ticket.cred", machine.home)
+        machine.run(manual("changeagent-enroll@edge"))
     n1.run(as_operator(manual("mkdir site").replace("--expect 5", "--expect 3")))
     done = n1.shell(as_operator(manual("--stages")))
     check(done.returncode == 1 and "error: 500" in done.stdout + done.stderr, done.stdout + done.stderr)
@@ -126,6 +141,81 @@ def a_backup_is_restored(n1, n2, n3):
     n1.wait_until(as_operator("changeagent member list | grep -cE 'voter +voter' | grep -x 3"))
     for machine in (n1, n2, n3):
         machine.wait_until("curl -fsS localhost:8080 | grep -x hello")
+
+
+def build_image(n1):
+    """Follows "An autoscaling group"."""
+    with Machine(4, n1.base, os.path.dirname(n1.folder)) as builder:
+        shutil.copy(n1.home + "/ca/edge-ticket.cred", builder.home)
+        builder.run(manual("changeagent-enroll@edge").replace(" --now", "").replace("\nEND", "\n    expire = 1h\nEND"))
+        write(builder.root + "/etc/systemd/system/namer.service", NAMER)
+        builder.run("systemctl enable namer && test ! -e /etc/changeagent/edge.key")
+    return builder.as_image()
+
+
+def enrolled_name(machine, group="edge"):
+    shown = machine.run("changeagent key show /etc/changeagent/%s.key.cred" % group)
+    return re.search(group + r"\.\w+\.[0-9a-f]{6}", shown)[0]
+
+
+def healthy_machines(n1):
+    listed = json.loads(n1.run(as_operator("changeagent machines --prefix nginx/ -o json || true")))
+    return {row["name"] for row in listed["machines"] if row["state"] == "ok"}
+
+
+def release(n1, text, canaries, count):
+    retry(lambda: check(set(canaries) <= healthy_machines(n1), "not all of %s are healthy" % canaries))
+    write(n1.home + "/site/hello.conf", "server { listen 8080; return 200 %s; }" % text)
+    n1.run(as_operator("changeagent publish site nginx/ --delete --stages %s,100%% --bake 2s --expect %d"
+                       % (",".join(canaries), count)))
+
+
+def check_serves(machine, text):
+    machine.wait_until("curl -fsS localhost:8080 | grep -x " + text)
+
+
+def check_enrollment_fails(machine, reason):
+    machine.run("systemctl stop changeagent-enroll@edge && journalctl -q -n 1 --cursor-file=cursor")
+    machine.run("systemctl start --no-block changeagent-enroll@edge")
+    machine.wait_until("journalctl -u changeagent-enroll@edge --after-cursor=$(cat cursor) | grep '%s'" % reason)
+
+
+def check_revocations(n1, stolen, other):
+    name = enrolled_name(other)
+    n1.run(as_operator("changeagent authority revoke ca " + enrolled_name(stolen)))
+    check_enrollment_fails(stolen, "revoked")
+    release(n1, "third", [name], 4)
+    check_serves(other, "third")
+
+    n1.run(as_operator("changeagent authority revoke ca edge-ticket"))
+    stolen.run("systemctl stop changeagent-enroll@edge && rm /etc/changeagent/edge.key*")
+    check_enrollment_fails(stolen, "revoked")
+    other.power_off()
+    other.boot()
+    other.wait_until("journalctl -b -u changeagent-enroll@edge -o cat | grep -xF " + name)
+    other.wait_until("systemctl list-timers changeagent-enroll@edge.timer | grep '23h left'")
+    release(n1, "fourth", [name], 4)
+    check_serves(other, "fourth")
+    check_serves(stolen, "second")
+
+
+def two_machines_of_one_image_enroll_and_one_is_revoked(n1, n2, n3):
+    """They boot while the signer is down, and both get the host name web."""
+    image, folder = build_image(n1), os.path.dirname(n1.folder)
+    n1.run("systemctl stop changeagent-signer@edge")
+    with Machine(5, image, folder) as first, Machine(6, image, folder) as second:
+        try:
+            n1.run("systemctl start changeagent-signer@edge")
+            for machine in (first, second):
+                check_serves(machine, "hello")
+            names = {enrolled_name(first), enrolled_name(second)}
+            check(len(names) == 2 and all(name.startswith("edge.web.") for name in names), "the names are %s" % names)
+            release(n1, "second", names, 5)
+            for machine in (first, second):
+                check_serves(machine, "second")
+            check_revocations(n1, first, second)
+        except Failed as error:
+            raise Failed("\n".join([str(error), first.journal(), second.journal()])) from error
 
 
 def the_other_services_run_from_their_sample_files(n1, n2, n3):
@@ -180,6 +270,25 @@ def the_programs_of_the_image_work(n1, n2, n3):
     n1.run("systemctl stop image-node image-gateway image-outbox")
 
 
+def a_signer_without_root_checks_evidence(n1, n2, n3):
+    """The authority moves to a user's home. A machine with the next ticket retries until its secret is known."""
+    n1.run("systemctl stop changeagent-signer@edge && changeagent authority sign ca client edge-ticket")
+    shutil.copy(n1.home + "/ca/edge-ticket.cred", n3.root + "/etc/changeagent")
+    n1.run("useradd -m admin && mv ca ~admin && chown -R admin: ~admin && mkdir /etc/changeagent/hosts\n"
+           "echo 'admin ALL=NOPASSWD: ALL' > /etc/sudoers.d/admin")
+    flag = "--check '%s check /etc/changeagent/hosts' " % HMAC
+    write(n1.root + "/home/admin/start",
+          as_operator(manual("changeagent-signer@edge").replace("ARGUMENTS=", "ARGUMENTS=" + flag)))
+    n1.run("runuser -l admin -c 'bash -e start'")
+    secret = os.urandom(32).hex()
+    write(n3.root + "/etc/changeagent/host.secret", secret)
+    n3.run("cd /etc/changeagent && rm edge.key* && sed s/^#ENROLL/ENROLL/ enroll/*.example > enroll/edge.conf")
+    check_enrollment_fails(n3, "refused")
+    write(n1.root + "/etc/changeagent/hosts/n3", secret)
+    n3.wait_until("test -e /etc/changeagent/edge.key.cred")
+    n1.run("runuser -l admin -c 'changeagent authority list ca' | grep -F " + enrolled_name(n3))
+
+
 def removal_leaves_no_process(n1, n2, n3):
     check(all(main_pids(n1)), "not all services are running")
     for machine in (n1, n2, n3):
@@ -188,10 +297,12 @@ def removal_leaves_no_process(n1, n2, n3):
         check(not processes(machine), "%s still runs %s" % (machine.name, processes(machine)))
         failed = machine.run("systemctl list-units --failed --no-legend 'changeagent*'")
         check(not failed, "a service did not stop cleanly: " + failed)
+        check(not machine.run("systemctl list-timers --no-legend 'changeagent*'"), "a timer is still active")
 
 
 def purging_disables_the_services_and_keeps_the_data(n1, n2, n3):
     n1.run(manual("apt remove").replace("remove", "purge"))
+    n1.run("rm -r /etc/systemd/system/changeagent-signer@edge.service.d")  # the operator's own file
     left = n1.run("find /etc/systemd /usr -name '*changeagent*'; find /etc/changeagent -maxdepth 1 -name '*.conf'")
     check(not left, "these files are left: " + left)
     n1.run("find /var/lib/changeagent -type f | grep . && test -s /etc/changeagent/server.cred")
@@ -209,8 +320,9 @@ def a_node_runs_when_installed_from_source(n1, n2, n3):
 STEPS = [the_packages_install_and_start_nothing, the_manual_is_where_the_man_pages_say,
          the_sample_without_credentials_works, three_servers_form_a_cluster_with_credentials,
          a_bad_release_reaches_one_machine_of_the_fleet, a_backup_is_restored,
-         the_other_services_run_from_their_sample_files,
+         two_machines_of_one_image_enroll_and_one_is_revoked, the_other_services_run_from_their_sample_files,
          a_server_returns_after_a_reboot, an_upgrade_restarts_the_running_services, the_programs_of_the_image_work,
+         a_signer_without_root_checks_evidence,
          removal_leaves_no_process, purging_disables_the_services_and_keeps_the_data,
          a_node_runs_when_installed_from_source]
 

@@ -19,7 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..
 from autoscaling import Autoscaling  # noqa: E402
 from containers import ROOT, Failed, Machine, base_system, host, isolate, read, retry, write  # noqa: E402
 from services import SERVICES, TAKEN_PORT, Cron, Nftables, Nginx  # noqa: E402
-from systemd import as_operator, check, manual  # noqa: E402
+from systemd import as_operator, check, enrolled_name, manual  # noqa: E402
 
 TOOLS = ("systemd-sysv,dbus,procps,curl,git,iproute2,netcat-openbsd,nginx,apache2,haproxy,bind9,bind9-dnsutils,"
          "prometheus,nftables,openssh-server,postfix,sudo,swaks,cron")
@@ -80,7 +80,7 @@ class Story:
     def __init__(self, service, fleet):
         self.service, self.fleet, self.client, self.name = service, fleet, service.client, service.name
         self.users = [User(service, machine) for machine in fleet]
-        self.canary, self.version = "%s.%s" % (self.name, fleet[0].name), "v1"
+        self.canary, self.version = None, "v1"
 
     def edit(self, version, fault=None):
         files = self.service.files(version)
@@ -130,13 +130,22 @@ class Story:
         check(reloads == [1 if self.service.unit else 0] * 3, "the machines reloaded %s times" % reloads)
         self.version = version
 
+    def enroll_machines(self):
+        self.command(manual("changeagent-signer@edge").replace("nginx", self.name).replace("edge", self.name))
+        ticket = "ca/%s-ticket.cred" % self.name
+        self.client.wait_until("test -e " + ticket)
+        for machine in self.fleet:
+            shutil.copy(os.path.join(self.client.home, ticket), machine.root + "/etc/changeagent")
+            machine.run("cp /etc/changeagent/enroll/{enroll.conf.example,%s.conf}" % self.name)
+            machine.run("systemctl start changeagent-enroll@" + self.name)
+        self.canary = enrolled_name(self.fleet[0], self.name)
+
     def start_machines(self):
+        self.enroll_machines()
         self.edit("v1")
-        self.command("changeagent authority sign ca client {0} --read-keys {0}/ --read-keys .release/{0}/\n"
-                     "changeagent publish {0} {0}/ --delete".format(self.name))
+        self.command("changeagent publish {0} {0}/ --delete".format(self.name))
         settings = recipe(None, "text").replace("nginx", self.name) + recipe(self.service.title, "text")
         for machine in self.fleet:
-            shutil.copy("%s/ca/%s.cred" % (self.client.home, self.name), machine.root + "/etc/changeagent")
             write("%s/etc/changeagent/sync/%s.zpl" % (machine.root, self.name), settings)
             machine.run("systemctl start changeagent-sync@" + self.name)
 

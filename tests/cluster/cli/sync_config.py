@@ -88,7 +88,7 @@ def test_errors_name_the_line_and_the_setting(sandbox):
 
 def test_the_samples_are_valid(sandbox):
     samples = [read_text(ROOT, "debian/sync.zpl.example")]
-    for page in "docs/sync.md", "docs/install.md", "docs/credentials.md":
+    for page in "docs/sync.md", "docs/install.md", "docs/internals/details.md":
         samples.append(re.search(r"^sync\n(    .*\n)+", read_text(ROOT, page), re.M)[0])
     for text in samples:
         said = check_config(sandbox, re.sub(r" +(credentials|key_file) = .*", "", text), "--consumer", "a")
