@@ -56,9 +56,9 @@ struct ca_holders {
 enum ca_code ca_holders(struct ca *ca, struct ca_holders *holders);
 
 /* Keeps all changes from `from` on for `for_s` seconds. Set it again before that, with the position
- * that you have reached. Only retention.max_bytes overrules a holder. CA_TRUNCATED: some of these
- * changes are cut already. CA_REFUSED: E_LIMIT, too many holders or too long a time; E_AHEAD, there
- * is no such change yet. */
+ * that you have reached. Only retention.max_bytes and an erasure override a holder. CA_TRUNCATED:
+ * some of these changes are cut already. CA_REFUSED: E_LIMIT, too many holders or too long a time;
+ * E_AHEAD, there is no such change yet. */
 enum ca_code ca_holder_set(struct ca *ca, const char *name, uint64_t from, uint64_t for_s,
                            struct ca_result *result);
 
@@ -439,7 +439,10 @@ struct ca_member {
     bool has_progress; /* the rest is known: a leader reported it, of the other members */
     uint64_t match, silent_ms;
     uint32_t percent;
-    char spare[CA_SPARE];
+    bool is_erasing; /* the leader has not heard that it has finished the newest erasure */
+    char padding[3];
+    uint64_t erased_ts; /* log time of the newest erasure that it has finished, or 0 */
+    char spare[CA_SPARE - sizeof(uint32_t) - sizeof(uint64_t)];
 };
 
 struct ca_members {

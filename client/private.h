@@ -116,6 +116,10 @@ struct consumer_report;
 enum ca_code consumer_put_report(struct ca *ca, const struct consumer_report *report,
                                  struct ca_result *result);
 
+/* Orders all members to erase the history, and does not wait for them. A member has finished when
+ * its erased_ts in ca_members has reached result->ts. Returns the errors of ca_settings_set. */
+enum ca_code erasure_request(struct ca *ca, struct ca_result *result);
+
 /* Like ca_backup, for a slice of at most `bytes`, which may be up to 1 MiB. */
 struct ca_slice;
 enum ca_code backup_read(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,

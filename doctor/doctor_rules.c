@@ -165,6 +165,12 @@ static void judge_members(const struct doctor_facts *facts, struct doctor_findin
         bool votes = strcmp(member->role, "voter") == 0;
         voters += votes;
         down += votes && is_down(facts, member);
+        if (member->is_erasing)
+            doctor_findings_add(findings, FINDING_ERASURE_UNFINISHED, DOCTOR_WARN,
+                                name_of(facts, member),
+                                "start it if it is down; otherwise wait, or look for erasure_waits "
+                                "and value_damaged in its log",
+                                "has not confirmed that it has erased the history");
         if (is_down(facts, member))
             report_down(facts, member, findings);
         else if (!facts->finds_endpoints && !is_listed(facts, member) && member->api[0] != '\0')

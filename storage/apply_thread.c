@@ -30,8 +30,9 @@ struct apply_thread {
     struct apply_queue queue;
     struct log_replay replay;
     struct state_source source;
-    bool ready;       /* the state is loaded and agrees with the log */
-    bool more;        /* there is work left for the next turn of the loop */
+    bool ready; /* the state is loaded and agrees with the log */
+    bool more;  /* there is work left for the next turn of the loop */
+    uint64_t erased_ts;
     bool is_reported; /* consensus knows the applied and the durable index */
     bool report_due, timer_armed;
     uint32_t report_timer;
@@ -106,6 +107,8 @@ static void report_applied(struct apply_thread *thread)
     message.applied.index = thread->apply.at.index;
     message.applied.durable_index = thread->durable_index;
     message.applied.feature_level = thread->apply.at.settings.feature_level;
+    message.applied.erasure_ts = thread->apply.at.erasure.ts;
+    message.applied.erased_ts = thread->erased_ts;
     message.applied.validators = thread->apply.tables.validators.count;
     thread->is_reported = link_send(&thread->link, thread->consensus, &message) != ERR_BUSY;
     thread->more = thread->more || !thread->is_reported;
@@ -237,6 +240,10 @@ static enum err on_item(struct apply_thread *thread, const struct work_item *ite
         return load_state(thread);
     case WORK_WRITTEN:
         return on_written(thread, item);
+    case WORK_ERASED:
+        thread->erased_ts = item->index;
+        thread->is_reported = false;
+        return ERR_NONE;
     case WORK_STOP:
         loop_stop(&thread->loop, EXIT_DONE);
         return ERR_NONE;

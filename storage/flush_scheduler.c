@@ -43,11 +43,16 @@ static enum flush_action next_action(const struct flush_scheduler *scheduler, ui
     return flush_policy_decide(&facts);
 }
 
+static void start_job(struct flush_scheduler *scheduler)
+{
+    pace_writes(scheduler);
+    flush_job_start(&scheduler->writer->job, &scheduler->context->queues->state);
+}
+
 static void start_checkpoint(struct flush_scheduler *scheduler)
 {
     state_writer_begin_checkpoint(scheduler->writer);
-    pace_writes(scheduler);
-    flush_job_start(&scheduler->writer->job, &scheduler->context->queues->state);
+    start_job(scheduler);
 }
 
 static void start_flush(struct flush_scheduler *scheduler)
@@ -67,6 +72,12 @@ static enum err do_step(struct flush_scheduler *scheduler, uint64_t now_ms, bool
     if (scheduler->snapshots->has_met_damage)
         maintenance_scrub_now(scheduler->maintenance, "snapshot_spoilt", 0);
     scheduler->snapshots->has_met_damage = false;
+    TRY(erasure_service_begin_job(scheduler->erasure, now_ms));
+    *worked = state_writer_is_busy(scheduler->writer);
+    if (*worked) {
+        start_job(scheduler);
+        return ERR_NONE;
+    }
     TRY(maintenance_work(scheduler->maintenance, scheduler->segments, scheduler->writer, now_ms,
                          worked));
     return *worked ? ERR_NONE : snapshot_service_work(scheduler->snapshots, now_ms, worked);
@@ -110,6 +121,8 @@ enum err flush_scheduler_end_job(struct flush_scheduler *scheduler)
     struct thread_queues *queues = scheduler->context->queues;
     uint64_t checkpoints = writer->checkpoints;
     worker_join(&writer->job.worker);
+    if (writer->job.kind == FLUSH_JOB_REWRITE || writer->job.kind == FLUSH_JOB_EMPTY_WAL)
+        return erasure_service_end_job(scheduler->erasure, clock_now_ms());
     if (writer->job.kind == FLUSH_JOB_FLUSH)
         flush_pace_end(&scheduler->pace, clock_now_ms());
     TRY(state_writer_end(writer, clock_now_ms()));

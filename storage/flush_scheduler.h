@@ -4,6 +4,7 @@
 #ifndef STORAGE_FLUSH_SCHEDULER_H
 #define STORAGE_FLUSH_SCHEDULER_H
 
+#include "storage/erasure_service.h"
 #include "storage/maintenance/maintenance.h"
 #include "storage/snapshot_service.h"
 #include "storage/flush/flush_pace.h"
@@ -15,6 +16,7 @@ struct flush_scheduler {
     struct segment_set *segments;
     struct maintenance *maintenance;
     struct snapshot_service *snapshots;
+    struct erasure_service *erasure;
     struct flush_pace pace;
     uint32_t pace_timer;
     uint32_t steps_due; /* of other work, before the next flush */

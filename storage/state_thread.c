@@ -85,6 +85,7 @@ struct state_thread {
     struct segment_set segments;
     struct maintenance maintenance;
     struct snapshot_service snapshots;
+    struct erasure_service erasure;
     struct read_service reads;
     struct prefix_bounds bounds;
     struct removal_service removals;
@@ -359,6 +360,7 @@ static enum err on_tally(void *owner, uint32_t neighbour, const struct message *
         {"segments", thread->segments.count},
         {"segments_cut", thread->segments.dropped},
         {"value_bytes_copied", thread->maintenance.purge.copied_bytes},
+        {"erasing", erasure_service_is_pending(&thread->erasure)},
         {"scrub_passes", thread->maintenance.scrub.passes},
         {"scrub_damage", thread->maintenance.scrub.damage},
         {"segments_mended", thread->maintenance.repair.repaired},
@@ -428,6 +430,12 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
                                                   .writer = &thread->writer,
                                                   .segments = &thread->segments};
     TRY(snapshot_service_open(&thread->snapshots));
+    thread->erasure = (struct erasure_service){.context = context,
+                                               .writer = &thread->writer,
+                                               .segments = &thread->segments,
+                                               .maintenance = &thread->maintenance,
+                                               .snapshots = &thread->snapshots};
+    TRY(erasure_service_open(&thread->erasure));
     if (!thread->writer.lost) /* the apply thread may begin: state and log agree */
         work_item_push(&context->queues->apply, WORK_WRITTEN, thread->writer.written,
                        thread->writer.durable);
@@ -443,7 +451,8 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
                                                  .writer = &thread->writer,
                                                  .segments = &thread->segments,
                                                  .maintenance = &thread->maintenance,
-                                                 .snapshots = &thread->snapshots};
+                                                 .snapshots = &thread->snapshots,
+                                                 .erasure = &thread->erasure};
     flush_scheduler_open(&thread->scheduler);
     return ERR_NONE;
 }

@@ -57,10 +57,11 @@ struct args {
     bool once, no_wait, in_parts;
     uint64_t check_timeout_ms;
     uint32_t default_timeout_ms; /* set by a command: see args_open */
-    struct confirm_args confirm; /* of delete */
+    struct confirm_args confirm; /* of delete and erase-history */
     struct publish_args publish;
     struct diff_args diff;
     struct enroll_args enroll;
+    struct erase_args erase;
     struct serve_args serve;
     struct machines_args machines;
     struct release_args release;

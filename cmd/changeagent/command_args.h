@@ -35,6 +35,11 @@ struct enroll_args {
     const char *ticket, *evidence;
 };
 
+struct erase_args {
+    bool is_forced;
+    uint64_t wait_ms;
+};
+
 struct serve_args {
     const char *check;
     uint64_t per_day;

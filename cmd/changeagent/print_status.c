@@ -3,6 +3,7 @@
 #include "client/program/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "common/json_out.h"
+#include "doctor/status_counter.h"
 #include "protocol/wire.h"
 
 #include <inttypes.h>
@@ -126,6 +127,8 @@ static void print_status_row(const char *endpoint, const struct ca_status *statu
     if (status->contact_ms > 0 && status->cluster[0] != '\0')
         grid_remark(&statuses, "  last contact with a leader: %" PRIu64 " s ago",
                     status->contact_ms / 1000);
+    if (status_counter(status, "storage", "erasing") != 0)
+        grid_remark(&statuses, "  has not finished erasing the history");
     if (status->drained)
         grid_remark(&statuses, "  drained: it becomes the leader only if no other node can");
 }

@@ -321,6 +321,7 @@ static void send_appended(struct raft *raft, bool ok)
     reply->drained = raft->drained || raft->state_lost;
     reply->state_lost = raft->state_lost;
     reply->feature_level = SETTINGS_FEATURE_LEVEL;
+    reply->erased_ts = raft->erased_ts;
     if (ok) {
         reply->match_index = raft->verified < raft->stored ? raft->verified : raft->stored;
     } else {

@@ -39,6 +39,13 @@ static void pack_text(struct bytes *out, const char *name, const char *text)
     wire_pack_text(out, SPAN_TEXT(text));
 }
 
+static void pack_erasure(const struct raft *raft, uint64_t erased_ts, struct bytes *out)
+{
+    wire_pack_counter(out, "erased_ts", erased_ts);
+    wire_pack_text(out, SPAN_TEXT("erasing"));
+    wire_pack_bool(out, erased_ts < raft->erasure_ts);
+}
+
 static void pack_member(const struct raft *raft, const struct member *member, struct bytes *out)
 {
     char node[NODE_ID_TEXT_SIZE], key[KEY_TEXT_SIZE];
@@ -50,7 +57,8 @@ static void pack_member(const struct raft *raft, const struct member *member, st
                                                       : 0;
     node_id_print(member->node, node);
     keys_print(member->key, key);
-    wire_pack_map(out, peer ? 14 : self && leads ? 12 : 11);
+    bool shows_erasure = leads && raft->erasure_ts != 0 && member_is_active(member);
+    wire_pack_map(out, (peer ? 14 : self && leads ? 12 : 11) + (shows_erasure ? 2 : 0));
     pack_text(out, "node", node);
     pack_text(out, "name", member->name);
     pack_text(out, "peer", member->endpoint);
@@ -63,6 +71,8 @@ static void pack_member(const struct raft *raft, const struct member *member, st
     wire_pack_counter(out, "changed", member->changed);
     wire_pack_text(out, SPAN_TEXT("leader"));
     wire_pack_bool(out, member->node == leader && member_is_active(member));
+    if (shows_erasure)
+        pack_erasure(raft, self ? raft->erased_ts : peer ? peer->erased_ts : 0, out);
     if (self && leads)
         wire_pack_counter(out, "match", raft->stored);
     if (peer == NULL)

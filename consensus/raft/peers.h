@@ -88,6 +88,7 @@ struct peer {
     bool drained;           /* it does not want to lead */
     uint64_t commit_known;  /* the commit index that it has reported */
     uint64_t feature_level; /* the highest one that it knows */
+    uint64_t erased_ts;     /* the newest erasure that it has finished */
     uint64_t timed_round, timed_ms; /* the APPEND whose round trip is being measured; 0: none */
     bool is_distant, is_near;       /* every round trip so far was long; one was short */
 

@@ -30,6 +30,8 @@ void persist_on_applied(struct raft *raft, const struct raft_input *in)
 {
     uint64_t index = in->message->applied.index;
     raft->feature_level = in->message->applied.feature_level;
+    raft->erasure_ts = in->message->applied.erasure_ts;
+    raft->erased_ts = in->message->applied.erased_ts;
     raft->put_checks.validators = in->message->applied.validators;
     raft->dirty = raft->dirty || raft->put_checks.count > 0;
     if (index <= raft->applied || index > raft->log.last)

@@ -113,6 +113,7 @@ void replication_on_appended(struct raft *raft, const struct raft_input *in)
     cluster_clock_on_peer_time(raft, peer, reply->wall_ns);
     peer->drained = reply->drained;
     peer->feature_level = reply->feature_level;
+    peer->erased_ts = reply->erased_ts;
     if (reply->commit_index > peer->commit_known)
         peer->commit_known = reply->commit_index;
     if (reply->ok)

@@ -59,6 +59,7 @@ enum entry_kind {
     ENTRY_REVOCATION = 16, /* a key that lost its rights (revocations.h) */
     ENTRY_REJECTION = 17,  /* copies of a put whose `born` is before this entry never take effect */
     ENTRY_WRITER = 18,     /* the name of a key that writes (writers.h) */
+    ENTRY_ERASE = 19,      /* all earlier changes are to leave the disks (erasure.h) */
 };
 
 /* The body of an ENTRY_REJECTION. */

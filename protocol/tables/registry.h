@@ -8,6 +8,7 @@
 #include "protocol/tables/checkpoints.h"
 #include "protocol/tables/clients.h"
 #include "protocol/tables/consumer_reports.h"
+#include "protocol/tables/erasure.h"
 #include "protocol/tables/holders.h"
 #include "protocol/tables/revocations.h"
 #include "protocol/tables/rules.h"
@@ -37,9 +38,9 @@
 /* Tables that are kept like those with FEED, but have no flag, because only nodes write them. */
 #define NODE_TABLES(X) X(WRITERS, writers, none)
 
-/* Selections. The settings are in the mark too, but they have no rows. */
+/* Selections. The settings and the erasure are in the mark too, but they have no rows. */
 #define TABLE_SKIP(NAME, name, flag)
-#define ALL_TABLES(X)   X(SETTINGS, settings, settings) ROW_TABLES(X, X, X)
+#define ALL_TABLES(X)   X(SETTINGS, settings, settings) ROW_TABLES(X, X, X) X(ERASURE, erasure, erase)
 #define MARK_TABLES(X)  ROW_TABLES(X, TABLE_SKIP, TABLE_SKIP)
 #define LARGE_TABLES(X) ROW_TABLES(TABLE_SKIP, X, X) NODE_TABLES(X)
 #define FEED_TABLES(X)  ROW_TABLES(TABLE_SKIP, X, TABLE_SKIP) NODE_TABLES(X)

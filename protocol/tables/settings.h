@@ -26,8 +26,9 @@
  * of writers are stored.
  * Level 8: a condition can name the history of its id, and a put can have more conditions.
  * Level 9: the report of a watcher has a status (consumer_reports.h).
- * Level 10: there can be more than 10,000 named consumers (consumer_set.h). */
-#define SETTINGS_FEATURE_LEVEL 10
+ * Level 10: there can be more than 10,000 named consumers (consumer_set.h).
+ * Level 11: the history can be erased (erasure.h). */
+#define SETTINGS_FEATURE_LEVEL 11
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,
@@ -47,6 +48,7 @@ enum {
     SETTINGS_LEVEL_KEPT_MARKS = 9,
     SETTINGS_LEVEL_LONG_NAMES = 9, /* of certificates and hosts */
     SETTINGS_LEVEL_MANY_CONSUMERS = 10,
+    SETTINGS_LEVEL_ERASURE = 11,
     SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 

@@ -11,7 +11,7 @@
 
 /* ---- trims ----------------------------------------------------------------------------------- */
 
-/* Only the limit in bytes goes before a hold. */
+/* Only the limit in bytes and an erasure override a hold. */
 static bool passes_hold(const struct apply *apply, const struct retention_cut *cut, uint64_t ts)
 {
     uint64_t floor = apply_tables_floor(&apply->tables, ts, apply->at.first_id);
@@ -275,6 +275,16 @@ static void *table_in_mark(struct apply_mark *at, const struct table_def *def)
     return &at->settings;
 }
 
+static enum err note_erasure(struct apply_mark *at, const struct entry *entry)
+{
+    struct table_request request;
+    const char *detail;
+    TRY(table_parse(&erasure_table, entry->body, &request, &detail));
+    at->erasure = (struct erasure){.index = entry->index, .ts = entry->ts, .last_id = at->last_id};
+    memcpy(at->erasure.hash, at->hash, HASH_SIZE);
+    return ERR_NONE;
+}
+
 static enum err change_settings(struct apply *apply, const struct entry *entry)
 {
     struct apply_mark *at = &apply->at;
@@ -293,6 +303,8 @@ static enum err change_settings(struct apply *apply, const struct entry *entry)
         return ERR_UNSUPPORTED;
     if (apply_tables_has(entry->kind))
         return apply_tables_change(&apply->tables, entry, &context);
+    if (entry->kind == ENTRY_ERASE)
+        return note_erasure(at, entry);
     TRY(table_apply(def, table_in_mark(at, def), entry->body, &context));
     if (context.feature_level < SETTINGS_LEVEL_CLOCK_EXPIRY &&
         at->settings.feature_level >= SETTINGS_LEVEL_CLOCK_EXPIRY &&

@@ -48,6 +48,7 @@ struct apply_mark {
     uint64_t ttl_from_id;  /* the first change whose TTL counts */
     bool is_expiry_paused; /* by a load or a new history, until the next ordinary put */
     struct tag_retention tags;
+    struct erasure erasure;
     struct settings settings;
     MARK_TABLES(TABLE_MEMBER)
     uint64_t settings_index; /* of the entry that last changed the settings or these tables, or 0 */

@@ -1,6 +1,6 @@
 #include "storage/apply/retention.h"
 
-enum { WORTHWHILE_SHARE = 8 };
+enum { WORTHWHILE_SHARE = 8, ERASURE_DELAY_S = 5 };
 
 /* The first change to keep by min_records, min_age_s, the holders and the rules of tags: each of
  * them can only keep more. Without min_records and min_age_s nothing is removed. */
@@ -71,6 +71,20 @@ void retention_compute(const struct retention_facts *facts, struct retention_cut
     cut->by_bytes =
         facts->settings->feature_level >= 2 && by_bytes > max_u64(by_rules, facts->first_id);
     cut->keep_index = max_u64(facts->keep_index, keep_index_for_servers(facts));
+}
+
+/* The delay lets the followers and servers that are close to the head pass the erasure. */
+bool retention_compute_erasure(const struct retention_facts *facts, const struct erasure *erasure,
+                               uint64_t ts, struct retention_cut *cut)
+{
+    bool is_trimmed = facts->first_id > erasure->last_id && facts->keep_index > erasure->index;
+    if (erasure->index == 0 || is_trimmed || ts < erasure->ts + ERASURE_DELAY_S * TABLE_NS_PER_S)
+        return false;
+    cut->first_id = erasure->last_id + 1;
+    cut->keep_index = erasure->index + 1;
+    cut->by_bytes = true;
+    memcpy(cut->hash, erasure->hash, HASH_SIZE);
+    return true;
 }
 
 bool retention_is_worthwhile(const struct retention_facts *facts, const struct retention_cut *cut)

@@ -10,6 +10,7 @@
 #include "common/bytes.h"
 #include "common/err.h"
 #include "common/hash.h"
+#include "protocol/tables/erasure.h"
 #include "protocol/tables/settings.h"
 
 /* The body of an ENTRY_CUT. */
@@ -19,7 +20,7 @@ struct retention_cut {
     uint64_t settings_index; /* apply_mark.settings_index when it was decided; if settings, holders,
                                 rules or clients have changed since, the cut has no effect */
     uint8_t hash[HASH_SIZE]; /* change hash at first_id - 1 */
-    bool by_bytes; /* because of max_bytes, which goes before holds; from feature level 2 on */
+    bool by_bytes; /* overrides holds, for max_bytes or an erasure; from feature level 2 on */
     uint64_t forgotten_id; /* the new apply_mark.forgotten_id, or 0; from feature level 4 on */
 };
 
@@ -52,6 +53,12 @@ struct retention_facts {
 
 /* Decides first_id, keep_index and by_bytes of the next cut. */
 void retention_compute(const struct retention_facts *facts, struct retention_cut *cut);
+
+/* Returns true, and fills in `cut` except for settings_index, if the trim of an erasure is due at
+ * log time `ts`. Only first_id and keep_index of the facts are used: it keeps nothing for holders
+ * or for servers that are down. */
+bool retention_compute_erasure(const struct retention_facts *facts, const struct erasure *erasure,
+                               uint64_t ts, struct retention_cut *cut);
 
 /* False: the cut would free no file, and remove less than an eighth of the changes that are kept,
  * so it is not worth an entry. */

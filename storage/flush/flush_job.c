@@ -4,6 +4,7 @@
 #include "storage/log/work_item.h"
 #include "storage/state/log_values.h"
 #include "storage/state/prefetch.h"
+#include "storage/state/state_shrink.h"
 
 /* With so much waiting for the next flush, or while the apply thread waits for room, this one stops
  * yielding the processor. */
@@ -31,9 +32,22 @@ static enum err run_flush(struct flush_job *job)
     return state_buffer_write(job->buffer, job->state, job->keep_index);
 }
 
+static enum err run_rewrite(struct flush_job *job)
+{
+    struct key_tables *tables = &job->state->tables;
+    TRY(store_begin(&job->state->store));
+    TRY(key_tables_finish(tables, past_base_prune(&job->past, tables)));
+    return state_shrink_rewrite(&job->state->store);
+}
+
 void flush_job_run(struct flush_job *job)
 {
-    job->err = job->kind == FLUSH_JOB_FLUSH ? run_flush(job) : run_checkpoint(job);
+    if (job->kind == FLUSH_JOB_REWRITE)
+        job->err = run_rewrite(job);
+    else if (job->kind == FLUSH_JOB_EMPTY_WAL)
+        job->err = state_shrink_erase_wal(&job->state->store);
+    else
+        job->err = job->kind == FLUSH_JOB_FLUSH ? run_flush(job) : run_checkpoint(job);
 }
 
 static void run_and_report(struct flush_job *job)

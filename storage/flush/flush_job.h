@@ -9,11 +9,20 @@
 #include "common/worker.h"
 #include "storage/flush/state_buffer.h"
 
+enum flush_job_kind {
+    FLUSH_JOB_NONE,
+    FLUSH_JOB_FLUSH,
+    FLUSH_JOB_CHECKPOINT,
+    FLUSH_JOB_REWRITE, /* this and the next are the steps of an erasure */
+    FLUSH_JOB_EMPTY_WAL,
+};
+
 struct flush_job {
-    enum { FLUSH_JOB_NONE, FLUSH_JOB_FLUSH, FLUSH_JOB_CHECKPOINT } kind;
+    enum flush_job_kind kind;
     struct state *state;               /* no other thread uses it while the job runs */
     const struct state_buffer *buffer; /* what a flush writes; others may read it */
     uint64_t keep_index;               /* of a flush */
+    struct past_base past;             /* of a rewrite */
     _Atomic bool is_cold;              /* the flush reads from the disk; may be read at any time */
     struct queue *state_queue;
     struct worker worker;

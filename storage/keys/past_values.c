@@ -251,6 +251,15 @@ enum err past_base_store(const struct past_base *base, struct key_tables *tables
     return write_base(tables, base, max_u64(base->earliest_id, stored.earliest_id));
 }
 
+enum err past_base_prune(const struct past_base *base, struct key_tables *tables)
+{
+    struct past_values progress = {0};
+    TRY(key_tables_create(tables));
+    while (!progress.is_pruned)
+        TRY(prune(&progress, tables, base->next_id));
+    return past_base_store(base, tables);
+}
+
 bool past_base_has_room(const struct past_base *base, const struct key_tables *tables,
                         uint64_t bytes)
 {

@@ -57,6 +57,10 @@ void past_values_update(struct past_values *past, struct segment_set *segments,
 /* Writes the base if it has changed, inside a transaction. Returns the errors of key_tables.h. */
 MUST_USE enum err past_base_store(const struct past_base *base, struct key_tables *tables);
 
+/* Like past_base_store, and also removes all values that were replaced before the base. Such rows
+ * remain when the past of a segment is given up. */
+MUST_USE enum err past_base_prune(const struct past_base *base, struct key_tables *tables);
+
 /* Returns true if the disk of `tables` would not be low with `bytes` more. */
 bool past_base_has_room(const struct past_base *base, const struct key_tables *tables,
                         uint64_t bytes);

@@ -184,7 +184,7 @@ static uint32_t collect(const struct segment *segment, struct span *rest, uint32
     uint32_t count = 0;
     while (count < SEGMENT_BATCH && count < rows && *bytes < JOURNAL_BYTES_MAX &&
            !segment_is_full_with(segment, count, *bytes - before) &&
-           entry_next(rest, &batch[count]))
+           (count == 0 || !segment_ends_after(batch[count - 1])) && entry_next(rest, &batch[count]))
         *bytes += batch[count++].size;
     return count;
 }

@@ -281,6 +281,7 @@ static void note_appended(struct segment *segment, struct span record)
     if (segment->first == 0)
         segment->first = segment->last;
     segment->bytes += record.size;
+    segment->has_ended = segment_ends_after(record);
 }
 
 enum err segment_append(struct segment *segment, struct span record)
@@ -311,11 +312,22 @@ enum err segment_truncate(struct segment *segment, uint64_t from)
     bind_u64(segment->truncate, 1, from);
     TRY(store_step(&segment->store, segment->truncate, NULL));
     segment->bytes -= bytes;
+    segment->has_ended = segment->has_ended && from > segment->last;
     if (from <= segment->first)
         segment->first = segment->last = 0;
     else if (from <= segment->last)
         segment->last = from - 1;
     return ERR_NONE;
+}
+
+/* If the last record is corrupt, recovery truncates the segment. */
+static enum err read_ending(struct segment *segment)
+{
+    SCOPED(bytes) record = {0};
+    uint64_t last = segment->last;
+    enum err err = last != 0 ? segment_read(segment, last, last, 1, &record, &last) : ERR_NONE;
+    segment->has_ended = record.size > 0 && segment_ends_after(bytes_span(&record));
+    return err == ERR_CORRUPT ? ERR_NONE : err;
 }
 
 enum err segment_reload(struct segment *segment)
@@ -324,7 +336,7 @@ enum err segment_reload(struct segment *segment)
     TRY(segment_refresh(segment));
     TRY(count_rows(segment, 0, &count, &segment->bytes));
     if (segment->first == 0 || segment->last - segment->first + 1 == count)
-        return ERR_NONE;
+        return read_ending(segment);
     log_error("segment_has_a_hole", kv_text("file", segment->store.path), kv_u64("rows", count));
     return ERR_CORRUPT;
 }
@@ -332,7 +344,8 @@ enum err segment_reload(struct segment *segment)
 bool segment_is_full_with(const struct segment *segment, uint32_t rows, size_t bytes)
 {
     uint64_t here = segment->first != 0 ? segment->last - segment->first + 1 : 0;
-    return here + rows >= SEGMENT_ENTRIES_MAX || segment->bytes + bytes >= SEGMENT_BYTES_MAX;
+    return segment->has_ended || here + rows >= SEGMENT_ENTRIES_MAX ||
+           segment->bytes + bytes >= SEGMENT_BYTES_MAX;
 }
 
 bool segment_is_full(const struct segment *segment)

@@ -31,6 +31,7 @@ struct segment {
     struct store store;
     sqlite3_stmt *append, *append_batch, *read, *truncate, *bounds, *count, *configs;
     uint32_t number;      /* from the file name; increases along the log */
+    bool has_ended;       /* by segment_ends_after; only in the writer */
     uint64_t first, last; /* log indexes in it; 0 while it is empty */
     uint64_t bytes;       /* of its records; only in the writer */
 };
@@ -112,6 +113,12 @@ MUST_USE enum err segment_reload(struct segment *segment);
 bool segment_is_full(const struct segment *segment);
 /* The same after so many more rows and bytes. */
 bool segment_is_full_with(const struct segment *segment, uint32_t rows, size_t bytes);
+
+/* An erasure is the last entry of its segment, so that whole files can be deleted. */
+static inline bool segment_ends_after(struct span record)
+{
+    return entry_kind_of(record) == ENTRY_ERASE;
+}
 
 /* Seals the file: it leaves WAL mode, is synced and closed. ERR_BUSY: a reader is open. The segment
  * stays open then, but only for another segment_seal or for segment_close. */

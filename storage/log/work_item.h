@@ -18,6 +18,7 @@ enum work_kind {
     /* from the state thread to the apply thread */
     WORK_LOAD,    /* state.db is open and can be read, but was not yet compared with the log */
     WORK_WRITTEN, /* changes up to `index` are in state.db, those up to `last` durably */
+    WORK_ERASED,  /* the erasure with the log time `index` is finished */
 
     /* from the apply thread to the state thread */
     WORK_APPLIED, /* `effects` (protocol/log/effect.h) of the entries first..last; `records`: a

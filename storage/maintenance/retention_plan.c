@@ -157,7 +157,11 @@ enum err retention_plan_cut(struct segment_set *segments, struct retention_tags 
     struct retention_segment *sizes = bytes_zeroed(segments->count + 1, sizeof *sizes);
     collect_sizes(segments, &facts, sizes);
     facts.segments = sizes;
-    enum err err = decide(segments, &facts, &cut, body);
+    enum err err = ERR_NONE;
+    if (retention_compute_erasure(&facts, &at->erasure, now.log, &cut))
+        retention_encode(&cut, body);
+    else
+        err = decide(segments, &facts, &cut, body);
     if (err == ERR_NONE && body->size > 0) {
         log_lost_holders(&at->holders, cut.first_id, now.log);
         log_lost_scopes(&tables->checkpoints, at->first_id, cut.first_id, now.log);

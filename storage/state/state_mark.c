@@ -1,20 +1,22 @@
 #include "storage/state/state_mark.h"
 
 /* The fixed part: numbers, cluster id, hash, flags, times, indexes, the last cut. Then, each only
- * if there is one: the parent history; the numbers of feature levels 4 and 6; holders, rules and
- * clients, with their size before them. At the end the settings; an earlier version may have
- * written fewer.
+ * if there is one: the parent history; the numbers of feature levels 4 and 6; the erasure; holders,
+ * rules and clients, with their size before them. At the end the settings; an earlier version may
+ * have written fewer.
  */
 enum {
     MARK_FIXED = 10 * 8 + 16 + 2 * HASH_SIZE + 1,
     MARK_PARENT = 2 * 8,
     MARK_KEYS = 3 * 8,
     MARK_TAGS = sizeof(struct tag_retention),
+    MARK_ERASURE = sizeof(struct erasure),
     BOOTSTRAPPED = 1, /* flags */
     HAS_PARENT = 2,
     HAS_FIRST_TABLE = 4, /* each of `tables` has a bit, from this one on */
     HAS_KEYS = 32,
     HAS_TAGS = 64, /* also tells earlier releases that the mark is too new, and not corrupt */
+    HAS_ERASURE = 128,
     LIST_SIZE = 2,
 };
 
@@ -23,9 +25,9 @@ static const struct table_member tables[] = {MARK_TABLES(MEMBER)};
 
 _Static_assert(COUNT_OF(tables) == 3, "earlier versions cannot read a mark with more tables");
 
-_Static_assert(MARK_FIXED + MARK_PARENT + MARK_KEYS + MARK_TAGS + LIST_SIZE + HOLDERS_SAVED_MAX +
-                       LIST_SIZE + RULES_SAVED_MAX + LIST_SIZE + CLIENTS_SAVED_MAX +
-                       SETTINGS_COUNT * 8 ==
+_Static_assert(MARK_FIXED + MARK_PARENT + MARK_KEYS + MARK_TAGS + MARK_ERASURE + LIST_SIZE +
+                       HOLDERS_SAVED_MAX + LIST_SIZE + RULES_SAVED_MAX + LIST_SIZE +
+                       CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8 ==
                    STATE_MARK_MAX,
                "all of it fits");
 
@@ -72,6 +74,11 @@ size_t state_mark_encode(const struct apply_mark *mark, uint8_t content[STATE_MA
         memcpy(content + size, &mark->tags, MARK_TAGS);
         size += MARK_TAGS;
     }
+    if (mark->erasure.index != 0) {
+        content[64 + HASH_SIZE] |= HAS_ERASURE;
+        memcpy(content + size, &mark->erasure, MARK_ERASURE);
+        size += MARK_ERASURE;
+    }
     for (size_t i = 0; i < COUNT_OF(tables); i++) {
         struct span rows = table_save(tables[i].def, (const char *)mark + tables[i].offset);
         content[64 + HASH_SIZE] |= rows.size > 0 ? HAS_FIRST_TABLE << i : 0;
@@ -112,20 +119,24 @@ enum err state_mark_decode(struct span whole, struct apply_mark *mark)
     if (whole.size < MARK_FIXED)
         return ERR_CORRUPT;
     uint8_t flags = content[64 + HASH_SIZE];
-    if (flags >= 2 * HAS_TAGS)
-        return ERR_VERSION;
     if (flags & HAS_PARENT)
         fixed += MARK_PARENT;
     const uint8_t *keys = content + fixed;
     if (flags & HAS_KEYS)
         fixed += MARK_KEYS;
+    const uint8_t *tags = content + fixed;
     if (flags & HAS_TAGS)
         fixed += MARK_TAGS;
+    if (flags & HAS_ERASURE)
+        fixed += MARK_ERASURE;
     if (whole.size < fixed || whole.size > STATE_MARK_MAX)
         return ERR_CORRUPT;
     mark->tags = (struct tag_retention){0};
     if (flags & HAS_TAGS)
-        memcpy(&mark->tags, content + fixed - MARK_TAGS, MARK_TAGS);
+        memcpy(&mark->tags, tags, MARK_TAGS);
+    mark->erasure = (struct erasure){0};
+    if (flags & HAS_ERASURE)
+        memcpy(&mark->erasure, content + fixed - MARK_ERASURE, MARK_ERASURE);
     mark->index = load_u64(content);
     mark->term = load_u64(content + 8);
     mark->ts = load_u64(content + 16);

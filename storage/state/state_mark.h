@@ -6,14 +6,14 @@
 
 enum {
     STATE_MARK_MAX = 18 * 8 + 16 + 2 * HASH_SIZE + 1 + 2 + HOLDERS_SAVED_MAX + 2 + RULES_SAVED_MAX +
-                     2 + CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8
+                     2 + CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8 + sizeof(struct erasure)
 };
 
 /* Returns the number of bytes. */
 size_t state_mark_encode(const struct apply_mark *mark, uint8_t content[STATE_MARK_MAX]);
 
 /* ERR_CORRUPT: the bytes are not a mark.
- * ERR_VERSION: it has a feature level or a field that this version does not know. */
+ * ERR_VERSION: it has a feature level that this version does not know. */
 MUST_USE enum err state_mark_decode(struct span whole, struct apply_mark *mark);
 
 #endif

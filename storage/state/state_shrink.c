@@ -1,6 +1,13 @@
 #include "storage/state/state_shrink.h"
 
+#include "common/file.h"
+#include "storage/file/disk_io.h"
 #include "storage/file/disk_space.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
 
 /* SQLite searches the list of free pages for each one, so a longer list means shorter steps. */
 enum { STEP_PAGES_MAX = 256, STEP_SEARCHED_PAGES = 4 << 20 };
@@ -43,6 +50,15 @@ static enum err release_pages(struct store *store, struct pages pages, uint64_t 
     return err;
 }
 
+static enum err vacuum(struct store *store)
+{
+    int limit = sqlite3_limit(store->db, SQLITE_LIMIT_ATTACHED, 1);
+    enum err err = store_run(store, "PRAGMA auto_vacuum = INCREMENTAL; VACUUM");
+    sqlite3_limit(store->db, SQLITE_LIMIT_ATTACHED, limit);
+    store->has_torn_wal = err == ERR_NOSPACE;
+    return err;
+}
+
 /* VACUUM builds the new file in an attached database in memory, and commits it through the WAL. */
 static enum err rewrite(struct store *store, struct pages pages)
 {
@@ -51,11 +67,7 @@ static enum err rewrite(struct store *store, struct pages pages)
         !disk_space_is_free(store->path, bytes + DISK_SPACE_MARGIN_BYTES))
         return ERR_NONE;
     TRY(store_empty_wal(store));
-    int limit = sqlite3_limit(store->db, SQLITE_LIMIT_ATTACHED, 1);
-    enum err err = store_run(store, "PRAGMA auto_vacuum = INCREMENTAL; VACUUM");
-    sqlite3_limit(store->db, SQLITE_LIMIT_ATTACHED, limit);
-    store->has_torn_wal = err == ERR_NOSPACE;
-    return err;
+    return vacuum(store);
 }
 
 enum err state_shrink_step(struct store *store, enum state_shrink *phase)
@@ -88,4 +100,30 @@ enum err state_shrink_fully(struct store *store, bool *done)
     TRY(release_pages(store, pages, pages.free));
     *done = false;
     return ERR_NONE;
+}
+
+/* The temporary copy has private values, so it stays in the data directory. That setting is global,
+ * but no other connection of a node uses temporary files. */
+enum err state_shrink_rewrite(struct store *store)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s", store->path);
+    TRY(store_set_spill(store, store->schema->cache_kib));
+    sqlite3_temp_directory = dirname(path);
+    enum err err = store_run(store, "PRAGMA temp_store = FILE");
+    if (err == ERR_NONE)
+        err = vacuum(store);
+    sqlite3_temp_directory = NULL;
+    TRY(store_run(store, "PRAGMA temp_store = MEMORY"));
+    TRY(store_set_spill(store, 0));
+    return err;
+}
+
+/* SQLite does not sync the truncation. It holds no lock on the WAL, so the file may be opened. */
+enum err state_shrink_erase_wal(struct store *store)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s-wal", store->path);
+    TRY(store_empty_wal(store));
+    return file_sync(path) ? ERR_NONE : disk_io_refused(errno, "wal_not_synced", path);
 }

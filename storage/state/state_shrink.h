@@ -27,4 +27,11 @@ MUST_USE enum err state_shrink_step(struct store *store, enum state_shrink *phas
  * small enough for memory and for the disk. Also returns ERR_BUSY. */
 MUST_USE enum err state_shrink_fully(struct store *store, bool *done);
 
+/* Rewrites the database so that none of its pages has a deleted byte. It needs little memory, but
+ * twice the size of the file as free space. Errors as above. */
+MUST_USE enum err state_shrink_rewrite(struct store *store);
+
+/* The old pages leave the file and the WAL only with this call, which is durable. */
+MUST_USE enum err state_shrink_erase_wal(struct store *store);
+
 #endif

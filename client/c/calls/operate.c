@@ -121,6 +121,8 @@ static const struct reply_column member_columns[] = {
     REPLY_COLUMN("changed", WIRE_U64, ca_member, changed),
     REPLY_COLUMN("match", WIRE_U64, ca_member, match),
     REPLY_COLUMN("silent_ms", WIRE_U64, ca_member, silent_ms),
+    REPLY_COLUMN("erasing", WIRE_BOOL, ca_member, is_erasing),
+    REPLY_COLUMN("erased_ts", WIRE_U64, ca_member, erased_ts),
     {0},
 };
 

@@ -121,6 +121,13 @@ enum ca_code ca_settings_set(struct ca *ca, const struct ca_setting *settings, s
     return put_table(ca, NULL, &settings_table, &body, result);
 }
 
+enum ca_code erasure_request(struct ca *ca, struct ca_result *result)
+{
+    SCOPED(bytes) body = {.soft = true};
+    bytes_append_span(&body, SPAN_TEXT(ERASURE_BODY));
+    return put_table(ca, NULL, &erasure_table, &body, result);
+}
+
 /* ---- holders --------------------------------------------------------------------------------- */
 
 static const struct reply_column holder_columns[] = {

@@ -1,4 +1,5 @@
 /* cluster.c - the verb cluster: settings that are the same on every node. */
+#include "cmd/changeagent/admin/erase_history.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/verbs.h"
@@ -83,5 +84,7 @@ static int set(struct ca *ca, const struct args *args)
 
 int verb_cluster(const struct args *args)
 {
+    if (strcmp(args->action->name, "erase-history") == 0)
+        return args_run(args, &(struct ca_options){.linearizable = true}, erase_history);
     return args_run(args, NULL, strcmp(args->action->name, "config set") == 0 ? set : show);
 }

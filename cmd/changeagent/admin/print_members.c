@@ -24,6 +24,8 @@ static void write_member(struct json_out *json, const struct ca_member *m)
     json_out_string(json, "incarnation_text", incarnation);
     json_out_number(json, "changed", m->changed);
     json_out_flag(json, "leader", m->leader);
+    if (m->is_erasing || m->erased_ts != 0)
+        json_out_flag(json, "erasing", m->is_erasing);
     if (m->has_progress) {
         json_out_number(json, "match", m->match);
         json_out_number(json, "percent", m->percent);
@@ -76,6 +78,8 @@ static void add_member(struct grid *table, const struct ca_member *m)
     grid_format(table, "%.8s…", m->key);
     grid_format(table, "%.1f", m->has_progress ? (double)m->silent_ms / 1000 : 0.0);
     grid_remark(table, "%s", m->leader ? "leads" : is_down(m) ? "down" : "");
+    if (m->is_erasing)
+        grid_remark(table, "  has not finished erasing the history");
 }
 
 void print_members(const struct ca_members *members, enum output output)

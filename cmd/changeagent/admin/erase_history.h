@@ -1,0 +1,10 @@
+/* erase_history.h - the command `cluster erase-history`. */
+#ifndef CMD_CHANGEAGENT_ADMIN_ERASE_HISTORY_H
+#define CMD_CHANGEAGENT_ADMIN_ERASE_HISTORY_H
+
+#include "cmd/changeagent/args.h"
+
+/* Returns EXIT_OK only when every member has reported that it has finished. */
+int erase_history(struct ca *ca, const struct args *args);
+
+#endif

@@ -1,0 +1,149 @@
+#include "storage/erasure_service.h"
+
+#include "common/log.h"
+#include "common/text.h"
+#include "storage/file/disk_io.h"
+#include "storage/file/disk_space.h"
+#include "storage/file/generation.h"
+#include "storage/file/small_file.h"
+#include "storage/state/state_damage.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <unistd.h>
+
+static const char *record_path(const struct erasure_service *service, char path[PATH_MAX])
+{
+    return path_join(path, PATH_MAX, storage_home(service->context), "erased");
+}
+
+static bool are_segments_gone(const struct erasure_service *service, const struct erasure *erasure)
+{
+    return service->segments->count > 0 && service->segments->handles[0]->first > erasure->index &&
+           service->maintenance->purge.deletion.path == NULL;
+}
+
+/* Deletions and tags that are forgotten must leave state.db before it is rewritten. */
+static bool is_due(const struct erasure_service *service, uint64_t now_ms)
+{
+    const struct apply_mark *at = &service->writer->durable_at;
+    return at->erasure.ts > service->erased_ts && now_ms >= service->not_before_ms &&
+           are_segments_gone(service, &at->erasure) && service->snapshots->installing == 0 &&
+           service->maintenance->removed_id >= at->forgotten_id &&
+           service->writer->sweep.done_id >= at->tags.forgotten_id;
+}
+
+/* The rewrite needs a temporary copy and a WAL of the same size, and must not stop the writes. */
+static uint64_t needed_bytes(const struct erasure_service *service)
+{
+    return 2 * disk_space_of_file(service->writer->state.store.path, "") +
+           service->context->disk_low_bytes + DISK_SPACE_MARGIN_BYTES;
+}
+
+static void postpone(struct erasure_service *service, enum err obstacle, uint64_t now_ms)
+{
+    bool has_reader = obstacle == ERR_BUSY || obstacle == ERR_LOCKED;
+    if (obstacle != service->obstacle)
+        log_warn("erasure_waits", kv_err(obstacle), kv_u64("needed_bytes", needed_bytes(service)));
+    service->obstacle = obstacle;
+    service->not_before_ms = now_ms + (has_reader ? STATE_WRITER_RETRY_MS : STATE_WRITER_FULL_MS);
+}
+
+static enum err remove_set_aside(const char *path)
+{
+    DIR *directory = opendir(path);
+    if (directory == NULL)
+        return disk_io_refused(errno, "directory_not_listed", path);
+    enum err err = ERR_NONE;
+    for (const struct dirent *at; err == ERR_NONE && (at = readdir(directory)) != NULL;)
+        if (strstr(at->d_name, ".damaged") != NULL &&
+            unlinkat(dirfd(directory), at->d_name, 0) != 0)
+            err = disk_io_refused(errno, "file_not_removed", at->d_name);
+    closedir(directory);
+    return err == ERR_NONE ? store_sync_directory(path) : err;
+}
+
+static void report(struct erasure_service *service, const struct erasure *erasure)
+{
+    service->erased_ts = erasure->ts;
+    service->obstacle = ERR_NONE;
+    work_item_push(&service->context->queues->apply, WORK_ERASED, erasure->ts, 0);
+}
+
+/* Each directory is synced, so that no deleted file returns after the record is written. */
+static enum err finish(struct erasure_service *service, const struct erasure *erasure)
+{
+    const struct storage_context *context = service->context;
+    char path[PATH_MAX];
+    TRY(generation_sweep(context->base->data, context->found->generation, false));
+    TRY(remove_set_aside(context->base->data));
+    TRY(remove_set_aside(storage_home(context)));
+    TRY(remove_set_aside(path_join(path, sizeof path, storage_home(context), "log")));
+    TRY(small_file_write(record_path(service, path), SPAN(erasure, sizeof *erasure)));
+    log_info("history_erased", kv_u64("index", erasure->index),
+             kv_u64("last_id", erasure->last_id));
+    report(service, erasure);
+    return ERR_NONE;
+}
+
+/* A node that has lost its data may receive the old entries again, so a record that does not match
+ * its files is removed. */
+enum err erasure_service_open(struct erasure_service *service)
+{
+    const struct erasure *erasure = &service->writer->written_at.erasure;
+    char path[PATH_MAX];
+    uint8_t content[SMALL_FILE_MAX];
+    size_t size;
+    if (access(record_path(service, path), F_OK) != 0)
+        return ERR_NONE;
+    if (small_file_read(path, content, &size) == ERR_NONE && are_segments_gone(service, erasure) &&
+        span_equal(SPAN(content, size), SPAN(erasure, sizeof *erasure))) {
+        report(service, erasure);
+        return ERR_NONE;
+    }
+    TRY(generation_remove(path));
+    return store_sync_parent(path);
+}
+
+bool erasure_service_is_pending(const struct erasure_service *service)
+{
+    return service->writer->buffer.at.erasure.ts > service->erased_ts;
+}
+
+enum err erasure_service_begin_job(struct erasure_service *service, uint64_t now_ms)
+{
+    struct state_writer *writer = service->writer;
+    if (!is_due(service, now_ms))
+        return ERR_NONE;
+    if (service->rewritten_ts == writer->durable_at.erasure.ts) {
+        writer->job.kind = FLUSH_JOB_EMPTY_WAL;
+    } else if (!disk_space_is_free(writer->state.store.path, needed_bytes(service))) {
+        postpone(service, ERR_NOSPACE, now_ms);
+    } else {
+        /* A snapshot has a copy of state.db, and hard links to the deleted segments. */
+        TRY(snapshot_drop(&service->snapshots->snapshot));
+        TRY(snapshot_receive_drop(&service->snapshots->incoming));
+        log_info("erasure_rewrites", kv_u64("index", writer->durable_at.erasure.index));
+        writer->job.kind = FLUSH_JOB_REWRITE;
+        writer->job.past = writer->past.base;
+    }
+    return ERR_NONE;
+}
+
+enum err erasure_service_end_job(struct erasure_service *service, uint64_t now_ms)
+{
+    struct state_writer *writer = service->writer;
+    bool was_rewrite = writer->job.kind == FLUSH_JOB_REWRITE;
+    enum err err = writer->job.err;
+    writer->job.kind = FLUSH_JOB_NONE;
+    if (err == ERR_IO || err == ERR_CORRUPT)
+        return state_damage_on_corrupt(writer->state.store.path, err);
+    if (err == ERR_NONE && was_rewrite)
+        service->rewritten_ts = writer->durable_at.erasure.ts;
+    else if (err == ERR_NONE)
+        err = finish(service, &writer->durable_at.erasure);
+    if (err != ERR_NONE)
+        postpone(service, err, now_ms);
+    return ERR_NONE;
+}
