@@ -196,7 +196,8 @@ static enum err read_file(struct place *place, struct bytes *text, struct creden
             return as_public;
     }
     if (err == ERR_NOT_FOUND)
-        return fail(place, err, reason, "`changeagent authority sign` writes such a file");
+        return fail(place, err, reason,
+                    "`changeagent authority sign` or `changeagent enroll` writes such a file");
     snprintf(place->wrong, CREDENTIALS_WRONG_MAX, "%.200s: %s", place->path, reason);
     return err == ERR_DENIED || err == ERR_NOMEM ? err : ERR_CONFIG;
 }
