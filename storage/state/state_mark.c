@@ -112,6 +112,18 @@ static enum err decode_lists(struct span *rest, uint8_t flags, struct apply_mark
     return ERR_NONE;
 }
 
+/* All flags are in use, so a later version must add its fields after the settings. Its feature
+ * level then shows that the mark is too new, and not corrupt. */
+static enum err decode_settings(struct span rest, struct settings *settings)
+{
+    struct span known = SPAN(rest.data, min_u64(rest.size, sizeof *settings));
+    if (settings_load(known, settings) != ERR_NONE)
+        return ERR_CORRUPT;
+    if (settings->feature_level > SETTINGS_FEATURE_LEVEL)
+        return ERR_VERSION;
+    return known.size == rest.size ? ERR_NONE : ERR_CORRUPT;
+}
+
 enum err state_mark_decode(struct span whole, struct apply_mark *mark)
 {
     const uint8_t *content = whole.data;
@@ -129,7 +141,7 @@ enum err state_mark_decode(struct span whole, struct apply_mark *mark)
         fixed += MARK_TAGS;
     if (flags & HAS_ERASURE)
         fixed += MARK_ERASURE;
-    if (whole.size < fixed || whole.size > STATE_MARK_MAX)
+    if (whole.size < fixed)
         return ERR_CORRUPT;
     mark->tags = (struct tag_retention){0};
     if (flags & HAS_TAGS)
@@ -158,7 +170,5 @@ enum err state_mark_decode(struct span whole, struct apply_mark *mark)
     memcpy(mark->cut_hash, content + 97 + HASH_SIZE, HASH_SIZE);
     struct span settings = SPAN(content + fixed, whole.size - fixed);
     TRY(decode_lists(&settings, flags, mark));
-    if (settings_load(settings, &mark->settings) != ERR_NONE)
-        return ERR_CORRUPT;
-    return mark->settings.feature_level > SETTINGS_FEATURE_LEVEL ? ERR_VERSION : ERR_NONE;
+    return decode_settings(settings, &mark->settings);
 }

@@ -10,7 +10,7 @@ ALLOWED = {"hello", "put", "get", "list", "head", "status", "members", "outcome"
            "settings", "rules", "scan", "estimate", "batch", "watch_keys", "scan_at", "key_history",
            "consumer_page", "writer_name", "heartbeat", "presence_page"}
 DENIED = {"validators", "node", "holders", "clients", "backup"}
-TABLES = ("import", "settings", "holder", "rule", "client", "checkpoint", "validator", "revoke")
+TABLES = ("import", "settings", "holder", "rule", "client", "checkpoint", "validator", "revoke", "erase")
 DENIED_FIELDS = {"members.ops", "head.all_keys", *("put." + flag for flag in TABLES)}
 REQUIRED = {"put": ["txid", "born", "attempt", "body"], "outcome": ["txid", "born"], "scan": ["prefix"],
             "batch": ["requests"], "node": ["action"], "hello": ["certificate"], "watch_keys": ["prefix"],

@@ -302,6 +302,18 @@ TEST(what_a_removed_key_wrote_is_refused)
 
 /* All of the mark comes back, with holders, rules and clients and without, in the first history and
  * in a later one. */
+TEST(a_longer_mark_is_too_new_if_its_feature_level_says_so)
+{
+    static uint8_t content[STATE_MARK_MAX];
+    struct apply_mark mark = apply_empty_mark(), back;
+    mark.settings.feature_level = SETTINGS_FEATURE_LEVEL;
+    size_t size = state_mark_encode(&mark, content);
+    CHECK_NUMBER(state_mark_decode(SPAN(content, size + 3), &back), ERR_CORRUPT);
+    mark.settings.feature_level++;
+    size = state_mark_encode(&mark, content);
+    CHECK_NUMBER(state_mark_decode(SPAN(content, size + 3), &back), ERR_VERSION);
+}
+
 TEST(the_mark_comes_back_from_its_bytes)
 {
     struct bench bench;
@@ -339,13 +351,11 @@ TEST(the_mark_comes_back_from_its_bytes)
         if (round == 5) {
             bench.apply.at.settings.feature_level = SETTINGS_LEVEL_TAG_RETENTION;
             bench.apply.at.tags = (struct tag_retention){1, 2, 3};
+            bench.apply.at.erasure = (struct erasure){4, 5, 6, {7}};
         }
         size_t size = state_mark_encode(&bench.apply.at, content);
         CHECK(state_mark_decode(SPAN(content, size), &back) == ERR_NONE);
         CHECK(memcmp(&back, &bench.apply.at, sizeof back) == 0);
-        content[64 + HASH_SIZE] |= 128; /* what a later version may put there */
-        CHECK(state_mark_decode(SPAN(content, size), &back) == ERR_VERSION);
-        content[64 + HASH_SIZE] &= (uint8_t)~128;
         uint8_t saved[SETTINGS_COUNT * 8]; /* an older version may have had no settings */
         size_t fewest = size - settings_save(&bench.apply.at.settings, saved);
         CHECK(state_mark_decode(SPAN(content, fewest - 1), &back) == ERR_CORRUPT);

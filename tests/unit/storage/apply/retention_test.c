@@ -53,6 +53,22 @@ static bool worth(const struct log *log)
     return retention_is_worthwhile(&log->facts, &cut);
 }
 
+TEST(an_erasure_is_trimmed_after_5_s_despite_holders_and_servers)
+{
+    const struct erasure erasure = {.index = 900, .ts = 1, .last_id = 800, .hash = {7}};
+    const uint64_t due_ts = 1 + 5 * TABLE_NS_PER_S;
+    struct retention_facts facts = {.first_id = 1, .hold_id = 1};
+    struct retention_cut cut = {0};
+    CHECK(!retention_compute_erasure(&facts, &(struct erasure){0}, due_ts, &cut));
+    CHECK(!retention_compute_erasure(&facts, &erasure, due_ts - 1, &cut));
+    CHECK(retention_compute_erasure(&facts, &erasure, due_ts, &cut));
+    CHECK(cut.first_id == 801 && cut.keep_index == 901 && cut.by_bytes && cut.hash[0] == 7);
+    facts.first_id = 801; /* an ordinary trim has kept the entries for a server */
+    CHECK(retention_compute_erasure(&facts, &erasure, due_ts, &cut));
+    facts.keep_index = 901;
+    CHECK(!retention_compute_erasure(&facts, &erasure, due_ts, &cut));
+}
+
 TEST(nothing_is_said_so_nothing_goes)
 {
     struct log log;
