@@ -69,7 +69,8 @@ def test_a_release_fails_as_the_manual_shows(sandbox: Sandbox) -> None:
 
 def test_a_secret_is_rotated_and_a_publish_undone_as_the_manual_shows(sandbox: Sandbox) -> None:
     _, home = start_canary(sandbox)
-    undo, rotate = (block for block in blocks("docs/publish.md", "sh") if " web/ " in block)
+    undo, = (block for block in blocks("docs/publish.md", "sh") if " web/ " in block)
+    rotate, = (block for block in blocks("docs/secrets.md", "sh") if "--private" in block)
     for secret in "old secret", "new secret":
         write_files(home / "web", {"site.key": secret.encode()})
         change = execute("sh", "-ec", rotate, code=0).stdout.split()[-1]

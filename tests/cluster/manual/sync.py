@@ -3,9 +3,9 @@ import os
 import re
 import urllib.request
 
-from kit.commands import execute, make_certificate, output_of
+from kit.commands import execute, output_of
 from kit.credentials import Node
-from kit.files import files_in, read_bytes, read_text, text_of, write_file
+from kit.files import read_text, text_of, write_file
 from kit.harness import PATIENCE_S, ROOT, check, tool, wait_for
 from kit.keys import expect, node_and_model
 from kit.machine import isolate, need_program
@@ -14,7 +14,7 @@ from kit.nodes import wait_level
 
 
 def recipe(title):
-    text = read_text(ROOT, "docs/sync.md").split("\n### %s\n" % title)[1].split("\n##")[0]
+    text = read_text(ROOT, "docs/sync.md").split("\n## %s\n" % title)[1].split("\n##")[0]
     return [block for block in blocks("docs/sync.md", "sh") if block in text]
 
 
@@ -96,21 +96,6 @@ def test_the_recipe_for_values_of_each_host(sandbox):
         process.terminate()
         process.wait(PATIENCE_S)
         node.kill()  # the second start is offline
-
-
-def test_the_recipe_for_an_encrypted_key(sandbox):
-    node = enter_machine(sandbox, "age")
-    identity, publish, sync = recipe("An encrypted TLS key")
-    write_file("recipients.txt", execute("sh", "-ec", identity, code=0).stdout)
-    make_certificate("site.crt", "site.key", "site")
-    run(publish)
-    start(sandbox, sync)
-    wait_for("the key", lambda: text_of("/etc/app/tls/site.key") == read_text("site.key"))
-    check(os.stat("/etc/app/tls/site.key").st_mode & 0o777 == 0o600, "others can read the key")
-    node.stop()
-    stored = b"".join(read_bytes(path) for path in files_in(node.data) if os.path.isfile(path))
-    check(read_bytes("site.crt").splitlines()[2] in stored, "the search does not find what is stored as it is")
-    check(not any(line in stored for line in read_bytes("site.key").splitlines()[1:-1]), "a node has the key")
 
 
 def test_the_packaged_unit_with_a_shared_certificate_and_with_one_for_the_host(sandbox):

@@ -1,0 +1,122 @@
+"""The steps of docs/secrets.md, on a cluster with credentials. Each machine is a directory and a host name."""
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from kit.commands import execute, make_certificate
+from kit.credentials import Node
+from kit.files import read_text, text_of, write_file, write_files
+from kit.harness import PATIENCE_S, Sandbox, check, tool, wait_for
+from kit.machine import need_program
+from kit.manual import blocks
+
+HOSTS = "web1", "web2", "web3"
+ERASURE_LEVEL = 11
+CHECKPOINTER = """checkpointer
+    endpoints = "{0}"
+    credentials = "{1}"
+    scope = "*"
+    store = "{2}/srv/checkpoints"
+    work = "{2}/var/lib/changeagent-checkpointer"
+"""
+
+
+def step(words: str, host: str = "web1") -> str:
+    """Returns the block that contains these words, with its paths moved into the sandbox."""
+    block, = (block for block in blocks("docs/secrets.md", "sh") if words in block)
+    block = re.sub(r" /(srv|var)/", r" \1/", block).replace("/etc/app", host)
+    check(" /" not in block, "a path is outside the sandbox: " + block)
+    return str(block.replace("sudo ", "").replace("$(hostname -s)", host).rstrip())
+
+
+def run(script: str) -> str:
+    return str(execute("sh", "-ec", script, code=0, timeout=180).stdout)
+
+
+def start_cluster(sandbox: Sandbox) -> Node:
+    node = Node(sandbox)
+    os.chdir(sandbox.dir)
+    os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], CHANGEAGENT_ENDPOINTS=node.api,
+                      CHANGEAGENT_CREDENTIALS=node.authority.file("operator"))
+    run("changeagent authority sign ca client edge --read-keys web/ --read-keys tls/")
+    for path in *HOSTS, "srv/checkpoints", "var/lib/changeagent-checkpointer":
+        os.makedirs(path)
+    os.symlink(os.path.abspath("n1"), "var/lib/changeagent")
+    wait_for("the level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= ERASURE_LEVEL)
+    return node
+
+
+def start_machine(sandbox: Sandbox, host: str) -> subprocess.Popen[bytes]:
+    script = "exec %s --credentials ca/edge.cred --keep-old 1s" % step("sync web/", host)
+    process: subprocess.Popen[bytes] = sandbox.run(["sh", "-ec", script], stderr=host + ".log")
+    return process
+
+
+def new_secret() -> str:
+    secret = "".join(os.urandom(32).hex() + "\n" for _ in range(26))
+    write_files("web", {"site.key": secret.encode(), "site.conf": b"listen 443"})
+    return secret
+
+
+def rotate() -> str:
+    secret = new_secret()
+    run(step("--private") + " --expect 3")
+    for path in (Path(host, "web/site.key") for host in HOSTS):
+        check(path.read_text() == secret, "%s is not the new secret" % path)
+        check(path.stat().st_mode & 0o777 == 0o600, "others can read %s" % path)
+    return secret
+
+
+def search() -> subprocess.CompletedProcess[str]:
+    done: subprocess.CompletedProcess[str] = execute("sh", "-c", step("grep", " ".join(HOSTS)))
+    return done
+
+
+def test_a_key_that_was_published_without_the_mark_is_erased_everywhere(sandbox: Sandbox) -> None:
+    node = start_cluster(sandbox)
+    write_file("checkpointer.zpl", CHECKPOINTER.format(node.api, node.authority.file("operator"), sandbox.dir))
+    checkpointer = "changeagent-checkpointer --config checkpointer.zpl --once"
+    machines = [start_machine(sandbox, host) for host in HOSTS]
+    write_file("leaked.txt", new_secret())
+    run("changeagent publish web web/ --wait-for 'edge.*' --expect 3")
+    run(checkpointer)
+    found = search().stdout
+    for place in *HOSTS, "srv/checkpoints", "var/lib/changeagent", "var/lib/changeagent-checkpointer":
+        check(place + "/" in found, "the search misses the key in %s: %s" % (place, found))
+
+    secret = rotate()
+    run(step("erase-history"))
+    run(step("checkpoint remove"))
+    run(checkpointer)
+    for host, machine in zip(HOSTS, machines):
+        machine.terminate()
+        machine.wait(PATIENCE_S)
+        run(step(".web.sync", host))
+        check(text_of(host + "/web/site.key") == secret, host + " has lost its live files")
+        start_machine(sandbox, host)
+    run(step("node backup"))
+    wait_for("grep to find nothing", lambda: search().returncode == 1, every=0.2)
+
+    run("changeagent verify after-leak; changeagent checkpoint get --file new.sqlite")
+    check(secret.encode() in Path("new.sqlite").read_bytes(), "the new checkpoint lacks the current value")
+    rotate()
+
+
+def test_machines_of_a_role_decrypt_a_key_that_the_cluster_never_has(sandbox: Sandbox) -> None:
+    need_program("age")
+    start_cluster(sandbox)
+    run(step("age-keygen"))
+    for hosts in HOSTS[:1], HOSTS:  # the second round rotates the key, and then adds machines
+        make_certificate("site.crt", "site.key", "site")
+        run(step("age -R"))
+        for host in hosts:
+            shutil.copy("edge.age-key", host + "/age.key")
+            run(step("--render", host) + " --credentials ca/edge.cred --once")
+            check(read_text(host, "tls/site.key") == read_text("site.key"), host + " lacks the key")
+            check(os.stat(host + "/tls/site.key").st_mode & 0o777 == 0o600, "others can read the key")
+    for name, is_stored in ("site.crt", True), ("site.key", False):
+        line = read_text(name).splitlines()[1]
+        found = execute("grep", "-rlF", "-e", line, "n1").stdout
+        check(bool(found) == is_stored, "%s is in these files of the node: %s" % (name, found))
