@@ -1,14 +1,12 @@
 #include "delivery/sync/copy_mode.h"
 
+#include "delivery/sync/old_values.h"
 #include "delivery/sync/private_group.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
-
-static const char has_private_sql[] =
-    "SELECT EXISTS (SELECT 1 FROM changes WHERE " DATABASE_IS_PRIVATE ")";
 
 /* An application may own the file. That is an error only if the mode must keep readers out. */
 static bool set_mode(const char *path, mode_t mode)
@@ -50,16 +48,6 @@ static bool has_only_owner(const struct sqlite_file *database)
            (private_group_public_mode(&info) & (S_IRWXG | S_IRWXO)) == 0;
 }
 
-/* Free pages and a WAL keep values that were deleted or rolled back. Returns ERR_BUSY if a reader
- * prevents their removal. */
-static enum err erase_old_values(struct sqlite_file *database)
-{
-    uint64_t is_busy;
-    TRY(sqlite_file_run(database, "VACUUM main"));
-    TRY(sqlite_file_number(database, "PRAGMA main.wal_checkpoint(TRUNCATE)", &is_busy));
-    return is_busy != 0 ? ERR_BUSY : ERR_NONE;
-}
-
 enum err copy_mode_set(struct sqlite_file *database, mode_t mode)
 {
     return set_modes(database, set_mode, mode);
@@ -73,10 +61,8 @@ enum err copy_mode_restrict(struct sqlite_file *database, mode_t mode)
 enum err copy_mode_update(struct sqlite_file *database, mode_t mode, bool *is_restricted)
 {
     uint64_t has_private;
-    TRY(sqlite_file_number(database, has_private_sql, &has_private));
+    TRY(sqlite_file_number(database, DATABASE_HAS_PRIVATE("changes"), &has_private));
     bool widens = has_private == 0 && (mode & ~(mode_t)S_IRWXU) != 0 && has_only_owner(database);
-    enum err err = widens ? erase_old_values(database) : ERR_NONE;
-    TRY(err == ERR_BUSY ? ERR_NONE : err);
-    *is_restricted = has_private != 0 || err == ERR_BUSY;
+    *is_restricted = has_private != 0 || (widens && old_values_erase(database) != ERR_NONE);
     return *is_restricted ? copy_mode_restrict(database, mode) : copy_mode_set(database, mode);
 }

@@ -2,6 +2,7 @@
 
 #include "client/program/print_text.h"
 #include "delivery/sync/copy_mode.h"
+#include "delivery/sync/old_values.h"
 #include "delivery/sync/private_group.h"
 #include "common/file.h"
 #include "common/text.h"
@@ -29,7 +30,7 @@ static const char temporary_sql[] =
     "PRAGMA temp_store = FILE;"
     "PRAGMA temp.auto_vacuum = FULL;"
     "PRAGMA temp.journal_mode = OFF;"
-    "PRAGMA temp.secure_delete = OFF;"
+    "PRAGMA temp.secure_delete = FAST;"
     "CREATE TEMP TABLE staged (" CHECKPOINT_COLUMNS ", removes, UNIQUE (key));"
     "CREATE TEMP TABLE overlay (key TEXT PRIMARY KEY, removes, headers, data);"
     "CREATE TEMP TABLE markers (key TEXT PRIMARY KEY, data);"
@@ -107,7 +108,7 @@ static enum err open_draft(struct local_copy *copy, struct failure *failure)
     if (fd < 0)
         return failure_set_errno(failure, "create", path);
     close(fd);
-    copy->is_draft = true;
+    copy->is_draft = copy->is_erased = true;
     TRY(connect_to(copy, path, failure));
     TRY(sqlite_file_run(&copy->database, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF"));
     TRY(sqlite_file_run(&copy->database, checkpoint_tables_sql));
@@ -171,6 +172,7 @@ static enum err open_existing(struct local_copy *copy, struct failure *failure)
         return open_draft(copy, failure);
     }
     TRY(read_about(copy, failure));
+    copy->is_erased = old_values_take_record(options->state, copy->cursor);
     TRY(options->is_private
             ? copy_mode_set(&copy->database, options->mode)
             : copy_mode_update(&copy->database, options->mode, &copy->is_restricted));
@@ -215,6 +217,20 @@ static enum err update_checksum(struct local_copy *copy, int sign)
     if (!copy->options.is_private)
         TRY(sqlite_file_number(&copy->database, copy->has_reset ? DATABASE_CHECKSUM : sql, &sum));
     copy->checksum += sign > 0 ? sum : -sum;
+    return ERR_NONE;
+}
+
+/* A new private value counts too, because it may replace a secret that lacked the mark. */
+static enum err note_old_values(struct local_copy *copy)
+{
+    static const char sql[] =
+        DATABASE_HAS_PRIVATE("(SELECT headers FROM changes WHERE key IN (SELECT key FROM staged))");
+    uint64_t drops_private;
+    if (copy->is_draft || !copy->is_erased)
+        return ERR_NONE;
+    TRY(sqlite_file_number(&copy->database, copy->has_reset ? DATABASE_HAS_PRIVATE("changes") : sql,
+                           &drops_private));
+    copy->is_erased = !copy->has_private && drops_private == 0;
     return ERR_NONE;
 }
 
@@ -335,6 +351,8 @@ enum err local_copy_open(struct local_copy *copy, const struct local_copy_option
 
 void local_copy_close(struct local_copy *copy)
 {
+    if (copy->is_erased && copy->cursor[0] != '\0' && state_dir_is_intact(copy->options.state))
+        old_values_write_record(copy->options.state, copy->cursor);
     sqlite_file_close(&copy->database);
     bytes_close(&copy->tags);
     bytes_close(&copy->headers);
@@ -390,6 +408,7 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
     }
     /* Without the exclusive lock, SQLite could not move changed pages out of memory. */
     TRY(sqlite_file_run(database, "BEGIN EXCLUSIVE"));
+    TRY(note_old_values(copy));
     TRY(apply_staged(copy));
     TRY(put_about(copy, cursor));
     TRY(sqlite_file_run(database, "COMMIT"));
@@ -398,6 +417,18 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
     copy->has_staged = copy->has_reset = copy->has_private = false;
     if (copy->is_draft)
         return publish_draft(copy);
+    return copy->is_restricted
+               ? copy_mode_update(database, copy->options.mode, &copy->is_restricted)
+               : ERR_NONE;
+}
+
+enum err local_copy_erase(struct local_copy *copy)
+{
+    struct sqlite_file *database = &copy->database;
+    if (!sqlite3_get_autocommit(database->db))
+        TRY(sqlite_file_run(database, "COMMIT"));
+    TRY(old_values_erase(database));
+    copy->is_erased = true;
     return copy->is_restricted
                ? copy_mode_update(database, copy->options.mode, &copy->is_restricted)
                : ERR_NONE;

@@ -46,6 +46,7 @@ struct local_copy {
     bool has_staged;              /* events that are not committed */
     bool has_reset;               /* one of them is a reset */
     bool has_private;             /* one of them is a private value */
+    bool is_erased;               /* no old private value is left; see old_values.h */
     bool is_restricted;           /* see copy_mode.h */
     /* Every key counts as changed. Otherwise the changed keys are in the table temp.changed. */
     bool all_changed;
@@ -68,6 +69,10 @@ MUST_USE enum err local_copy_stage(struct local_copy *copy, const struct ca_watc
 /* Stores the collected events and the cursor atomically and durably. After ERR_BUSY, the caller may
  * call it again. */
 MUST_USE enum err local_copy_commit(struct local_copy *copy, const char *cursor);
+
+/* Erases old values, and sets `is_erased`. After an error, the copy must be closed only if its
+ * database has failed. */
+MUST_USE enum err local_copy_erase(struct local_copy *copy);
 
 /* Adds or removes the rows of a query for an id and LOCAL_COPY_DIGEST_COLUMNS. */
 MUST_USE enum err local_copy_digest(struct local_copy *copy, sqlite3_stmt *rows, int sign,

@@ -10,12 +10,16 @@
 #include "delivery/format/row_header.h"
 
 /* An SQL expression for a header of a row. Headers that JSON cannot represent are msgpack. */
-#define DATABASE_HEADER(name)                                                        \
-    "(CASE typeof(headers) WHEN 'text' THEN json_extract(headers, '$.\"" name "\"')" \
+#define DATABASE_HEADER(name)                                                         \
+    "(CASE typeof(headers) WHEN 'text' THEN"                                          \
+    " CASE WHEN json_valid(headers) THEN json_extract(headers, '$.\"" name "\"') END" \
     " WHEN 'blob' THEN packed_header(headers, '" name "') END)"
 
 #define DATABASE_IS_PRIVATE    DATABASE_HEADER(PRIVATE_HEADER) " IS 'true'"
 #define DATABASE_IS_EXECUTABLE DATABASE_HEADER(MODE_HEADER) " IS '" MODE_EXECUTABLE "'"
+
+#define DATABASE_HAS_PRIVATE(rows) \
+    "SELECT EXISTS (SELECT 1 FROM " rows " WHERE " DATABASE_IS_PRIVATE ")"
 
 /* A query for the checksum of all rows. It is a sum, so a write needs only the rows it replaces. */
 #define DATABASE_CHECKSUM "SELECT sum(row_checksum(" CHECKPOINT_COLUMNS ")) FROM changes"

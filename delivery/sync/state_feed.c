@@ -12,6 +12,8 @@ enum {
     STALE_QUIET_MS = 10000, /* a stale node that stands still for this long is not catching up */
     HOLD_MAX_MS = 60000,    /* nor is one that stays stale for this long */
     COMPARE_SHARE = 50,     /* looking for edits takes at most this fraction of the time */
+    ERASE_SHARE = 10,       /* and erasing old values about this one */
+    ERASE_DELAY_MS = 1000,  /* so that the new values go live first */
 };
 
 /* ---- the local copy -------------------------------------------------------------------------- */
@@ -295,6 +297,27 @@ bool state_feed_read(struct state_feed *feed)
     if (code != CA_AGAIN)
         on_error(feed);
     return false;
+}
+
+void state_feed_erase(struct state_feed *feed, bool is_last)
+{
+    uint64_t begin_ms = clock_now_ms();
+    if (!state_feed_has_copy(feed) || feed->copy.is_erased || stop_signal_received())
+        return;
+    if (feed->erase_ms == 0)
+        feed->erase_ms = max_u64(begin_ms + ERASE_DELAY_MS, feed->erase_rest_end_ms);
+    if (begin_ms < feed->erase_ms && !is_last)
+        return;
+    keepalive_set(feed->keepalive, true);
+    enum err err = local_copy_erase(&feed->copy);
+    keepalive_set(feed->keepalive, false);
+    feed->erase_ms = 0;
+    feed->erase_rest_end_ms = begin_ms + ERASE_SHARE * (clock_now_ms() - begin_ms);
+    if (feed->copy.database.has_failed)
+        state_feed_drop_copy(feed, err);
+    else if (!feed->copy.is_erased && !feed->has_erase_failed)
+        print_stderr("sync: warning: old values are not erased yet: %s", feed->failure.text);
+    feed->has_erase_failed = err != ERR_NONE;
 }
 
 void state_feed_drop_copy(struct state_feed *feed, enum err err)

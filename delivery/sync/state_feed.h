@@ -36,6 +36,9 @@ struct state_feed {
     uint64_t held_id; /* of the last synced event of a stale node */
     uint64_t held_ms; /* since when the node has been at held_id; 0: nothing is held back */
     uint64_t hold_began_ms;
+    uint64_t erase_ms;          /* when to erase old values; 0: it is not scheduled */
+    uint64_t erase_rest_end_ms; /* it is not scheduled before this time */
+    bool has_erase_failed;
     struct edits edits;    /* of the file of --sqlite */
     uint64_t data_version; /* of that file when it was last compared; 0: not since it was opened */
     uint64_t compare_ms;   /* it is not compared again before this time */
@@ -55,6 +58,10 @@ void state_feed_close(struct state_feed *feed);
 
 /* Handles the events that have arrived. Returns true after a synced event; more may follow. */
 bool state_feed_read(struct state_feed *feed);
+
+/* Erases old private values from the copy when that is due, or immediately if `is_last`. Call it
+ * regularly. A failure is only logged, and a later call tries again. */
+void state_feed_erase(struct state_feed *feed, bool is_last);
 
 /* Closes the copy after the error in `failure`, and schedules `open`. The watch continues until
  * then, so that the failure can be reported for its states. */

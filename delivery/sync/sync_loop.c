@@ -533,6 +533,7 @@ int sync_loop_run(const struct sync_options *options)
         if (stop_signal_received() && !loop.is_stopped)
             note_stop(&loop);
         take_step(&loop);
+        state_feed_erase(&loop.feed, loop.last_step == SYNC_STEP_EXIT);
     }
     keepalive_close(&loop.keepalive);
     flush_report(&loop);

@@ -9,7 +9,7 @@ import { dirname, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { historyOf } from "./codec.js";
 import type { Log } from "./engine.js";
-import { HEADER_BYTES, decodeHeader, decodeRecords, encodeHeader, encodeRecords, sha256, type Header } from "./mirror_format.js";
+import { HEADER_BYTES, decodeHeader, decodeRecords, encodeHeader, encodeRecords, hasOldRecords, sha256, type Header } from "./mirror_format.js";
 import { Snapshot, type Entry } from "./snapshot.js";
 import { removeAbandoned, temporaryPath } from "./temporary.js";
 
@@ -25,6 +25,10 @@ const APPEND_KEYS_MAX = 20000;
 /** A confirmation that is further in the future has an unknown age. */
 const CLOCK_SLACK_MS = 5000;
 const SYMLINKS_MAX = 40;
+/** The name of the header, as it appears in the fields of an entry. */
+const PRIVATE_MARK = "changeagent-private";
+/** The temporary file of a process that has crashed may have private values, and is removed at this age. */
+const ABANDONED_MS = 60000;
 
 export interface SavedState {
   readonly snapshot: Snapshot;
@@ -91,7 +95,9 @@ export class MirrorFile {
   readonly path: string;
   readonly #prefix: Buffer;
   readonly #closing = new AbortController();
+  readonly #sweeper = setInterval(() => void removeAbandoned(this.path, ABANDONED_MS), ABANDONED_MS).unref();
   #own: OwnFile | undefined;
+  #previous: Snapshot | undefined;
   /** The newest state, if it still has to be written, and the id at which its keys last changed. */
   #due: (SavedState & { changedAt: number }) | undefined;
   #changedAt = 0;
@@ -99,7 +105,7 @@ export class MirrorFile {
   #keys: Set<string> | undefined;
   #writing: Promise<void> | undefined;
   #isFirstWrite = true;
-  /** The header of the file that load() has rejected. It proves nothing about the records. */
+  /** The header of the file that load() has found corrupt, or with old private values. That file must be replaced. */
   #rejected: Header | undefined;
 
   constructor(path: string, prefix: string, private readonly warn: Log) {
@@ -113,6 +119,7 @@ export class MirrorFile {
   load(): SavedState | undefined {
     let found = this.#read();
     if (typeof found === "string") found = this.#read(); // another process may have been writing the header
+    if (typeof found === "object" && this.#rejected) this.save(found, []);
     if (typeof found !== "string") return found;
     this.warn(`the mirror file ${this.path} is ignored:`, `${found}; the mirror waits for the cluster, and then replaces the file`);
     return undefined;
@@ -126,7 +133,7 @@ export class MirrorFile {
       if (header && !header.prefix.equals(this.#prefix)) return "it belongs to another prefix";
       const entries = header && decodeRecords(bytes, header);
       if (!header || !entries) return "it is corrupt, or was not written by this library";
-      this.#rejected = undefined;
+      if (!bytes.includes(PRIVATE_MARK) || !hasOldRecords(bytes, entries)) this.#rejected = undefined;
       this.#changedAt = header.id;
       const confirmed = header.confirmed > Date.now() + CLOCK_SLACK_MS ? 0 : header.confirmed;
       return { snapshot: new Snapshot(header.id, entries), cursor: header.cursor, confirmed };
@@ -151,7 +158,10 @@ export class MirrorFile {
   /** Writes the state in the background. `keys` are those that differ from the previous state. */
   save(state: SavedState, keys: readonly string[]): void {
     if (keys.length > 0 || state.snapshot.id < this.#changedAt) this.#changedAt = state.snapshot.id;
-    if (keys.length > APPEND_KEYS_MAX) this.#keys = undefined;
+    // A rewrite erases old values. A new private value counts too, because it may replace a secret that lacked the mark.
+    const hasPrivate = (snapshot?: Snapshot): boolean => keys.some((key) => snapshot?.entry(key)?.fields.includes(PRIVATE_MARK));
+    if (keys.length > APPEND_KEYS_MAX || hasPrivate(this.#previous) || hasPrivate(state.snapshot)) this.#keys = undefined;
+    this.#previous = state.snapshot;
     if (this.#keys) for (const key of keys) this.#keys.add(key);
     this.#due = { ...state, changedAt: this.#changedAt };
     this.#writing ??= this.#run();
@@ -186,7 +196,7 @@ export class MirrorFile {
     checkRegular(await stat(this.path).catch(() => undefined));
     const isFirst = this.#isFirstWrite;
     this.#isFirstWrite = false;
-    if (isFirst) await removeAbandoned(this.path);
+    if (isFirst) await removeAbandoned(this.path, ABANDONED_MS);
     if (!this.#own && !isFirst) await this.#pause(GRACE_MS);
     if (this.#own || !(await this.#isCurrent(state, isFirst ? 0 : CONFIRMED_SLACK_MS))) await this.#replace(state);
   }
@@ -219,6 +229,7 @@ export class MirrorFile {
   /** Writes the last state, and closes the file. */
   async close(): Promise<void> {
     this.#closing.abort();
+    clearInterval(this.#sweeper);
     await this.#writing;
     await this.#release();
   }

@@ -61,6 +61,13 @@ export function* encodeRecords(records: Iterable<[string, Entry | null | undefin
   if (at > 0) yield chunk.subarray(0, at);
 }
 
+/** Whether a file has more than the records of its current entries. */
+export function hasOldRecords(file: Buffer, entries: Map<string, Entry>): boolean {
+  let size = HEADER_BYTES;
+  for (const [key, { fields, data }] of entries) size += SIZES_BYTES + Buffer.byteLength(key) + fields.length + data.length;
+  return file.length > size;
+}
+
 /** Returns the state after all records of a file, or undefined if they are corrupt. The data is not copied. */
 export function decodeRecords(file: Buffer, header: Header): Map<string, Entry> | undefined {
   const bytes = file.subarray(HEADER_BYTES, HEADER_BYTES + header.length), entries = new Map<string, Entry>();

@@ -11,11 +11,11 @@ export function temporaryPath(base: string): string {
 }
 
 /** Removes old files with a name from temporaryPath(base). Errors are ignored. */
-export async function removeAbandoned(base: string): Promise<void> {
+export async function removeAbandoned(base: string, ageMs = ABANDONED_MS): Promise<void> {
   const directory = dirname(base), own = basename(base);
   for (const name of await readdir(directory).catch(() => [])) {
     if (!name.startsWith(own) || !/^\.[0-9a-f]{16}\.tmp$/.test(name.slice(own.length))) continue;
     const path = join(directory, name);
-    await stat(path).then(({ mtimeMs }) => (mtimeMs < Date.now() - ABANDONED_MS ? rm(path) : undefined)).catch(() => {});
+    await stat(path).then(({ mtimeMs }) => (mtimeMs < Date.now() - ageMs ? rm(path) : undefined)).catch(() => {});
   }
 }

@@ -28,6 +28,7 @@ if sys.platform != "win32":
     import fcntl
 
 MAGIC = b"ca-mirror-1\n"
+PRIVATE_MARK = b"changeagent-private"  # the name of the header, as it appears in packed details
 FIELDS = struct.Struct("<12s32s160sdQQI")
 HEADER_BYTES = FIELDS.size + 4
 GROUP_KEYS, READ_BYTES, SLACK_BYTES = 1000, 1 << 20, 64 << 10
@@ -126,8 +127,9 @@ class MirrorFile:
             raise Unusable("it is corrupt: its end is missing")
         return header
 
-    def load(self) -> Tuple[Header, Rows]:
-        """Raises Unusable or OSError."""
+    def load(self) -> Tuple[Header, Rows, bool]:
+        """Also returns whether any value in the file, current or not, is private. Raises Unusable or OSError."""
+        has_private = False
         rows, unpacker = Rows({}, {}), msgpack.Unpacker(max_buffer_size=0)
         with _opened(self.path, os.O_RDONLY) as fd:
             header = self._decode_header(fd)
@@ -135,11 +137,12 @@ class MirrorFile:
             for part in _read_body(fd, header):
                 unpacker.feed(part)
                 for keys, values, details in unpacker:
+                    has_private = has_private or PRIVATE_MARK in b"".join(filter(None, details))
                     rows.values.update(zip(keys, values))
                     rows.details.update(zip(keys, details))
                     for key in [key for key, value in zip(keys, values) if value is None]:
                         rows.set(key, None, b"")
-        return header, rows
+        return header, rows, has_private
 
     def read_header(self) -> Optional[Header]:
         """Returns None if there is no file that this process can append to. Raises Unusable."""
@@ -190,8 +193,8 @@ class MirrorFile:
     def append(self, header: Header, keys: Collection[str], rows: Rows) -> None:
         """`header` is that of the file, with the new cursor and time. Without keys, nothing is synced."""
         with _opened(self.path, os.O_RDWR) as fd:
+            header = _append(fd, header, keys, rows)  # even without keys, this removes an unfinished append
             if keys:
-                header = _append(fd, header, keys, rows)
                 os.fsync(fd)
             self._write_header(fd, header)
             if keys:

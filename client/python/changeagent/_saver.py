@@ -4,11 +4,11 @@ from __future__ import annotations
 import math
 import threading
 import time
-from typing import Optional, Set
+from typing import FrozenSet, Optional, Set
 
 from ._codec import cursor_parse
 from ._log import Log
-from ._mirror_file import Header, MirrorFile, Unusable, distance
+from ._mirror_file import PRIVATE_MARK, Header, MirrorFile, Unusable, distance
 from ._sockets import clock_ms
 from ._state import Rows, State, Update
 
@@ -27,13 +27,14 @@ class Saver:
         self._base = ""                   # a cursor; empty after a reset, when the changed keys are not known
         self._dirty: Set[str] = set()
         self._is_due = False
+        self._must_erase = False          # the file may have a private value that is no longer current
         self._wake, self._stop = threading.Event(), threading.Event()
 
     def load(self) -> None:
         """Publishes the state in the file, if it has one."""
         update = Update(True)
         try:
-            header, update.written = self._file.load()
+            header, update.written, has_private = self._file.load()
         except FileNotFoundError:
             return
         except (OSError, Unusable) as error:
@@ -45,9 +46,13 @@ class Saver:
             self._state.publish(update, frozenset(), cursor.id, header.cursor)
             self._state.confirmed_ms = clock_ms() - max(age, 0) * 1000 if age > -CLOCK_SLACK_S else -math.inf
             self._base = header.cursor
+            self._is_due = self._must_erase = has_private and header.length > header.rewritten
 
-    def note(self, update: Update) -> None:
-        """The update was published. The caller holds the lock of the state."""
+    def note(self, update: Update, changed: FrozenSet[str]) -> None:
+        """The update is about to be published. The caller holds the lock of the state."""
+        # A new private value counts too, because it may replace a secret that lacked the mark.
+        for details in self._state.rows.details, update.written.details:
+            self._must_erase |= any(PRIVATE_MARK in details[key] for key in details.keys() & changed)
         if update.is_reset:
             self._base, self._dirty = "", set()
         elif self._base:
@@ -60,14 +65,24 @@ class Saver:
         return (ahead is not None and ahead >= 0 and distance(found.cursor, self._state.cursor) is not None
                 and not found.is_bloated())
 
+    def _erases(self, found: Header) -> bool:
+        """Returns True if the file must be rewritten. One that is ahead of our state waits until we have caught up."""
+        behind = distance(found.cursor, self._state.cursor) or 0
+        if behind <= 0 and found.length == found.rewritten:  # another process has rewritten it
+            self._must_erase = False
+        return self._must_erase and behind >= 0
+
     def _save(self, found: Optional[Header]) -> None:
         state = self._state
         with State.lock:
             header = Header(state.cursor, time.time() - (clock_ms() - state.confirmed_ms) / 1000)
-            if found is not None and found.cursor == state.cursor:
+            if found is not None and self._erases(found):
+                found = None
+            elif found is not None and found.cursor == state.cursor:
                 self._base, self._dirty = state.cursor, set()
             elif found is not None and not self._can_append(found):
                 found = None
+            self._must_erase &= found is not None
             keys, self._dirty, self._base, self._is_due = self._dirty, set(), state.cursor, False
             rows = state.rows.copy() if found is None else Rows(
                 *({key: own[key] for key in keys if key in own} for own in state.rows))
@@ -94,6 +109,7 @@ class Saver:
             self._log("mirror cannot write its file %s, and keeps trying:" % self.path, str(error))
             with State.lock:
                 self._base, self._dirty, self._is_due = "", set(), True
+                self._must_erase = True
             return RETRY_S + 10 * (time.monotonic() - began)  # a large file on a full disk must not occupy a core
         return PAUSE_S
 

@@ -291,9 +291,9 @@ class Updater:
             if not synced.stale:
                 state.confirmed_ms = clock_ms()
             self.error = None
-            state.publish(update, changed, synced.id, synced.cursor)
             if self._saver is not None:
-                self._saver.note(update)
+                self._saver.note(update, changed)
+            state.publish(update, changed, synced.id, synced.cursor)
         self._set_error(NoLeader("E_NO_LEADER", STALE) if synced.stale else None)
         self._run_callbacks()
 

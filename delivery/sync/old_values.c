@@ -1,0 +1,63 @@
+#include "delivery/sync/old_values.h"
+
+#include "common/file.h"
+#include "common/text.h"
+#include "protocol/log/cursor.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+static const char record_name[] = "erased";
+
+static enum err empty_wal(struct sqlite_file *database)
+{
+    uint64_t is_busy;
+    TRY(sqlite_file_number(database, "PRAGMA main.wal_checkpoint(TRUNCATE)", &is_busy));
+    return sqlite_file_check(database, is_busy != 0 ? SQLITE_BUSY : SQLITE_OK);
+}
+
+/* An attempt that cannot succeed must not fill the disk for other programs. */
+static enum err check_room(const struct sqlite_file *database)
+{
+    const char *path = sqlite3_db_filename(database->db, "main");
+    struct stat file;
+    struct statvfs disk;
+    if (stat(path, &file) != 0 || statvfs(path, &disk) != 0 ||
+        (uint64_t)disk.f_bavail * disk.f_frsize / 2 >= (uint64_t)file.st_size)
+        return ERR_NONE;
+    return failure_set(database->failure, ERR_IO,
+                       "the disk needs free space of twice the size of %s", path);
+}
+
+enum err old_values_erase(struct sqlite_file *database)
+{
+    struct sqlite_file borrowed = *database; /* an error must not set the caller's `has_failed` */
+    TRY(empty_wal(&borrowed)); /* or a slow reader would let the WAL grow with each attempt */
+    TRY(check_room(&borrowed));
+    TRY(sqlite_file_run(&borrowed, "VACUUM main"));
+    return empty_wal(&borrowed);
+}
+
+void old_values_write_record(const struct state_dir *state, const char *cursor)
+{
+    char path[PATH_MAX];
+    int fd = open(path_join(path, sizeof path, state->path, record_name),
+                  O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0)
+        return;
+    (void)file_write_all(fd, SPAN_TEXT(cursor));
+    close(fd);
+}
+
+bool old_values_take_record(const struct state_dir *state, const char *cursor)
+{
+    char path[PATH_MAX], text[CURSOR_TEXT_MAX];
+    int fd = open(path_join(path, sizeof path, state->path, record_name), O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    ssize_t size = read(fd, text, sizeof text);
+    close(fd);
+    return unlink(path) == 0 && size > 0 && span_is(SPAN(text, (size_t)size), cursor);
+}

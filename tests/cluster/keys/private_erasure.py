@@ -1,0 +1,193 @@
+"""The files of `sync` and of mirrors keep no private value that was replaced or deleted."""
+import contextlib
+import json
+import os
+import sqlite3
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+from kit.disks import Filler
+from kit.files import write_files
+from kit.harness import PATIENCE_S, ROOT, check, wait_for
+from kit.node_library import need_library
+from kit.nodes import wait_level
+from kit.releases import VERSION_1_0, older_programs, run_older
+from kit.shell import Shell, publish, same
+from kit.sync import Target
+
+PRIVATE = ("--header", "changeagent-private=true")
+WARNING = "old values are not erased yet"
+
+
+def files_with(root: str, text: str) -> list[str]:
+    """Another process reads them, because closing a file would release the SQLite locks of this one."""
+    return subprocess.run(["grep", "-rlsF", text, root], capture_output=True, text=True, check=False).stdout.split()
+
+
+def wait_stored(roots: list[str], text: str) -> None:
+    wait_for("%s in %s" % (text, roots), lambda: all(files_with(root, text) for root in roots), every=0.1)
+
+
+def wait_erased(roots: list[str], text: str) -> None:
+    wait_for("the erasure of %s in %s" % (text, roots),
+             lambda: not any(files_with(root, text) for root in roots), every=0.1)
+
+
+def delete(shell: Shell, key: str) -> None:
+    shell.write({"key": key, "delete": True})
+
+
+def wal_target(shell: Shell) -> Target:
+    target = Target(shell.sandbox, shell.node, "wal.db", True)
+    target.once()
+    with contextlib.closing(sqlite3.connect(target.path)) as db:
+        db.execute("PRAGMA journal_mode = WAL")
+    return target
+
+
+def leave_in_free_pages(path: str, text: str) -> None:
+    """SQLite leaves such bytes by itself, but seldom if it was built with secure_delete."""
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        db.executescript("PRAGMA secure_delete = OFF; CREATE TABLE old AS SELECT '%s' AS data; DROP TABLE old"
+                         % (text * 20000))
+    check(files_with(path, text), "nothing is left in " + path)
+
+
+def start_mirror(shell: Shell, language: str, release: str = ROOT) -> Any:
+    """Its file is in the directory with the name of the language."""
+    root, programs = Path(shell.sandbox.dir, language), os.path.join(ROOT, "tests", "combinations")
+    root.mkdir(exist_ok=True)
+    argv = ([sys.executable, programs + "/mirror.py"] if language == "python" else
+            ["node", programs + "/mirror.mjs", release + "/build/node/index.js"])
+    options = {"endpoints": [shell.node.places()["api"]], "credentials": None,
+               "mirror": {"prefix": "app/", "file": str(root / "cache")}}
+    return shell.sandbox.run([*argv, json.dumps(options)], stdout=subprocess.DEVNULL,
+                             env=dict(os.environ, PYTHONPATH=release + "/client/python"))
+
+
+def test_machines_erase_replaced_and_deleted_private_values(sandbox: Any) -> None:
+    need_library()
+    shell = Shell(sandbox)
+    shell.put("app/plain", "current")
+    targets = [Target(sandbox, shell.node, "live").start("--keep-old", "1s"),
+               Target(sandbox, shell.node, "journal.db", True).start(), wal_target(shell).start()]
+    for language in ["python", "node"] * 2:
+        start_mirror(shell, language)
+    roots = [target.parent for target in targets] + [sandbox.dir + "/python", sandbox.dir + "/node"]
+    wait_stored(roots, "current")
+    for turn, (repeats, flags) in enumerate([(1, ()), (300, PRIVATE), (2, PRIVATE)], 1):
+        shell.put("app/key", "hunter%d" % turn * repeats, *flags)
+        wait_stored(roots, "hunter%d" % turn)
+        wait_erased(roots, "hunter%d" % (turn - 1))
+    delete(shell, "app/key")
+    wait_erased(roots, "hunter")
+    wait_stored(roots, "current")
+    for target in targets:
+        target.wait_files({"plain": b"current"})
+
+
+def test_sync_erases_split_files_and_aborted_releases(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    wait_level(shell.node)
+    source = write_files(sandbox.dir + "/source", {"key": "hunter1\n" * 300000})
+    publish(shell, source, "app/", "--private", "key", "--large")
+    target = Target(sandbox, shell.node, "live").start(
+        "--keep-old", "1s", "--consumer", "edge.1", "--health", '! grep -q hunter2 "$CHANGEAGENT_DIR/key"')
+    target.wait_log("switched")
+    publish(shell, write_files(source, {"key": "current"}), "app/")
+    target.wait_files({"key": b"current"})
+    wait_erased([target.parent], "hunter")
+    write_files(source, {"key": "hunter2"})
+    sandbox.run([*shell.argv, "publish", str(source), "app/", "--stages", "100%", "--bake", "1s", "--expect", "1"])
+    target.wait_log("reverted")
+    wait_erased([target.parent], "hunter")
+    target.wait_files({"key": b"current"})
+
+
+def check_slow_reader(sandbox: Any, is_killed: bool) -> None:
+    shell = Shell(sandbox)
+    shell.put("app/key", "hunter1", *PRIVATE)
+    target = wal_target(shell)
+    leave_in_free_pages(target.path, "hunter0")
+    with contextlib.closing(sqlite3.connect(target.path)) as reader:
+        reader.executescript("BEGIN; SELECT * FROM changes")
+        shell.put("app/key", "current", *PRIVATE)
+        target.start().wait_log(WARNING)
+        shell.put("app/plain", "later")
+        target.wait_files({"key": b"current", "plain": b"later"})
+        check(files_with(target.parent, "hunter1"), "the reader has lost its value")
+        if is_killed:
+            target.kill()
+        reader.rollback()
+        if is_killed:
+            target.start()
+        wait_erased([target.parent], "hunter")
+    target.wait_files({"key": b"current", "plain": b"later"})
+
+
+def test_a_slow_reader_only_delays_the_erasure(sandbox: Any) -> None:
+    check_slow_reader(sandbox, is_killed=False)
+
+
+def test_sync_erases_after_a_kill_between_the_commit_and_the_rewrite(sandbox: Any) -> None:
+    check_slow_reader(sandbox, is_killed=True)
+
+
+def test_sync_continues_without_room_for_the_erasure(sandbox: Any) -> None:
+    shell, disk = Shell(sandbox), sandbox.dir + "/disk"
+    os.umask(0o022)
+    sandbox.mount_tmpfs(disk, "8m")
+    shell.put("app/large", "x" * 900000)
+    shell.put("app/key", "hunter1", *PRIVATE)
+    target, filler = Target(sandbox, shell.node, "keys.db", True, disk), Filler(disk)
+    target.once()
+    leave_in_free_pages(target.path, "hunter0")
+    filler.fill()
+    os.truncate(filler.path, os.path.getsize(filler.path) - 300000)
+    delete(shell, "app/key")
+    target.start().wait_log(WARNING)
+    shell.put("app/plain", "later")
+    target.wait_files({"large": b"x" * 900000, "plain": b"later"})
+    same(os.stat(target.path).st_mode & 0o777, 0o600)
+    os.unlink(filler.path)
+    wait_erased([disk], "hunter")
+    wait_for("the public mode", lambda: os.stat(target.path).st_mode & 0o777 == 0o644)
+
+
+def test_sync_rewrites_a_public_copy_only_after_an_earlier_release(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    target = Target(sandbox, shell.node, "live")
+    target.once()
+    leave_in_free_pages(target.state + "/keys.db", "hunter0")
+    shell.put("app/plain", "1")
+    target.once()
+    check(files_with(target.parent, "hunter0"), "a public change has caused a rewrite")
+    shell.put("app/plain", "2")
+    run_older(VERSION_1_0, *target.argv("--once")[1:])
+    target.once()
+    same((files_with(target.parent, "hunter"), target.files()), ([], {"plain": b"2"}))
+
+
+def test_mirrors_erase_leftovers_at_the_start_without_a_cluster(sandbox: Any) -> None:
+    need_library()
+    older_programs(VERSION_1_0)
+    shell, roots = Shell(sandbox), [sandbox.dir + "/python", sandbox.dir + "/node"]
+    shell.put("app/key", "hunter1", *PRIVATE)
+    mirrors = [start_mirror(shell, language, VERSION_1_0) for language in ("python", "node")]
+    files = [root + "/cache" for root in roots]
+    wait_stored(files, "hunter1")
+    shell.put("app/key", "current", *PRIVATE)
+    wait_stored(files, "current")
+    shell.put("app/plain", "later")  # once this is being written, the previous state is complete
+    wait_stored(files, "later")
+    for mirror in mirrors:
+        mirror.kill()
+        mirror.wait(PATIENCE_S)
+    shell.node.kill()
+    wait_stored(files, "hunter1")
+    for language in "python", "node":
+        start_mirror(shell, language)
+    wait_erased(roots, "hunter")
+    wait_stored(files, "current")
