@@ -40,10 +40,11 @@
 
 /* Selections. The settings and the erasure are in the mark too, but they have no rows. */
 #define TABLE_SKIP(NAME, name, flag)
-#define ALL_TABLES(X)   X(SETTINGS, settings, settings) ROW_TABLES(X, X, X) X(ERASURE, erasure, erase)
-#define MARK_TABLES(X)  ROW_TABLES(X, TABLE_SKIP, TABLE_SKIP)
-#define LARGE_TABLES(X) ROW_TABLES(TABLE_SKIP, X, X) NODE_TABLES(X)
-#define FEED_TABLES(X)  ROW_TABLES(TABLE_SKIP, X, TABLE_SKIP) NODE_TABLES(X)
+#define SINGLE_VALUES(X) X(SETTINGS, settings, settings) X(ERASURE, erasure, erase)
+#define ALL_TABLES(X)    SINGLE_VALUES(X) ROW_TABLES(X, X, X)
+#define MARK_TABLES(X)   ROW_TABLES(X, TABLE_SKIP, TABLE_SKIP)
+#define LARGE_TABLES(X)  ROW_TABLES(TABLE_SKIP, X, X) NODE_TABLES(X)
+#define FEED_TABLES(X)   ROW_TABLES(TABLE_SKIP, X, TABLE_SKIP) NODE_TABLES(X)
 
 /* Declares the table as a member of a struct. */
 #define TABLE_MEMBER(NAME, name, flag) struct name name;

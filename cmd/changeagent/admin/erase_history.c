@@ -23,7 +23,8 @@ static const char remains[] =
     "These are not erased (see secrets.md in the manual):\n"
     "  - the current values, and the names, tags and data of deletions\n"
     "  - earlier backups, dumps and archives\n"
-    "  - checkpoint files; new followers need a new checkpoint\n"
+    "  - checkpoint files; new followers need a new checkpoint, so stop the checkpointers, run\n"
+    "    `changeagent checkpoint remove --tag SCOPE`, delete their files, and start them again\n"
     "  - copies on machines, in mirrors, and in other consumers\n"
     "  - the disks of removed members, and blocks that the file systems have freed\n"
     "Take a new backup now, because the keys can no longer be rebuilt from the log.\n";
