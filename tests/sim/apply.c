@@ -55,8 +55,9 @@ static uint64_t digest(const struct apply *apply, const struct effect *effect)
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         tables = hash_crc32c((uint32_t)tables, apply_tables_save(&apply->tables, table));
     save_u64(bytes + 48 + HASH_SIZE, tables);
-    const uint64_t more[] = {at->forgotten_id, at->ttl_from_id,  at->is_expiry_paused,
-                             effect->err,      effect->first_id, effect->change_count};
+    const uint64_t more[] = {at->forgotten_id,  at->ttl_from_id,  at->is_expiry_paused,
+                             effect->err,       effect->first_id, effect->change_count,
+                             at->erasure.index, at->erasure.ts,   at->erasure.last_id};
     uint32_t start = hash_crc32c(7, SPAN(more, sizeof more));
     return (uint64_t)hash_crc32c(start, SPAN(bytes, sizeof bytes)) << 32 |
            hash_crc32c(1, SPAN(bytes, 40));
@@ -91,6 +92,7 @@ void apply_advance(struct world *world, uint32_t at, uint64_t index, bool tell)
     check_state(world, at, index, digest(&thread->apply, &effect));
     key_checks_on_applied(world, at, &entry, &effect);
     key_store_on_applied(world, at, &effect);
+    erasures_on_applied(world, at);
     if (entry.kind == ENTRY_CUT)
         checkpoints_check_cut(world, at, &entry, first_id);
     if (thread->effects.size == 0)

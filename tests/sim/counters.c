@@ -38,6 +38,12 @@ static const char *const roles[ROLE_COUNT] = {
     [ROLE_LEADER] = "leader",
 };
 
+static const char *const erasure_names[ERASURE_EVENT_COUNT] = {
+    [ERASURE_ORDERED] = "ordered",   [ERASURE_OVERLAPPED] = "overlapped",
+    [ERASURE_TRIMMED] = "trimmed",   [ERASURE_OVERTOOK] = "overtook_a_member",
+    [ERASURE_FINISHED] = "finished",
+};
+
 static void add(uint64_t *to, const uint64_t *from, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -52,6 +58,7 @@ void tally_add_world(struct tally *tally, const struct world *world)
     tally->violations += world->violations > 0;
     add(tally->faults, world->faults, FAULT_COUNT);
     add(tally->keys, world->keys.events, KEY_EVENT_COUNT);
+    add(tally->erasures, world->erasures, ERASURE_EVENT_COUNT);
     add(tally->sent, world->sent, MESSAGE_TYPE_MAX);
     add(tally->cells[0], world->cells[0], sizeof tally->cells / sizeof tally->cells[0][0]);
 }
@@ -64,6 +71,7 @@ void tally_add(struct tally *tally, const struct tally *other)
     tally->violations += other->violations;
     add(tally->faults, other->faults, FAULT_COUNT);
     add(tally->keys, other->keys, KEY_EVENT_COUNT);
+    add(tally->erasures, other->erasures, ERASURE_EVENT_COUNT);
     add(tally->sent, other->sent, MESSAGE_TYPE_MAX);
     add(tally->cells[0], other->cells[0], sizeof tally->cells / sizeof tally->cells[0][0]);
 }
@@ -143,6 +151,9 @@ uint32_t tally_missing(const struct tally *tally)
     for (int event = 0; event < KEY_EVENT_COUNT; event++)
         if (tally->keys[event] == 0)
             missing += miss("key event", key_event_name((enum key_event)event), NULL);
+    for (int event = 0; event < ERASURE_EVENT_COUNT; event++)
+        if (tally->erasures[event] == 0)
+            missing += miss("erasure event", erasure_names[event], NULL);
     return missing + (tally->seeds < SEEDS_FOR_CELLS ? 0 : missing_rules(tally));
 }
 
@@ -156,6 +167,9 @@ void tally_print(const struct tally *tally)
     for (int event = 0; event < KEY_EVENT_COUNT; event++)
         printf(" %s=%llu", key_event_name((enum key_event)event),
                (unsigned long long)tally->keys[event]);
+    printf("\nsim: erasures");
+    for (int event = 0; event < ERASURE_EVENT_COUNT; event++)
+        printf(" %s=%llu", erasure_names[event], (unsigned long long)tally->erasures[event]);
     printf("\nsim: messages");
     for (unsigned type = 0; type < MESSAGE_TYPE_MAX; type++)
         if (tally->sent[type] > 0)

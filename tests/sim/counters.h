@@ -8,6 +8,7 @@ struct tally {
     uint64_t seeds, ms, steps, violations;
     uint64_t faults[FAULT_COUNT];
     uint64_t keys[KEY_EVENT_COUNT];
+    uint64_t erasures[ERASURE_EVENT_COUNT];
     uint64_t sent[MESSAGE_TYPE_MAX];
     uint64_t cells[ROLE_COUNT][WORLD_INPUTS];
 };

@@ -187,6 +187,8 @@ void disk_tell_applied(struct world *world, uint32_t at)
     answer.applied.index = node->store.applied;
     answer.applied.durable_index = node->disk.applied;
     answer.applied.feature_level = node->store.apply_thread.apply.at.settings.feature_level;
+    answer.applied.erasure_ts = node->store.apply_thread.apply.at.erasure.ts;
+    answer.applied.erased_ts = node->disk.erased_ts;
     answer.applied.validators = node->store.apply_thread.apply.tables.validators.count;
     storage_answer(world, at, &answer);
 }
@@ -270,6 +272,7 @@ void disk_install(struct world *world, uint32_t at, const struct storage_link *c
         check_applied(world, at, i);
     storage->applied = index;
     storage->first = content->first;
+    storage->erased_ts = 0;
 }
 
 void storage_link_close(struct storage_link *storage)

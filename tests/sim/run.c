@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-enum { STEP_MS = 5, TIMEOUTS_MAX = 10, QUIET_TURNS = 4 };
+enum { STEP_MS = 5, TIMEOUTS_MAX = 10, QUIET_TURNS = 4, ERASES_ONE_IN = 3 };
 
 /* Safety: everything may break, nothing may be wrong. */
 static void faulty_phase(struct world *world, struct plan *plan)
@@ -23,6 +23,8 @@ static void faulty_phase(struct world *world, struct plan *plan)
             reads_request(world, (uint32_t)world_chance(world, world->count));
         if (world->key_percent > 0 && world_chance(world, 100) < world->key_percent)
             key_puts_step(world, (uint32_t)world_chance(world, world->count));
+        if (world->erases)
+            erasures_step(world);
         world_run(world, STEP_MS);
     }
 }
@@ -145,6 +147,8 @@ static void quiet_phase(struct world *world, const struct plan *plan)
     quiet_reads(world);
     quiet_clients(world);
     quiet_keys(world);
+    if (world->erases)
+        erasures_finish_all(world);
     for (int i = 0; i < 200 && world->violations == 0 && !check_alike(world); i++)
         world_run(world, 1000);
     if (world->violations == 0)
@@ -156,6 +160,7 @@ bool run_seed(uint64_t seed, enum run_voice voice, struct tally *tally, uint64_t
     static struct world world;
     struct plan plan;
     faults_draw(&world, &plan, seed);
+    world.erases = seed % ERASES_ONE_IN == 0;
     world.verbose = voice == RUN_VERBOSE;
     if (voice != RUN_QUIET)
         faults_print(&world, &plan);

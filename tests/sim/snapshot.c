@@ -50,6 +50,7 @@ static void answer_cut(struct world *world, uint32_t at, const struct message_ma
     memcpy(cut.hash, mark->cut_hash, HASH_SIZE);
     choose_first(world, apply, ask, &cut);
     bool trims = cut.keep_index > mark->keep_index && world_chance(world, 100) < world->cut_percent;
+    trims = erasures_plan_cut(world, at, ask, &cut) || trims;
     if (!trims) {
         cut.first_id = mark->first_id;
         cut.keep_index = mark->keep_index;

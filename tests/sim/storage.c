@@ -56,7 +56,7 @@ void storage_ask(struct world *world, uint32_t at, const struct message *message
     struct node *node = &world->nodes[at];
     struct store_model *store = &node->store;
     world->sent[message->type]++;
-    bool removes_nothing = world->cut_percent == 0 && world->key_percent == 0;
+    bool removes_nothing = world->cut_percent == 0 && world->key_percent == 0 && !world->erases;
     if (!store->up || (message->type == MESSAGE_MAY_CUT && removes_nothing))
         return;
     struct event event = {.node = at, .stamp = store->life, .talk = node->conversation};

@@ -25,6 +25,16 @@ enum {
     CLOCK_FASTEST = 3000,
 };
 
+/* What a run of many seeds must have seen. */
+enum erasure_event {
+    ERASURE_ORDERED,
+    ERASURE_OVERLAPPED, /* ordered before the previous one was finished */
+    ERASURE_TRIMMED,
+    ERASURE_OVERTOOK, /* trimmed while a member lacked the order */
+    ERASURE_FINISHED, /* by one node */
+    ERASURE_EVENT_COUNT
+};
+
 /* What survives a crash. */
 struct storage_link {
     bool exists, wiped, may_vote;
@@ -34,6 +44,7 @@ struct storage_link {
     struct bytes *records; /* log index i is records[i - 1] */
     uint64_t count, capacity;
     uint64_t first; /* what is below is cut: kept for the checks, and lent to nobody */
+    uint64_t erased_ts;
 };
 
 /* The state of a node, in memory; what of it is durable, the log brings again. */
@@ -135,6 +146,7 @@ struct node {
     uint64_t heard[WORLD_NODES_MAX]; /* when an answer to an append last came in */
     uint64_t led_since;
     uint64_t refused, proposed;
+    uint64_t erased_ts_max;                  /* on any disk that it has had */
     struct read_mark reads[WORLD_READS_MAX]; /* a ring */
     struct sim_check checks[WORLD_CHECKS_MAX];
     uint32_t check_count;
@@ -192,6 +204,7 @@ struct world {
     uint32_t key_ballast;      /* old keys that every state.db has under the prefix b/ */
     /* Until upgrade_ms, the nodes with a bit in older_nodes report only this feature level. */
     uint64_t older_level, older_nodes, upgrade_ms;
+    bool erases;
     bool verbose;
     void (*trace)(struct world *world, const char *line);
 
@@ -219,6 +232,7 @@ struct world {
     uint64_t write_count, write_capacity, acked_id;
     uint64_t red_id, red_index; /* newest change tagged red, of all entries up to this one */
     struct key_model keys;
+    uint64_t erasure_ts, erasures[ERASURE_EVENT_COUNT];
     uint64_t clock_fastest;             /* the highest rate that a clock was set to, per 1000 */
     struct shot shots[WORLD_SHOTS_MAX]; /* by number */
     uint64_t shot_count, installs;
@@ -381,6 +395,15 @@ void checkpoints_step(struct world *world, uint32_t node); /* somebody sends a r
 /* An entry CUT was applied, and the first change was `before`. */
 void checkpoints_check_cut(struct world *world, uint32_t node, const struct entry *entry,
                            uint64_t before);
+
+/* erasures.c */
+void erasures_step(struct world *world); /* sometimes one is ordered, or a node finishes one */
+void erasures_on_applied(struct world *world, uint32_t node);
+/* Returns true, and changes `cut`, if the trim of an erasure is due. */
+bool erasures_plan_cut(struct world *world, uint32_t node, const struct message_may_cut *request,
+                       struct retention_cut *cut);
+/* Without faults, the leader must learn that every member has finished. */
+void erasures_finish_all(struct world *world);
 
 /* validation.c */
 void validation_step(struct world *world, uint32_t node);  /* somebody sets or removes one there */
