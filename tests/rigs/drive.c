@@ -11,6 +11,9 @@
  *   look    a storage whose files were damaged has been started: says `look VOTE SERVED REFUSED`.
  *           What it serves must be what was learned, and if it votes, nothing it promised may be
  *           missing
+ *   write-values N, read-values
+ *           give some keys new values of at least N bytes, or check that they are intact
+ *   erase   erase the history up to those values, or continue that erasure
  *   halt    write no more; the answer says how far it got. It also ends a wait for a storage that
  *           died
  * A broken promise is answered by a line that begins with FAULT, and ends the drive. */
@@ -40,7 +43,7 @@ static void start(struct drive *drive, bool writing)
 
 static void run_command(struct drive *drive, const char *line)
 {
-    unsigned long long batches = 0;
+    unsigned long long batches = 0, bytes = 0;
     if (strncmp(line, "go", 2) == 0 || strncmp(line, "check", 5) == 0) {
         drive->mortal = false;
         start(drive, line[0] == 'g');
@@ -55,6 +58,12 @@ static void run_command(struct drive *drive, const char *line)
         damaged_reads_learn(drive);
     } else if (strncmp(line, "look", 4) == 0) {
         damaged_reads_check(drive);
+    } else if (sscanf(line, "write-values %llu", &bytes) == 1) {
+        eraser_write(drive, bytes);
+    } else if (strcmp(line, "read-values\n") == 0) {
+        eraser_check(drive);
+    } else if (strcmp(line, "erase\n") == 0) {
+        eraser_erase(drive);
     } else if (strncmp(line, "halt", 4) == 0) {
         for (int i = 0; i < 3 && drive->open; i++)
             loop_turn(&drive->loop, 0); /* promises that have arrived count */

@@ -49,6 +49,8 @@ struct drive {
     uint64_t term, vote, term_promised, vote_promised, ballot_ticket;
     uint64_t reported_applied, verified, incarnation, gone_ms;
     uint64_t stores, overwrites, lives, ballots;
+    uint32_t version; /* of the values of eraser.c */
+    uint64_t value_bytes_min, erasure_index, erasure_ts, erased_ts;
 };
 
 /* Ends the drive with a line that begins with FAULT, if the promise does not hold. */
@@ -79,6 +81,13 @@ void storage_links_commit(struct drive *drive);
 void writer_step(struct drive *drive);
 /* The last batch of a life was sent: all of it shall be stored, committed, applied. */
 void writer_finish(struct drive *drive);
+void writer_send_entry(struct drive *drive, enum entry_kind kind, struct span body);
+
+/* The commands write-values, erase and read-values. Each prints `done`, unless it is interrupted.
+ */
+void eraser_write(struct drive *drive, uint64_t bytes_min);
+void eraser_erase(struct drive *drive);
+void eraser_check(struct drive *drive);
 
 /* Everything that was committed is to be applied again: as far as storage can. */
 void damaged_reads_commit(struct drive *drive);

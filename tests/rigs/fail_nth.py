@@ -1,14 +1,16 @@
 #!/usr/bin/python3
 """Fails the n-th write, sync, open, rename, unlink, truncation or read of a storage, or lets it hang, for every n, until
 a life passes without reaching n (shim.c). Clean is: storage goes on or ends with a code that says why, starts anew without
-the shim, and has lost nothing that it promised (drive.c).
+the shim, and has lost nothing that it promised (drive.c). The same faults also strike the calls of an erasure
+(erasure.py), unless --from or --seconds is given.
 
-  fail_nth.py [--every K] [--part I] [--calls NAME,NAME] [--only NAME:HOW] [--from N] [--seconds S] [--quick]
+  fail_nth.py [--every K] [--part I] [--calls NAME,NAME] [--only NAME:HOW] [--from N] [--seconds S] [--quick] [--erasures]
 
 --every K takes each K-th n only, beginning with a random one; --seconds S ends after so long and says where to go on
 (--only, --from), so that a whole plan can be run in slices. Ends with `N passed, N failed`.
 """
 import argparse
+import collections
 import concurrent.futures
 import os
 import random
@@ -18,6 +20,7 @@ import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.realpath(__file__)))
+import erasure  # noqa: E402
 import powerdisk  # noqa: E402
 import stage  # noqa: E402
 
@@ -105,6 +108,46 @@ def run_plan(base, call, how, args, chance, seal_s):
         print("%s:%s is not finished: go on from %d" % (call, how, number), flush=True)
 
 
+def erase_with_faults(base, seed, play):
+    """Calls `play` with the erasures of a new storage. Returns the number of faults in each step."""
+    one, failed = stage.Stage(base, seed), True
+
+    def end(code):
+        if code is not None and code not in CLEAN:
+            raise one.fault("storage ended with code %s" % code)
+        one.kill()
+    try:
+        one.open_drive()
+        erasures = erasure.Erasures(one, end)
+        play(erasures)
+        failed = False
+        return erasures.steps
+    finally:
+        one.close(failed)
+
+
+def run_erasures(base, kinds, args, seed):
+    """Returns how many kinds of fault have passed, and how many have failed."""
+    first = 1 + (seed if args.part is None else args.part) % args.every
+    plays = {"sample:EIO": lambda erasures: erasures.sample("EIO", not args.quick)}
+    if not args.quick:
+        plays["sample:ENOSPC"] = lambda erasures: erasures.sample("ENOSPC", True)
+        for kind in kinds:
+            plays["%s:%s" % kind] = lambda erasures, kind=kind: erasures.sweep(*kind, first, args.every)
+    total, failed = collections.Counter(), 0
+    with concurrent.futures.ThreadPoolExecutor(args.jobs) as pool:
+        runs = {pool.submit(erase_with_faults, base, seed, play): name for name, play in plays.items()}
+        for run in concurrent.futures.as_completed(runs):
+            try:
+                total += run.result()
+                print("erasures, %s: %s" % (runs[run], erasure.describe(run.result())), flush=True)
+            except stage.Lost as fault:
+                print("FAILED: %s" % fault, flush=True)
+                failed += 1
+    print("%d erasures: %s" % (total.total(), erasure.describe(total)), flush=True)
+    return len(plays) - failed, failed
+
+
 def main(argv):
     signal.signal(signal.SIGTERM, lambda *unused: sys.exit(1))
     reader = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -116,14 +159,17 @@ def main(argv):
     reader.add_argument("--seconds", type=float, default=None, help="for each kind; then it says where to go on")
     reader.add_argument("--jobs", type=int, default=3, help="lives at a time")
     reader.add_argument("--quick", action="store_true", help="six kinds of fault; files are not short, and not sealed")
+    reader.add_argument("--erasures", action="store_true", help="only the faults during erasures")
     reader.add_argument("--seed", type=int, default=None)
     args = reader.parse_args(argv[1:])
     seed = args.seed if args.seed is not None else random.SystemRandom().getrandbits(32)
     base, passed, failed = os.environ.get("TEST_TMP", "/var/tmp"), 0, 0
     print("seed %d" % seed, flush=True)
-    for call, how in QUICK if args.quick else PLAN:
-        if call not in args.calls.split(",") or args.only not in (None, "%s:%s" % (call, how)):
-            continue
+    kinds = [(call, how) for call, how in (QUICK if args.quick else PLAN)
+             if call in args.calls.split(",") and args.only in (None, "%s:%s" % (call, how))]
+    if args.begin is None and args.seconds is None:
+        passed, failed = run_erasures(base, kinds, args, seed)
+    for call, how in [] if args.erasures else kinds:
         try:
             run_plan(base, call, how, args, random.Random(seed), 0 if args.quick else SEAL_S)
             passed += 1

@@ -3,7 +3,9 @@
 
   powercut.py cluster --cuts N [--seed S]   real clusters of three nodes: one, two or all of them are cut
   powercut.py storage --cuts N [--seed S]   one storage process under a scripted consensus (drive.c)
-  powercut.py quick                         a few of both
+  powercut.py erasure --cuts N [--seed S]   one storage process, cut before the calls of an erasure (erasure.py); from
+                                            N = 1000 on, before each of them. `cluster` includes this
+  powercut.py quick                         a few of each
 
 Writes are in flight at every cut, large ones among them, and cuts come alone and in pairs. Segments are short, so
 that files begin, are sealed and are truncated all the time. A cut drops all that is volatile, or leaves a random part
@@ -12,6 +14,8 @@ one sync coming to its end.
 Ends with `N passed, N failed`; without root, FUSE or loop devices, `quick` is skipped and the others fail.
 """
 import argparse
+import collections
+import concurrent.futures
 import os
 import random
 import shutil
@@ -25,15 +29,19 @@ HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path[:0] = [HERE, os.path.join(ROOT, "tests", "cluster")]
 from kit import harness, retention  # noqa: E402
-from kit.keys import scan_values  # noqa: E402
+from kit.erased_bytes import files_with  # noqa: E402
+from kit.keys import scan_values, try_put  # noqa: E402
+import erasure  # noqa: E402
 import powerdisk  # noqa: E402
 import stage  # noqa: E402
 
 EVENTS = ("segment_begun", "segment_sealed", "segment_removed", "segment_dropped", "log_cut", "index_rebuilt",
-          "snapshot_begun", "snapshot_resumed", "snapshot_installed", "tail_carried", "segment_cut")
+          "snapshot_begun", "snapshot_resumed", "snapshot_installed", "tail_carried", "segment_cut", "erasure_rewrites",
+          "history_erased")
 MODES = ("none", "pages", "sectors")
 ROUND = 25  # cuts of one cluster between two judgements
 LIFE_ROUNDS = 4  # judgements before a new cluster
+ERASURE_CALLS, ERASURE_CUTS_FOR_ALL = ("write", "sync", "unlink", "rename", "truncate"), 1000
 KEYS = 10  # of each client
 LARGE_BYTES, LARGE_PER_S = 300000, 5  # writes of many pages: a cut leaves a part of one behind the end of the WAL
 
@@ -133,6 +141,32 @@ def run_storage(base, cuts, chance):
             storage_life(base, min(200, cuts - tally.total()), chance, tally)
     finally:
         tally.say()
+
+
+def erasure_life(base, seed, call, every, long):
+    """Cuts before the calls of one kind, or before a sample of calls, and then after a finished erasure."""
+    storage, chance, failed = Storage(base, seed), random.Random(seed), True
+    try:
+        storage.open()
+        erasures = erasure.Erasures(storage, lambda code: storage.cut(chance))
+        if call:
+            erasures.sweep(call, "STOP", chance.randint(1, every), every)
+        else:
+            erasures.sample("STOP", long)
+            erasures.run()
+        failed = False
+        return erasures.steps
+    finally:
+        storage.close(failed)
+
+
+def run_erasures(base, cuts, chance, long=True):
+    calls = (None, *ERASURE_CALLS) if long else (None,)
+    every = max(1, ERASURE_CUTS_FOR_ALL // cuts)
+    with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
+        lives = [pool.submit(erasure_life, base, chance.getrandbits(60), call, every, long) for call in calls]
+        steps = sum((life.result() for life in lives), collections.Counter())
+    print("%d cuts in erasures: %s" % (steps.total(), erasure.describe(steps)), flush=True)
 
 
 # ---- whole clusters ---------------------------------------------------------------------------------------
@@ -283,6 +317,25 @@ def have_room(machines):
     return all(usage.free > usage.total / 4 for usage in (shutil.disk_usage(each.disk.place) for each in machines))
 
 
+def order_erasure(cluster):
+    """Writes a secret, replaces it and orders an erasure. Returns the secret, and the size of each node's log."""
+    secret, sizes = os.urandom(10).hex().encode(), [len(harness.log_of(node)) for node in cluster.nodes]
+    replies = [try_put(cluster.nodes[0], {"changes": [{"key": "leak/%d" % copies, "data": data * copies}]})
+               for data in (secret, b"replaced") for copies in (1, 1000)]
+    replies.append(try_put(cluster.nodes[0], {}, erase=True))
+    harness.check(all(reply["verb"] == "put_done" for reply in replies), "the erasure was not ordered: %r" % replies)
+    return secret, sizes
+
+
+def judge_erasure(cluster, secret, log_sizes):
+    for node, size in zip(cluster.nodes, log_sizes):
+        harness.wait_for("%s to finish the erasure" % node.name,
+                         lambda: "history_erased" in harness.log_of(node)[size:], every=0.2, seconds=120)
+        files = files_with(node.data, [secret])
+        harness.check(not files, "an erased value is left in %s" % files)
+        harness.check(scan_values(node)["leak/1000"]["data"] == b"replaced" * 1000, "a current value is lost")
+
+
 def cluster_life(long, cuts, chance, tally):
     sandbox, machines, failed = harness.Sandbox("powercut", long), [], True
     try:
@@ -292,6 +345,7 @@ def cluster_life(long, cuts, chance, tally):
             kept = retention.configure(cluster.nodes[0].places()["api"], {"retention.min_records": records})
             harness.check(kept is not None and kept["verb"] == "put_done", "the retention is not set: %r" % kept)
         while tally.total() < end and have_room(machines):
+            order = order_erasure(cluster) if long and tally.total() // ROUND % 2 == 1 else None
             load = sandbox.load(cluster.nodes, rate=chance.choice((5, 5, 60, 300, 0)), clients=4,
                                 size=chance.choice((0, 700, 1500)), keys=KEYS)
             large = sandbox.load(cluster.nodes, rate=LARGE_PER_S, clients=2, size=LARGE_BYTES, keys=KEYS)
@@ -306,6 +360,8 @@ def cluster_life(long, cuts, chance, tally):
             load.wait_progress()
             load.stop()
             large.stop()
+            if order:
+                judge_erasure(cluster, *order)
             judge(sandbox, cluster, [line for load in sandbox.loads for line in load.history()])
         expect_sound(cluster)
         for node in cluster.nodes:
@@ -334,7 +390,7 @@ def run_clusters(cuts, chance, long=True):
 def main(argv):
     signal.signal(signal.SIGTERM, lambda *unused: sys.exit(1))  # so that disks are closed
     reader = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    reader.add_argument("what", choices=("cluster", "storage", "quick"))
+    reader.add_argument("what", choices=("cluster", "storage", "erasure", "quick"))
     reader.add_argument("--cuts", type=int, default=100)
     reader.add_argument("--seed", type=int, default=None)
     args = reader.parse_args(argv[1:])
@@ -348,9 +404,11 @@ def main(argv):
     seed = args.seed if args.seed is not None else random.SystemRandom().getrandbits(32)
     print("seed %d" % seed, flush=True)
     chance = random.Random(seed)
-    runs = {"cluster": [lambda: run_clusters(args.cuts, chance)],
+    runs = {"cluster": [lambda: run_clusters(args.cuts, chance), lambda: run_erasures(base, args.cuts, chance)],
+            "erasure": [lambda: run_erasures(base, args.cuts, chance)],
             "storage": [lambda: run_storage(base, args.cuts, chance)],
-            "quick": [lambda: run_storage(base, 12, chance), lambda: run_clusters(2, chance, False)]}[args.what]
+            "quick": [lambda: run_storage(base, 12, chance), lambda: run_clusters(2, chance, False),
+                      lambda: run_erasures(base, 1, chance, False)]}[args.what]
     failed = 0
     for one in runs:
         try:

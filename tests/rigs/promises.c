@@ -142,6 +142,7 @@ static enum err on_applied(void *owner, uint32_t neighbour, const struct message
     promises_hold(drive, message->applied.index <= drive->committed, "applied above the commit",
                   message->applied.index, drive->committed);
     drive->reported_applied = message->applied.index;
+    drive->erased_ts = message->applied.erased_ts;
     if (message->applied.durable_index > drive->durable)
         drive->durable = message->applied.durable_index;
     return ERR_NONE;
@@ -183,8 +184,14 @@ static enum err on_keys_are(void *owner, uint32_t neighbour, const struct messag
     return on_page(owner, neighbour, &page);
 }
 
+static enum err on_cut_at(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct message page = {.page = {.rows = message->cut_at.body}};
+    return on_page(owner, neighbour, &page);
+}
+
 link_handler *const promises_handlers[MESSAGE_TYPE_MAX] = {
     ON(LOADED, on_loaded),     ON(BALLOTED, on_balloted), ON(STORED, on_stored),
     ON(APPLIED, on_applied),   ON(FETCHED, on_fetched),   ON(PAGE, on_page),
-    ON(KEYS_ARE, on_keys_are),
+    ON(KEYS_ARE, on_keys_are), ON(CUT_AT, on_cut_at),
 };

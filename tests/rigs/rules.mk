@@ -7,7 +7,7 @@ RIGS = CHANGEAGENT_BIN=$(CURDIR)/build/$(1)/bin LOAD=build/$(1)/tests/cluster/lo
 
 $(OUT)/tests/rigs/disk: $(OUT)/tests/rigs/disk.o
 	$(LINK) $^ -o $@
-$(OUT)/tests/rigs/drive: $(addprefix $(OUT)/tests/rigs/,$(addsuffix .o,drive promises storage_links writer damaged_reads)) $(OUT)/libinternal.a
+$(OUT)/tests/rigs/drive: $(addprefix $(OUT)/tests/rigs/,$(addsuffix .o,drive promises storage_links writer damaged_reads eraser)) $(OUT)/libinternal.a
 	$(LINK) $^ $(LIBS) -o $@
 
 .PHONY: rig-programs rig-build powercut powercut-storage powercut-quick

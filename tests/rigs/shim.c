@@ -5,14 +5,19 @@
  *                                truncate, read; HOW is EIO, ENOSPC, EDQUOT, or SHORT: half of it
  *                                is written, and the next write fails with ENOSPC. With a + behind
  *                                HOW every later one fails too. HANG: it does not fail, it takes
- *                                longer than a neighbour waits for a word
+ *                                longer than a neighbour waits for a word. STOP: the process stops
+ *                                before the call, so that the power can be cut there
+ *   FAULT_FILE=PATTERN           FAULT_CALL counts only the calls whose path matches
+ *   FAULT_AFTER=TEXT             FAULT_CALL counts only after the program has logged this text
  *   FAULT_PAGE=NAME:AT[:HOW]     the 4 KiB page at byte AT of files whose name is like NAME (a
  *                                pattern as in a shell) is bad: without HOW reads of it fail with
  *                                EIO, always; ENOSPC: the first four writes of it fail so; SHORT:
  *                                they are written to the middle of it, and then ENOSPC
- *   FAULT_NOTE=PATH              this file is made when the first fault has struck
+ *   FAULT_NOTE=PATH              this file is made when the first fault has struck. It has
+ *                                the size of stderr at that moment, and the path of a FAULT_CALL
  *   FAULT_ARMED=PATH             FAULT_CALL counts only while this file exists, and the fault
- *                                removes it, so a restarted process does not fail again
+ *                                removes it unless it has a +, so a restarted process does not
+ *                                fail again
  *   FAULT_LOW=PATH               while this file exists, statvfs reports 220 MiB of free space
  *
  * What is not below FAULT_DIR, and sockets and pipes, goes its way. */
@@ -20,6 +25,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <limits.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -27,6 +34,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -35,7 +43,7 @@
 enum { FDS_MAX = 4096, NAME_MAX_BYTES = 256, PAGE_BYTES = 4096, BAD_WRITES = 4 };
 
 static struct {
-    const char *directory, *note, *armed, *low;
+    const char *directory, *note, *armed, *low, *file, *after;
     char call[16], how[16], name[NAME_MAX_BYTES], page_how[16];
     long nth;
     uint64_t page_at;
@@ -44,6 +52,7 @@ static struct {
 
 static atomic_long counted;
 static atomic_int bad_writes;
+static atomic_bool has_logged;
 static atomic_bool full;              /* after a SHORT: the next write fails */
 static _Atomic char watched[FDS_MAX]; /* 1: below the directory, 2: and has the bad page */
 
@@ -60,6 +69,8 @@ __attribute__((constructor)) static void read_plan(void)
     plan.directory = getenv("FAULT_DIR");
     plan.note = getenv("FAULT_NOTE");
     plan.armed = getenv("FAULT_ARMED");
+    plan.file = getenv("FAULT_FILE");
+    plan.after = getenv("FAULT_AFTER");
     plan.low = getenv("FAULT_LOW");
     read_page(getenv("FAULT_PAGE"));
     if (call != NULL && sscanf(call, "%15[^:]:%ld:%15s", plan.call, &plan.nth, plan.how) == 3) {
@@ -70,12 +81,16 @@ __attribute__((constructor)) static void read_plan(void)
     }
 }
 
-static void note_fault(void)
+static void note_fault(const char *path)
 {
-    int fd =
-        plan.note ? (int)syscall(SYS_openat, AT_FDCWD, plan.note, O_CREAT | O_WRONLY, 0600) : -1;
-    if (fd >= 0)
-        syscall(SYS_close, fd);
+    int fd = plan.note
+                 ? (int)syscall(SYS_openat, AT_FDCWD, plan.note, O_CREAT | O_EXCL | O_WRONLY, 0600)
+                 : -1;
+    if (fd < 0)
+        return;
+    struct stat log;
+    dprintf(fd, "%lld %s", fstat(STDERR_FILENO, &log) == 0 ? (long long)log.st_size : 0, path);
+    syscall(SYS_close, fd);
 }
 
 static bool is_below(const char *path)
@@ -90,22 +105,41 @@ static bool is_watched(int fd)
 }
 
 /* Counts a call; true: this one fails, and errno says how. */
-static bool fails(const char *call)
+static bool fails(const char *call, const char *path)
 {
     if (strcmp(plan.call, call) != 0 || (plan.armed != NULL && access(plan.armed, F_OK) != 0))
+        return false;
+    if (plan.file != NULL && fnmatch(plan.file, path, 0) != 0)
+        return false;
+    if (plan.after != NULL && !atomic_load(&has_logged))
         return false;
     long number = atomic_fetch_add(&counted, 1) + 1;
     if (number != plan.nth && !(plan.sticky && number > plan.nth))
         return false;
-    note_fault();
-    if (plan.armed != NULL)
+    note_fault(path);
+    if (plan.armed != NULL && !plan.sticky)
         syscall(SYS_unlink, plan.armed);
+    if (strcmp(plan.how, "STOP") == 0) {
+        raise(SIGSTOP);
+        return false;
+    }
     if (strcmp(plan.how, "HANG") == 0) {
         nanosleep(&(struct timespec){.tv_sec = 1, .tv_nsec = 600000000}, NULL);
         return false;
     }
     errno = strcmp(plan.how, "EIO") == 0 ? EIO : strcmp(plan.how, "EDQUOT") == 0 ? EDQUOT : ENOSPC;
     return true;
+}
+
+static bool fails_at(const char *call, int fd)
+{
+    if (strcmp(plan.call, call) != 0)
+        return false;
+    char link[32], path[PATH_MAX];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    ssize_t size = readlink(link, path, sizeof path - 1);
+    path[size > 0 ? size : 0] = '\0';
+    return fails(call, path);
 }
 
 static bool has_bad_page(const char *path)
@@ -126,7 +160,7 @@ static int note_fd(int fd, const char *path)
 static int open_any(int at, const char *path, int flags, va_list more)
 {
     int mode = (flags & (O_CREAT | O_TMPFILE)) != 0 ? va_arg(more, int) : 0;
-    if (is_below(path) && fails("open"))
+    if (is_below(path) && fails("open", path))
         return -1;
     return note_fd((int)syscall(SYS_openat, at, path, flags, mode), path);
 }
@@ -175,7 +209,7 @@ static bool touches(int fd, uint64_t at, size_t size, bool writes)
 static ssize_t admit_to_page(uint64_t at)
 {
     uint64_t middle = plan.page_at + PAGE_BYTES / 2;
-    note_fault();
+    note_fault("");
     errno = ENOSPC;
     if (strcmp(plan.page_how, "SHORT") != 0 || at >= middle)
         return -1;
@@ -196,7 +230,7 @@ static ssize_t admit(int fd, size_t size, uint64_t at)
         ssize_t part = admit_to_page(at);
         return part < (ssize_t)size ? part : (ssize_t)size;
     }
-    if (!fails("write"))
+    if (!fails_at("write", fd))
         return (ssize_t)size;
     if (strcmp(plan.how, "SHORT") != 0 || size < 2)
         return -1;
@@ -212,6 +246,9 @@ static uint64_t position_of(int fd)
 
 ssize_t write(int fd, const void *data, size_t size)
 {
+    if (fd == STDERR_FILENO && plan.after != NULL &&
+        memmem(data, size, plan.after, strlen(plan.after)) != NULL)
+        atomic_store(&has_logged, true);
     ssize_t admitted = admit(fd, size, is_watched(fd) ? position_of(fd) : 0);
     return admitted < 0 ? -1 : syscall(SYS_write, fd, data, (size_t)admitted);
 }
@@ -230,11 +267,11 @@ static bool cannot_read(int fd, uint64_t at, size_t size)
     if (!is_watched(fd))
         return false;
     if (touches(fd, at, size, false)) {
-        note_fault();
+        note_fault("");
         errno = EIO;
         return true;
     }
-    return fails("read");
+    return fails_at("read", fd);
 }
 
 ssize_t read(int fd, void *data, size_t size)
@@ -258,30 +295,31 @@ PREAD(pread64)
 
 int fsync(int fd)
 {
-    return is_watched(fd) && fails("sync") ? -1 : (int)syscall(SYS_fsync, fd);
+    return is_watched(fd) && fails_at("sync", fd) ? -1 : (int)syscall(SYS_fsync, fd);
 }
 
 int fdatasync(int fd)
 {
-    return is_watched(fd) && fails("sync") ? -1 : (int)syscall(SYS_fdatasync, fd);
+    return is_watched(fd) && fails_at("sync", fd) ? -1 : (int)syscall(SYS_fdatasync, fd);
 }
 
-#define TRUNCATE(name)                                                                           \
-    int name(int fd, off_t size)                                                                 \
-    {                                                                                            \
-        return is_watched(fd) && fails("truncate") ? -1 : (int)syscall(SYS_ftruncate, fd, size); \
+#define TRUNCATE(name)                                                                             \
+    int name(int fd, off_t size)                                                                   \
+    {                                                                                              \
+        return is_watched(fd) && fails_at("truncate", fd) ? -1                                     \
+                                                          : (int)syscall(SYS_ftruncate, fd, size); \
     }
 TRUNCATE(ftruncate)
 TRUNCATE(ftruncate64)
 
 int rename(const char *from, const char *to)
 {
-    return is_below(from) && fails("rename") ? -1 : (int)syscall(SYS_rename, from, to);
+    return is_below(from) && fails("rename", from) ? -1 : (int)syscall(SYS_rename, from, to);
 }
 
 int unlink(const char *path)
 {
-    return is_below(path) && fails("unlink") ? -1 : (int)syscall(SYS_unlink, path);
+    return is_below(path) && fails("unlink", path) ? -1 : (int)syscall(SYS_unlink, path);
 }
 
 int statvfs(const char *path, struct statvfs *usage)

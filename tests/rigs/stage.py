@@ -66,8 +66,8 @@ class Stage:
         with os.fdopen(ready, "rb") as pipe:
             return pipe.readline().startswith(b"ready")
 
-    def start_well(self):
-        if not self.start():
+    def start_well(self, env=None):
+        if not self.start(env):
             raise self.fault("storage does not start: code %s" % self.wait())
 
     def wait(self):
@@ -77,18 +77,22 @@ class Stage:
 
     def live(self, batches):
         """One life of so many batches. None: all of it was done, and storage lives; else the code it ended with."""
-        self.send("life %d" % batches)
+        return self.perform("life %d" % batches)
+
+    def perform(self, command, is_stopped=lambda: False):
+        """Like live(), for any command that ends with `done`. It also returns None once `is_stopped` returns true."""
+        self.send(command)
         until = time.monotonic() + PATIENCE_S
         while time.monotonic() < until:
             if self.has_answer(0.005):
                 if self.read() == "done":
                     self.ask("halt")
                     return None
-            elif self.process.poll() is not None:
+            elif self.process.poll() is not None or is_stopped():
                 self.send("halt")
                 while not self.read().startswith("halted"):
                     pass
-                return self.wait()
+                return None if self.process.poll() is None else self.wait()
         raise self.fault("storage neither ends nor goes on")
 
     def stop(self):

@@ -82,34 +82,49 @@ static struct span put_changes(struct drive *drive, struct log_kit *kit)
     return kit_put(kit, ++drive->txid, kit->ts, 1 + (uint32_t)random_below(drive, 3), tag, data);
 }
 
-static void append(struct drive *drive, struct log_kit *kit)
+static struct span append(struct drive *drive, struct log_kit *kit)
 {
-    struct span record = kit->last == 0                ? kit_bootstrap(kit)
-                         : kit->last == 1              ? raise_feature_level(drive, kit)
-                         : random_below(drive, 4) == 0 ? put_value(drive, kit)
-                                                       : put_changes(drive, kit);
+    return kit->last == 0                ? kit_bootstrap(kit)
+           : kit->last == 1              ? raise_feature_level(drive, kit)
+           : random_below(drive, 4) == 0 ? put_value(drive, kit)
+                                         : put_changes(drive, kit);
+}
+
+static void note_sent(struct drive *drive, const struct log_kit *kit, struct span record)
+{
     promises_hold(drive, kit->last < DRIVE_INDEX_MAX, "the drive has no room left", kit->last, 0);
     memcpy(drive->sent[kit->last].hash, entry_hash_of(record), HASH_SIZE);
     drive->sent[kit->last].term = kit->term;
 }
 
-static void send_store(struct drive *drive, uint64_t from, uint32_t count)
+static struct log_kit begin_batch(const struct drive *drive, uint64_t from)
 {
-    struct message message = {.type = MESSAGE_STORE};
     struct log_kit kit = {.last = from - 1, .term = drive->term, .ts = drive->ts};
     if (from > 1)
         memcpy(kit.hash, drive->sent[from - 1].hash, HASH_SIZE);
-    for (uint32_t i = 0; i < count; i++)
-        append(drive, &kit);
-    drive->ts = kit.ts;
-    drive->last = kit.last;
+    return kit;
+}
+
+static void send_batch(struct drive *drive, struct log_kit *kit)
+{
+    struct message message = {.type = MESSAGE_STORE};
+    drive->ts = kit->ts;
+    drive->last = kit->last;
     message.store.life = drive->life;
     message.store.ticket = ++drive->ticket;
     message.store.term = drive->term;
-    message.store.entries = bytes_span(&kit.records);
+    message.store.entries = bytes_span(&kit->records);
     storage_links_send(drive, &drive->journal, &message);
-    kit_close(&kit);
+    kit_close(kit);
     drive->stores++;
+}
+
+static void send_store(struct drive *drive, uint64_t from, uint32_t count)
+{
+    struct log_kit kit = begin_batch(drive, from);
+    for (uint32_t i = 0; i < count; i++)
+        note_sent(drive, &kit, append(drive, &kit));
+    send_batch(drive, &kit);
 }
 
 static void commit(struct drive *drive)
@@ -157,4 +172,16 @@ void writer_finish(struct drive *drive)
     }
     printf("done\n");
     fflush(stdout);
+}
+
+void writer_send_entry(struct drive *drive, enum entry_kind kind, struct span body)
+{
+    struct log_kit kit = begin_batch(drive, drive->last + 1);
+    struct entry entry = {.kind = kind, .body = body};
+    if (kind != ENTRY_CUT) {
+        entry.born = kit.ts;
+        kit_txid(++drive->txid, entry.txid);
+    }
+    note_sent(drive, &kit, kit_append(&kit, &entry));
+    send_batch(drive, &kit);
 }
