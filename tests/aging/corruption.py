@@ -138,7 +138,7 @@ def corrupt_sealed_segment(year: Year) -> None:
 
 
 def corrupt_state(year: Year) -> None:
-    node, backup = year.any_node(), backup_if_alone(year) if year.plan.retention_days else None
+    node, backup = year.any_node(), backup_if_alone(year) if year.may_be_trimmed() else None
     intact = corrupt(year, node, lambda: files(node, "state.db")[-1])
     if backup and "log entries 1 to" not in intact:  # trimmed
         replace(year, node, backup, is_log_intact=True, is_state_intact=False)

@@ -1,12 +1,14 @@
 """What an operator meets, other than corruption, and what the manual says to do about it."""
 import pathlib
+import re
 import shutil
 from typing import NamedTuple
 
 import checks
-from kit.harness import check, wait_for
-from model import Change, Model, check_equal
-from world import Node
+from kit.erased_bytes import files_with
+from kit.harness import check, log_of, wait_for
+from model import Change, Model, change_of, check_equal
+from world import DAY, Node
 from year import Year
 
 
@@ -168,7 +170,7 @@ def load_while_watched(year: Year) -> None:
 
 def dump_and_load(year: Year) -> None:
     """The dump of a trimmed log can only continue a backup."""
-    backup, path = take_backup(year) if year.plan.retention_days else None, year.world.path("dump")
+    backup, path = take_backup(year) if year.may_be_trimmed() else None, year.world.path("dump")
     year.live()
     with open(path, "wb") as file:
         year.world.run("dump", "--format", year.random.choice(("ndjson", "binary")), "--linearizable",
@@ -184,11 +186,45 @@ def verify_and_salvage(year: Year) -> None:
     head = model.head
     world.stop(node)
     world.run("verify", node.data)
-    salvaged = world.run("salvage", node.data, codes=(0, 113) if year.plan.retention_days else (0,)).stdout
+    salvaged = world.run("salvage", node.data, codes=(0, 113) if year.may_be_trimmed() else (0,)).stdout
     world.start(node)
     year.expect()
     needed = {*range(checks.first_retained(year), head + 1), *(row["id"] for row in model.live.values())}
     checks.check_dump(year, "the output of salvage", salvaged, needed)
+
+
+def replaced_values(year: Year) -> list[bytes]:
+    """Returns the beginnings of the newest random values that are not current, and of a sample of older ones."""
+    current = {row.get("data", b"")[:16] for row in year.model.live.values()}
+    starts = (row.get("data", b"")[:16] for row in year.model.rows if row.get("key") != "lock")
+    old = [start for start in starts if re.fullmatch(b"[0-9a-f]{16}", start) and start not in current]
+    return old[-20:] + year.random.choices(old, k=40)
+
+
+def erase_history(year: Year) -> None:
+    """One node is killed after the order. If there are others, it returns only when they have finished."""
+    world, model, victim = year.world, year.model, year.any_node()
+    # The model could not see an expiry that is erased immediately, so these keys lose their TTLs.
+    expiring = [key for key, row in model.live.items() if 0 < change_of(row).ttl_s <= 20 * DAY]
+    year.write([Change("erasure", year.text(3000))] + [Change(key, year.text(20)) for key in expiring])
+    year.write([model.deletion(key) for key in expiring] + [Change("", year.text(20))])
+    checks.check_sync(year)
+    old, log_sizes = replaced_values(year), {node: len(log_of(node)) for node in world.nodes}
+    check(files_with(victim.data, old), "the search finds no old value before the erasure")
+    said = world.run("cluster", "erase-history", "--yes", "--force", "--wait", "1s", codes=(0, 1)).stderr
+    check("has begun" in said, "the erasure has not begun: " + said)
+    model.erased_id = model.head
+    world.stop(victim, crash=True)
+    for node in world.running() + [victim]:
+        if node is victim:
+            world.start(node)
+        wait_for(node.name + " to finish the erasure",
+                 lambda: "event=history_erased" in log_of(node)[log_sizes[node]:], every=0.2)
+        files = files_with(node.data, old)
+        check(not files, "erased values are left in %s" % files)
+    world.wait_healthy()
+    files = files_with(take_backup(year).path, old)
+    check(not files, "a new backup has erased values in %s" % files)
 
 
 EVENTS = (crash, failed_call, low_disk, outage, lost_node, restore_old_backup, restore_to_a_point, load_while_watched,

@@ -36,6 +36,7 @@ class Model:
         self.releases: dict[int, frozenset[str]] = {}  # by the end of each put under PREFIX: the lines of md5sum
         self.consumers: dict[str, int] = {}
         self.rules: dict[str, int] = {}
+        self.erased_id = 0  # the last change whose history is erased
 
     def copy(self) -> "Model":
         other = Model()

@@ -19,7 +19,8 @@ from seeds import Result, Suite
 from world import World
 from year import Plan, Year
 
-EVENTS = {event.__name__: event for event in events.EVENTS + corruption.EVENTS}
+DRAWN_EVENTS = {event.__name__: event for event in events.EVENTS + corruption.EVENTS}
+EVENTS = {**DRAWN_EVENTS, "erase_history": events.erase_history}
 EVENTS_PER_YEAR = 5
 MANY_FILES = 500  # renamed weekly, they leave more than 20,000 deleted keys under one prefix
 PR_SET_CHILD_SUBREAPER = 36
@@ -34,8 +35,9 @@ def draw(seed: int, only: list[str] | None) -> tuple[Plan, Schedule]:
                 forgets_tags=bool(retention_days) and choices.random() < 0.5,
                 renamed_files=MANY_FILES if seed % 38 == 11 else choices.choice((3, 20)))
     days = sorted(choices.sample(range(7, 358), EVENTS_PER_YEAR))
-    names = choices.choices(only, k=len(days)) if only else choices.sample(list(EVENTS), len(days))
-    return plan, list(zip(days, names))
+    names = choices.choices(only, k=len(days)) if only else choices.sample(list(DRAWN_EVENTS), len(days))
+    erasures = [(choices.randrange(7, 358), "erase_history")] if not only and seed % 5 == 3 else []
+    return plan, sorted([*zip(days, names), *erasures])
 
 
 def live_until(year: Year, day: int) -> None:

@@ -91,8 +91,13 @@ class Year:
         replies = self.world.put(self.any_node(), *({"changes": list(map(encode, put))} for put in puts))
         self.expect(*(put for _, put in sorted(zip((reply["id"] for reply in replies), puts))))
 
+    def may_be_trimmed(self) -> bool:
+        return bool(self.plan.retention_days or self.model.erased_id)
+
     def is_retained(self, id: int) -> bool:
         """Returns whether the change is too young to be trimmed today."""
+        if id <= self.model.erased_id:
+            return False
         age_ns = self.world.now_ns() - self.model.rows[id - 1]["ts"]
         return not self.plan.retention_days or age_ns < self.plan.retention_days * DAY * 10**9
 
