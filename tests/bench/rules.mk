@@ -58,6 +58,11 @@ bench-gateway: all
 bench-neighbors: all
 	@/usr/bin/python3 tests/bench/neighbors_bench.py $(NEIGHBORS)
 
+# make bench-erasure  Measure puts and reads while the history is erased. ERASURE="--megabytes 20" is shorter.
+.PHONY: bench-erasure
+bench-erasure: all
+	@/usr/bin/python3 -B tests/bench/erasure_bench.py $(ERASURE)
+
 # make bench-clients  Compare the speed of the Python and Node libraries with that of the C library.
 .PHONY: bench-clients
 bench-clients: all $(OUT)/tests/conformance/driver node-library
