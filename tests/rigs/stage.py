@@ -31,17 +31,17 @@ class Stage:
 
     def open_drive(self):
         self.drive = subprocess.Popen([os.path.join(powerdisk.RIGS, "drive"), self.run_dir, str(self.seed)],
-                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                      bufsize=0)  # has_answer() would not see a line in a buffer
 
     def fault(self, text):
         return Lost("%s; see %s" % (text, self.log))
 
     def send(self, line):
-        self.drive.stdin.write(line + "\n")
-        self.drive.stdin.flush()
+        self.drive.stdin.write(line.encode() + b"\n")
 
     def read(self):
-        answer = self.drive.stdout.readline().strip()
+        answer = self.drive.stdout.readline().decode().strip()
         if answer.startswith("FAULT") or not answer:
             raise self.fault(answer or "the drive is gone")
         return answer
