@@ -11,6 +11,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <unistd.h>
 
 static const char *record_path(const struct erasure_service *service, char path[PATH_MAX])
@@ -18,10 +19,13 @@ static const char *record_path(const struct erasure_service *service, char path[
     return path_join(path, PATH_MAX, storage_home(service->context), "erased");
 }
 
+/* A repair has a copy of its segment until it notices the deletion. */
 static bool are_segments_gone(const struct erasure_service *service, const struct erasure *erasure)
 {
+    const struct segment_repair *repair = &service->maintenance->repair;
     return service->segments->count > 0 && service->segments->handles[0]->first > erasure->index &&
-           service->maintenance->purge.deletion.path == NULL;
+           service->maintenance->purge.deletion.path == NULL &&
+           (repair->path == NULL || repair->first > erasure->index);
 }
 
 /* Deletions and tags that are forgotten must leave state.db before it is rewritten. */
@@ -50,25 +54,61 @@ static void postpone(struct erasure_service *service, enum err obstacle, uint64_
     service->not_before_ms = now_ms + (has_reader ? STATE_WRITER_RETRY_MS : STATE_WRITER_FULL_MS);
 }
 
-static enum err remove_set_aside(const char *path)
+/* A snapshot has a copy of state.db, and hard links to the deleted segments. Dropping it may make
+ * room for the rewrite. That is tried only once, so that backups work while the erasure waits. */
+static enum err begin_rewrite(struct erasure_service *service, uint64_t now_ms)
+{
+    struct state_writer *writer = service->writer;
+    bool has_room = disk_space_is_free(writer->state.store.path, needed_bytes(service));
+    if (has_room || service->obstacle != ERR_NOSPACE)
+        TRY(snapshot_drop(&service->snapshots->snapshot));
+    if (!has_room) {
+        postpone(service, ERR_NOSPACE, now_ms);
+        return ERR_NONE;
+    }
+    TRY(snapshot_receive_drop(&service->snapshots->incoming));
+    log_info("erasure_rewrites", kv_u64("index", writer->durable_at.erasure.index));
+    writer->job.kind = FLUSH_JOB_REWRITE;
+    writer->job.past = writer->past.base;
+    return ERR_NONE;
+}
+
+/* A crash can leave the WAL or the temporary index of a segment that no longer exists. */
+static bool is_orphan(int directory_fd, const char *name)
+{
+    char segment[SEGMENT_NAME_MAX];
+    uint32_t number;
+    uint64_t suffix;
+    const char *extension = strstr(name, ".db");
+    if (extension == NULL)
+        return false;
+    (void)snprintf(segment, sizeof segment, "%.*s.db", (int)(extension - name), name);
+    return segment_name_parse(segment, &number, &suffix) &&
+           faccessat(directory_fd, segment, F_OK, 0) != 0 && errno == ENOENT;
+}
+
+static enum err remove_leftovers(const char *path)
 {
     DIR *directory = opendir(path);
     if (directory == NULL)
         return disk_io_refused(errno, "directory_not_listed", path);
     enum err err = ERR_NONE;
     for (const struct dirent *at; err == ERR_NONE && (at = readdir(directory)) != NULL;)
-        if (strstr(at->d_name, ".damaged") != NULL &&
-            unlinkat(dirfd(directory), at->d_name, 0) != 0)
+        if ((strstr(at->d_name, ".damaged") != NULL || is_orphan(dirfd(directory), at->d_name)) &&
+            unlinkat(dirfd(directory), at->d_name, 0) != 0 && errno != ENOENT)
             err = disk_io_refused(errno, "file_not_removed", at->d_name);
     closedir(directory);
     return err == ERR_NONE ? store_sync_directory(path) : err;
 }
 
-static void report(struct erasure_service *service, const struct erasure *erasure)
+/* A snapshot that is being received may come from a node that has not finished. */
+static void report(struct erasure_service *service)
 {
-    service->erased_ts = erasure->ts;
-    service->obstacle = ERR_NONE;
-    work_item_push(&service->context->queues->apply, WORK_ERASED, erasure->ts, 0);
+    const struct snapshot_service *snapshots = service->snapshots;
+    uint64_t ts = snapshots->incoming.active || snapshots->installing != 0 ? 0 : service->erased_ts;
+    if (ts != service->reported_ts)
+        work_item_push(&service->context->queues->apply, WORK_ERASED, ts, 0);
+    service->reported_ts = ts;
 }
 
 /* Each directory is synced, so that no deleted file returns after the record is written. */
@@ -76,14 +116,19 @@ static enum err finish(struct erasure_service *service, const struct erasure *er
 {
     const struct storage_context *context = service->context;
     char path[PATH_MAX];
-    TRY(generation_sweep(context->base->data, context->found->generation, false));
-    TRY(remove_set_aside(context->base->data));
-    TRY(remove_set_aside(storage_home(context)));
-    TRY(remove_set_aside(path_join(path, sizeof path, storage_home(context), "log")));
+    if (service->snapshots->installing != 0) /* the sweep would remove its generation */
+        return ERR_BUSY;
+    TRY(generation_sweep(context->base->data, context->found->generation, true));
+    TRY(segment_repair_remove_stale_copy(&service->maintenance->repair, storage_home(context)));
+    TRY(remove_leftovers(context->base->data));
+    TRY(remove_leftovers(storage_home(context)));
+    TRY(remove_leftovers(path_join(path, sizeof path, storage_home(context), "log")));
     TRY(small_file_write(record_path(service, path), SPAN(erasure, sizeof *erasure)));
     log_info("history_erased", kv_u64("index", erasure->index),
              kv_u64("last_id", erasure->last_id));
-    report(service, erasure);
+    service->erased_ts = erasure->ts;
+    service->obstacle = ERR_NONE;
+    report(service);
     return ERR_NONE;
 }
 
@@ -99,7 +144,8 @@ enum err erasure_service_open(struct erasure_service *service)
         return ERR_NONE;
     if (small_file_read(path, content, &size) == ERR_NONE && are_segments_gone(service, erasure) &&
         span_equal(SPAN(content, size), SPAN(erasure, sizeof *erasure))) {
-        report(service, erasure);
+        service->erased_ts = erasure->ts;
+        report(service);
         return ERR_NONE;
     }
     TRY(generation_remove(path));
@@ -108,26 +154,18 @@ enum err erasure_service_open(struct erasure_service *service)
 
 bool erasure_service_is_pending(const struct erasure_service *service)
 {
-    return service->writer->buffer.at.erasure.ts > service->erased_ts;
+    return service->writer->buffer.at.erasure.ts > service->reported_ts;
 }
 
 enum err erasure_service_begin_job(struct erasure_service *service, uint64_t now_ms)
 {
     struct state_writer *writer = service->writer;
+    report(service);
     if (!is_due(service, now_ms))
         return ERR_NONE;
-    if (service->rewritten_ts == writer->durable_at.erasure.ts) {
-        writer->job.kind = FLUSH_JOB_EMPTY_WAL;
-    } else if (!disk_space_is_free(writer->state.store.path, needed_bytes(service))) {
-        postpone(service, ERR_NOSPACE, now_ms);
-    } else {
-        /* A snapshot has a copy of state.db, and hard links to the deleted segments. */
-        TRY(snapshot_drop(&service->snapshots->snapshot));
-        TRY(snapshot_receive_drop(&service->snapshots->incoming));
-        log_info("erasure_rewrites", kv_u64("index", writer->durable_at.erasure.index));
-        writer->job.kind = FLUSH_JOB_REWRITE;
-        writer->job.past = writer->past.base;
-    }
+    if (service->rewritten_ts != writer->durable_at.erasure.ts)
+        return begin_rewrite(service, now_ms);
+    writer->job.kind = FLUSH_JOB_EMPTY_WAL;
     return ERR_NONE;
 }
 

@@ -1,8 +1,8 @@
 /* erasure_service.h - removes from this node's files what an erasure has trimmed.
  *
  * It begins when segment_purge.h has saved the current values and deleted the segments, as after
- * any trim. It drops the snapshots, rewrites state.db, empties the WAL, and deletes the corrupt
- * files that were set aside. Last, it records the erasure in the file `erased` beside state.db.
+ * any trim. It drops the snapshots, rewrites state.db, empties the WAL, and deletes what crashes
+ * and repairs have left. Last, it records the erasure in the file `erased` beside state.db.
  * Without that record, as after a crash or the installation of a snapshot, it repeats all steps. */
 #ifndef STORAGE_ERASURE_SERVICE_H
 #define STORAGE_ERASURE_SERVICE_H
@@ -17,7 +17,7 @@ struct erasure_service {
     const struct segment_set *segments;
     const struct maintenance *maintenance;
     struct snapshot_service *snapshots;
-    uint64_t rewritten_ts, erased_ts; /* the last erasure that has reached each step */
+    uint64_t rewritten_ts, erased_ts, reported_ts; /* the last erasure that has reached each step */
     uint64_t not_before_ms;
     enum err obstacle; /* as it was last logged */
 };

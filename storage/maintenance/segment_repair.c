@@ -341,3 +341,11 @@ enum err segment_repair_remove_old_file(const char *path)
     snprintf(kept, sizeof kept, "%s.damaged", path);
     return unlink(kept) == 0 || errno == ENOENT ? ERR_NONE : ERR_IO;
 }
+
+/* A repair in progress has already replaced it with its own. */
+enum err segment_repair_remove_stale_copy(const struct segment_repair *repair, const char *home)
+{
+    char path[PATH_BYTES_MAX];
+    snprintf(path, sizeof path, "%s/log/mend", home);
+    return repair->copy_path == NULL ? generation_remove(path) : ERR_NONE;
+}

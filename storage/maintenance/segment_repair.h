@@ -57,4 +57,9 @@ MUST_USE enum err segment_repair_add(struct segment_repair *repair, struct span 
  * ERR_IO. */
 MUST_USE enum err segment_repair_remove_old_file(const char *path);
 
+/* Removes the unfinished copy that an earlier process may have left below `home`. Returns ERR_IO.
+ */
+MUST_USE enum err segment_repair_remove_stale_copy(const struct segment_repair *repair,
+                                                   const char *home);
+
 #endif

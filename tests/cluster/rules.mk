@@ -16,7 +16,7 @@ $(OUT)/tests/cluster/%.so: tests/cluster/kit/%.c
 # conftest.py builds these before it runs a test. A test builds what it needs for Node, and an earlier release, by itself.
 .PHONY: cluster-programs cluster-quick cluster cluster-long
 cluster-programs: all $(CLUSTER_CLIENTS) $(OUT)/libinternal.a \
-	$(addprefix $(OUT)/tests/,cluster/clock.so cluster/host.so conformance/driver rigs/disk bench/fleet_watchers bench/fleet_clock.so)
+	$(addprefix $(OUT)/tests/,cluster/clock.so cluster/host.so conformance/driver rigs/disk rigs/shim.so bench/fleet_watchers bench/fleet_clock.so)
 
 PYTEST = LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 -m pytest -v
 # A word of CLUSTER_TESTS with a slash is a folder, a file or FILE::TEST. Other words are parts of names.

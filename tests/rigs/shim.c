@@ -5,7 +5,7 @@
  *                                truncate, read; HOW is EIO, ENOSPC, EDQUOT, or SHORT: half of it
  *                                is written, and the next write fails with ENOSPC. With a + behind
  *                                HOW every later one fails too. HANG: it does not fail, it takes
- *                                longer than a neighbour waits for a word. STOP: the process stops
+ *                                longer than a neighbour waits for a word. STUCK: it never returns. STOP: the process stops
  *                                before the call, so that the power can be cut there
  *   FAULT_FILE=PATTERN           FAULT_CALL counts only the calls whose path matches
  *   FAULT_AFTER=TEXT             FAULT_CALL counts only after the program has logged this text
@@ -123,6 +123,8 @@ static bool fails(const char *call, const char *path)
         raise(SIGSTOP);
         return false;
     }
+    while (strcmp(plan.how, "STUCK") == 0)
+        pause();
     if (strcmp(plan.how, "HANG") == 0) {
         nanosleep(&(struct timespec){.tv_sec = 1, .tv_nsec = 600000000}, NULL);
         return false;

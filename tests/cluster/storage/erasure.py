@@ -1,0 +1,205 @@
+"""`cluster erase-history` as operators and clients see it."""
+import os
+import random
+import re
+from typing import Any
+
+from kit.backups import restored
+from kit.checkpoints import Consumer, Maker
+from kit.commands import check_exit, command, command_at
+from kit.consumers import place
+from kit.credentials import expect_denied, expect_done, patient_node, sign
+from kit.disks import verify
+from kit.erasure import LEVEL_ERASURE, Values, erase, finished, order, start_filled, wait_finished
+from kit.files import directory_in, text_of
+from kit.harness import Sandbox, check, has_long_form, log_of, long_only, wait_for, wait_leader
+from kit.keys import expect, request, set_settings, try_put
+from kit.members import empty_cluster, id_of
+from kit.nodes import kill_process, wait_level
+from kit.releases import VERSION_1_0, older_programs, start_with
+from kit.stages import start_fleet, version
+from kit.sync import PREFIX, Target
+
+
+def files_of(values: Values) -> dict[str, bytes]:
+    return {key.removeprefix(PREFIX): data for key, data in values.current.items()}
+
+
+def wait_named(nodes: list[Any], name: str, text: str, *words: str) -> None:
+    """Waits until the command prints the text once, on the line of this member or below it."""
+    def is_named() -> bool:
+        said = command_at(nodes, *words)[1]
+        return said.count(text) == 1 and bool(re.search(f"{name}.*\\s*{text}", said))
+    wait_for(f"{words} to name the member", is_named, every=0.5)
+
+
+def test_old_values_leave_a_node_and_its_backup(sandbox: Sandbox) -> None:
+    (node,), values = start_filled(sandbox, 1)
+    check_exit(node, "cluster", "erase-history", code=2, says=["--yes"])
+    begun = expect(node, "backup", bytes=1000)
+    check("Every member has erased" in erase(node), "the command does not report its success")
+    values.check_erased(node)
+    rest = request(node, "backup", id=begun["id"], offset=1000, bytes=1000)
+    check(rest["verb"] == "failed", "a backup that began earlier can still be read")
+    check(request(node, "list", since=0).get("error") == "E_TRUNCATED", "the history can still be read")
+    backup = os.path.join(sandbox.dir, "backup")
+    command(node, "node", "backup", backup)
+    values.check_gone(backup)
+    node.stop()
+    check(verify(backup) == 0 and verify(node.data) == 0, "verify finds a fault")
+    values.check_erased(restored(sandbox, empty_cluster(sandbox), backup))
+
+
+def test_a_member_that_is_down_is_named_and_finishes_later(sandbox: Sandbox) -> None:
+    (*live, down), values = start_filled(sandbox, 3)
+    down.kill()
+    addresses = "{api}|{peer}".format(**down.places())
+    said, name = erase(live[1], code=1, wait_s=1), f"({down.name}|{id_of(down)}|{addresses})"
+    check(re.search(name + " has not finished", said), said)
+    wait_finished(live, 1)
+    values.check_erased(*live)
+    wait_named(live, name, "has not finished erasing", "member", "list")
+    wait_named(live, name, "has erased the history", "doctor")
+    for node in live:  # otherwise the leader may still have the entries in memory
+        node.restart()
+    down.start()
+    wait_finished([*live, down], 1)
+    values.check_erased(down)
+    check("event=snapshot_installed" in log_of(down), "the member needed no snapshot")
+
+
+def test_each_hold_is_named_and_force_overrides_it(sandbox: Sandbox) -> None:
+    (node,), values = start_filled(sandbox, 1)
+    maker = Maker(sandbox, [node], "maker", directory_in(sandbox, "store"))
+    maker.must()
+    head = values.put(node, {"app/later": 40})
+    command(node, "holder", "set", "slow-holder", "--from", "2")
+    command(node, "holder", "set", "harmless-holder", "--from", str(head + 1))
+    command(node, "rule", "set", "audit/*", "--keep", "1d")
+    expect_done(place(node, "slow-consumer", 1, hold_s=3600))
+    expect_done(place(node, "harmless-consumer", 1))
+    said = erase(node, code=10)
+    check(all(name in said for name in ("slow-holder", "slow-consumer", "audit/*")) and "harmless" not in said, said)
+    expect(node, "get", id=1)
+    erase(node, "--force")
+    values.check_erased(node)
+    check_exit(node, "follow", "--checkpoint", code=7, says=["run changeagent-checkpointer"])
+    command(node, "put", "end", "1")
+    maker.must()
+    consumer = Consumer(sandbox, [node], "--checkpoint")
+    check(set(consumer.wait_state()) == {*values.current, "end"}, "the follower has other keys")
+
+
+def test_a_holder_that_falls_behind_after_the_check_is_overridden(sandbox: Sandbox) -> None:
+    (node,), values = start_filled(sandbox, 1)
+    command(node, "holder", "set", "reader", "--from", str(expect(node, "head")["id"] + 1))
+    values.fill(node)
+    wait_finished([node], order(node))
+    values.check_erased(node)
+    check("event=holder_overridden holder=reader" in log_of(node), "the log does not name the holder")
+
+
+def test_only_an_operator_erases_and_tenants_continue(sandbox: Sandbox) -> None:
+    node, values = patient_node(sandbox), Values()
+    wait_for("the level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= LEVEL_ERASURE)
+    tenant = sign(node, "acme", "--read", "acme/*", "--write", "acme/*")
+    for data in values.new(2000), b"current":
+        expect_done(tenant.put(key="acme/key", tags=["acme/a"], data=data))
+    for client in tenant, sign(node, "writer", "--read", "*", "--write", "*"):
+        expect_denied(client.write({}, erase=True))
+    check("E_DENIED" in node.run("writer", "cluster", "erase-history", "--yes", code=1), "the command is not denied")
+    check(node.operator.write({"key": "a"}, erase=True).get("error") == "E_BAD_REQUEST", "a field is ignored")
+    node.run("operator", "validator", "set", "all", "--url", node.api.replace("tcp", "http"))  # it rejects every put
+    node.run("operator", "cluster", "erase-history", "--yes")
+    values.check_gone(sandbox.dir)
+    check(tenant.ask("get", key="acme/key")["change"]["data"] == b"current", "the tenant has lost its value")
+
+
+@long_only
+def test_an_open_release_and_a_ttl_continue(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary", "edge.b"])
+    flags = "--stages", "*.canary,approve,100%", "--expect", "2", "--bake", "0s"
+    publisher = fleet.start_publisher(version("v2"), *flags)
+    fleet.machines[0].wait_event("healthy", "v2")
+    fleet.run("put", "lease", "up", "--ttl", "10s")
+    erase(fleet.node)
+    wait_for("the approval", lambda: fleet.release("approve", code=None).returncode == 0, every=0.5)
+    fleet.finish(publisher, 0)
+    for machine in fleet.machines:
+        machine.check_reloads("v1", "v2")
+    wait_for("the expiry", lambda: fleet.value("lease") is None, every=0.2)
+
+
+def test_a_member_of_1_0_prevents_it_and_a_sync_of_1_0_does_not_notice(sandbox: Sandbox) -> None:
+    programs = older_programs(VERSION_1_0)
+    old, *new = nodes = sandbox.cluster(3, start=False).nodes
+    start_with(programs, [old])
+    for node in new:
+        node.start()
+    values = Values().fill(wait_level(wait_leader(nodes), 10))
+    for node in nodes:
+        check("E_UNSUPPORTED" in erase(node, "--force", code=1), "the command does not give the reason")
+        check(try_put(node, {}, erase=True)["verb"] == "failed", f"{node.name} accepts the request")
+        expect(node, "get", id=1, consistency="linearizable")
+    check(not any(expect(node, "status")["processes"]["storage"].get("erasing") for node in new), "it has begun")
+
+    old.restart()
+    target = Target(sandbox, wait_level(new[0], LEVEL_ERASURE), "live")
+    reloads = os.path.join(sandbox.dir, "reloads")
+    words = target.argv("--consumer", "machine", "--reload", f"echo >>{reloads}")[1:]
+    target.process = sandbox.run([os.path.join(programs, "changeagent"), *words], stderr=target.log)
+    wait_for("the first reload", lambda: text_of(reloads))
+    erase(new[0])
+    values.check_erased(*nodes)
+    check(text_of(reloads) == "\n", "sync has reloaded")
+    values.put(new[0], {"app/later": 40})
+    target.wait_files(files_of(values))
+
+
+def write_randomly(chance: random.Random, values: Values, node: Any) -> None:
+    def size() -> int:
+        return int(40 * 25000 ** chance.random() ** 2)
+    for _ in range(15):
+        keys = [f"app/{number}" for number in chance.sample(range(25), chance.choice([1, 1, 4]))]
+        values.put(node, {key: size() if chance.random() < 0.8 else None for key in keys}, is_private=True)
+    values.put(node, {"": size()})
+    values.put_in_vain(node, size())
+
+
+def disturb(chance: random.Random, nodes: list[Any]) -> None:
+    fault = chance.choice(["storage", "consensus", "node", "all"])
+    victims = nodes if fault == "all" else [chance.choice(nodes)]
+    if fault in ("storage", "consensus"):
+        kill_process(victims[0], fault)
+        return
+    for node in victims:
+        node.kill()
+    for node in victims:
+        node.start()
+
+
+@has_long_form
+def test_no_erased_byte_remains_under_load_and_faults(sandbox: Sandbox) -> None:
+    """ERASURE_SEED selects other values and faults."""
+    chance, values = random.Random(int(os.environ.get("ERASURE_SEED", "1"))), Values()
+    nodes = [wait_level(node, LEVEL_ERASURE) for node in sandbox.cluster(3, {"supervisor": {"budget": 63}}).nodes]
+    machine = Target(sandbox, nodes[0], "live").start("--keep-old", "1s")
+    load = sandbox.load(nodes, clients=1, rate=sandbox.times(20, 200), keys=50)
+    for turn in range(sandbox.times(1, 8)):
+        set_settings(nodes[0], min_records=0 if turn % 2 else 20)
+        for _ in range(2):
+            write_randomly(chance, values, chance.choice(nodes))
+            machine.wait_files(files_of(values))
+        ts, cuts = order(chance.choice(nodes)), log_of(nodes[0]).count("event=segment_cut")
+        disturb(chance, nodes)
+        wait_for("the trim", lambda: log_of(nodes[0]).count("event=segment_cut") > cuts or finished(nodes[0], ts),
+                 every=0.05)
+        disturb(chance, nodes)
+        wait_finished(nodes, ts)
+        values.check_erased(*nodes)
+    load.stop(least=1)
+    backup = os.path.join(sandbox.dir, "backup")
+    command(chance.choice(nodes), "node", "backup", backup)
+    values.check_gone(backup)
+    check(verify(backup) == 0, "the backup is corrupt")
+    wait_for("the machine to forget", lambda: not values.old_in(machine.parent), every=0.5)
