@@ -36,7 +36,9 @@ def wait_event(node: Any, event: str) -> None:
 def restart_until(node: Any, call: str, name: str, note: pathlib.Path) -> None:
     """The node never gets past this call. It creates `note` when it is there."""
     node.kill()
-    start_with_faults(node, FAULT_DIR=os.path.join(node.data, name), FAULT_CALL=call + ":STUCK", FAULT_NOTE=str(note))
+    after = {"FAULT_AFTER": "erasure_rewrites"} if name == "state.db-wal" else {}  # recovery and flushes use it too
+    start_with_faults(node, FAULT_DIR=os.path.join(node.data, name), FAULT_CALL=call + ":STUCK", FAULT_NOTE=str(note),
+                      **after)
 
 
 @has_long_form
