@@ -13,7 +13,7 @@ from kit.disks import LOW_MIB, flip, leave_missing, node_on_small_disk, node_wit
 from kit.erasure import (Values, erase, finished, leader_first, oldest_segment, order, start_filled, start_with_faults,
                          wait_finished)
 from kit.files import write_files
-from kit.harness import Sandbox, ask, check, has_long_form, log_of, status, wait_for, wait_leader
+from kit.harness import Sandbox, ask, check, has_long_form, log_of, long_only, status, wait_for, wait_leader
 from kit.keys import expect
 from kit.members import add_node, empty_cluster, member, words_to_add
 from kit.nodes import count_rows
@@ -82,6 +82,7 @@ def test_files_that_crashes_and_repairs_have_left_are_erased(sandbox: Sandbox) -
     check(os.path.exists(os.path.join(node.data, "log/notes.txt")), "a foreign file was deleted")
 
 
+@long_only
 def test_an_erasure_that_was_not_committed_erases_nothing(sandbox: Sandbox) -> None:
     (old, *others), values = start_filled(sandbox, 3)
     before, api = values.old_in(old.data), old.places()["api"]
@@ -103,6 +104,7 @@ def test_an_erasure_that_was_not_committed_erases_nothing(sandbox: Sandbox) -> N
     values.check_erased(old, *others)
 
 
+@long_only
 def test_a_new_leader_continues_two_erasures(sandbox: Sandbox) -> None:
     (old, *others), values = start_filled(sandbox, 3)
     order(old)
@@ -116,6 +118,7 @@ def test_a_new_leader_continues_two_erasures(sandbox: Sandbox) -> None:
     values.check_erased(old)
 
 
+@long_only
 def test_a_backup_that_ends_with_the_order_is_erased_after_its_restore(sandbox: Sandbox) -> None:
     (node,), values = start_filled(sandbox, 1)
     ts, backup = order(node), os.path.join(sandbox.dir, "backup")
@@ -142,6 +145,7 @@ def test_the_rewrite_waits_for_room(sandbox: Sandbox) -> None:
     values.check_erased(node)
 
 
+@long_only
 def test_a_replica_erases_the_snapshot_of_an_unfinished_node(sandbox: Sandbox) -> None:
     (node,), values = start_filled(sandbox, 1)
     erase(node)
