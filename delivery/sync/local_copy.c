@@ -41,6 +41,11 @@ static const char all_rows_sql[] = "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FRO
 static const char staged_rows_sql[] =
     "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FROM changes WHERE key IN (SELECT key FROM staged)";
 
+/* Without OR FAIL, SQLite copies reused pages, with their old values, to a statement journal. That
+ * file stays open for as long as the database is locked. */
+static const char insert_sql[] =
+    "INSERT OR FAIL INTO changes SELECT " CHECKPOINT_COLUMNS " FROM staged WHERE rowid = ?";
+
 static const char find_value_sql[] =
     "SELECT id * (NOT removes), data FROM staged WHERE key = ?1"
     " UNION ALL SELECT id, data FROM changes WHERE key = ?1 AND NOT ?2";
@@ -82,9 +87,7 @@ static enum err prepare_statements(struct local_copy *copy)
     TRY(sqlite_file_prepare(database, "SELECT rowid, key, removes FROM staged",
                             &copy->each_staged));
     TRY(sqlite_file_prepare(database, "DELETE FROM changes WHERE key = ?", &copy->drop));
-    TRY(sqlite_file_prepare(
-        database, "INSERT INTO changes SELECT " CHECKPOINT_COLUMNS " FROM staged WHERE rowid = ?",
-        &copy->insert));
+    TRY(sqlite_file_prepare(database, insert_sql, &copy->insert));
     TRY(sqlite_file_prepare(database, "INSERT OR IGNORE INTO changed SELECT key FROM staged",
                             &copy->mark));
     TRY(sqlite_file_prepare(database, "REPLACE INTO overlay VALUES (?2, ?10, ?6, ?9)",

@@ -106,6 +106,22 @@ def test_sync_erases_split_files_and_aborted_releases(sandbox: Any) -> None:
     target.wait_files({"key": b"current"})
 
 
+def test_sync_keeps_no_old_value_in_unlinked_files(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    wait_level(shell.node)
+    secret = "".join("hunter%d\n" % line for line in range(300000))
+    source = write_files(sandbox.dir + "/source", {"key": secret})
+    target = Target(sandbox, shell.node, "live").start("--keep-old", "1s")
+    target.wait_log("switched")
+    publish(shell, source, "app/", "--private", "key", "--large")
+    target.wait_files({"key": secret.encode()})
+    publish(shell, write_files(source, {"key": "current"}), "app/")
+    target.wait_files({"key": b"current"})
+    wait_erased([target.parent], "hunter")
+    open_files = [str(path) for path in Path("/proc/%d/fd" % target.process.pid).iterdir() if path.is_file()]
+    same([os.readlink(path) for path in open_files if files_with(path, "hunter")], [])
+
+
 def check_slow_reader(sandbox: Any, is_killed: bool) -> None:
     shell = Shell(sandbox)
     shell.put("app/key", "hunter1", *PRIVATE)
