@@ -168,8 +168,8 @@ static void judge_members(const struct doctor_facts *facts, struct doctor_findin
         if (member->is_erasing)
             doctor_findings_add(findings, FINDING_ERASURE_UNFINISHED, DOCTOR_WARN,
                                 name_of(facts, member),
-                                "start it if it is down; otherwise wait, or look for erasure_waits "
-                                "and value_damaged in its log",
+                                "start it if it is down; otherwise check its free disk space, and "
+                                "look for erasure_waits and value_damaged in its log",
                                 "has not confirmed that it has erased the history");
         if (is_down(facts, member))
             report_down(facts, member, findings);
@@ -284,7 +284,8 @@ static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_fi
         if (!at[i].usable && (i == 0 || strcmp(at[i].scope, at[i - 1].scope) != 0))
             doctor_findings_add(
                 findings, FINDING_CHECKPOINT_UNUSABLE, DOCTOR_WARN, "checkpoints",
-                "check that the checkpointer is running, and see its log",
+                "check that the checkpointer is running, and see its log; after an erasure, see "
+                "docs/secrets.md",
                 "the newest checkpoint of %s is not usable, because changes after it were trimmed",
                 at[i].scope);
     }

@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-enum { READERS_WAIT_MS = 5000, DEFAULT_WAIT_MS = 120000, POLL_MS = 250 };
+enum { READERS_WAIT_MS = 5000, DEFAULT_WAIT_MS = 120000, NOTICE_MS = 20000, POLL_MS = 250 };
 
 static const char losses[] =
     "This permanently removes every change up to now from all members, and keeps only the current\n"
@@ -21,13 +21,15 @@ static const char losses[] =
 
 static const char remains[] =
     "These are not erased (see secrets.md in the manual):\n"
-    "  - the current values, and the names, tags and data of deletions\n"
+    "  - the current values, the files of an open release, and the names, tags and data of "
+    "deletions\n"
     "  - earlier backups, dumps and archives\n"
     "  - checkpoint files; new followers need a new checkpoint, so stop the checkpointers, run\n"
     "    `changeagent checkpoint remove --tag SCOPE`, delete their files, and start them again\n"
     "  - copies on machines, in mirrors, and in other consumers\n"
     "  - the disks of removed members, and blocks that the file systems have freed\n"
-    "Take a new backup now, because the keys can no longer be rebuilt from the log.\n";
+    "Take a new backup after the erasure, because the keys can no longer be rebuilt from the "
+    "log.\n";
 
 static void pause_briefly(struct ca *ca)
 {
@@ -143,10 +145,21 @@ static bool have_all_finished(const struct ca_members *members, uint64_t ts)
     return members->count > 0;
 }
 
+static void print_unfinished(const struct ca_members *members, uint64_t ts)
+{
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct ca_member *member = &members->at[i];
+        if (is_unfinished(member, ts))
+            print_stderr("%s has not finished%s", *member->name ? member->name : member->node,
+                         member->silent_ms > DOCTOR_SILENT_MS ? ", and is down" : "");
+    }
+}
+
 /* The leader may change meanwhile, so `members` keeps the last list that could be read. */
 static bool wait_for_members(struct ca *ca, uint64_t ts, uint64_t wait_ms,
                              struct ca_members *members)
 {
+    uint64_t notice_ms = clock_now_ms() + NOTICE_MS;
     for (uint64_t begin_ms = clock_now_ms();; pause_briefly(ca)) {
         struct ca_members found;
         if (ca_members(ca, NULL, 0, 0, 0, &found) == CA_OK)
@@ -155,6 +168,10 @@ static bool wait_for_members(struct ca *ca, uint64_t ts, uint64_t wait_ms,
             return true;
         if (clock_now_ms() - begin_ms >= wait_ms)
             return false;
+        if (clock_now_ms() >= notice_ms) {
+            print_unfinished(members, ts);
+            notice_ms = clock_now_ms() + NOTICE_MS;
+        }
     }
 }
 
@@ -169,14 +186,12 @@ static int erase(struct ca *ca, const struct args *args)
     bool is_done = wait_for_members(ca, result.ts, wait_ms, &members);
     if (args->output != OUTPUT_TABLE)
         print_members(&members, args->output);
-    if (is_done) {
-        fprintf(args->output == OUTPUT_TABLE ? stdout : stderr,
-                "Every member has erased the history.\n%s", remains);
+    fprintf(args->output == OUTPUT_TABLE ? stdout : stderr, "%s%s",
+            is_done ? "Every member has erased the history.\n" : "", remains);
+    if (is_done)
         return EXIT_OK;
-    }
-    for (const struct ca_member *member = members.at; member < members.at + members.count; member++)
-        if (is_unfinished(member, result.ts))
-            print_stderr("%s has not finished", *member->name ? member->name : member->node);
+    (void)fflush(stdout);
+    print_unfinished(&members, result.ts);
     print_stderr("the erasure is incomplete, and continues without this command; a member that is "
                  "down finishes when it returns, and `changeagent doctor` names those that remain");
     return EXIT_REFUSED;

@@ -79,7 +79,7 @@ static void add_member(struct grid *table, const struct ca_member *m)
     grid_format(table, "%.1f", m->has_progress ? (double)m->silent_ms / 1000 : 0.0);
     grid_remark(table, "%s", m->leader ? "leads" : is_down(m) ? "down" : "");
     if (m->is_erasing)
-        grid_remark(table, "  has not finished erasing the history");
+        grid_remark(table, "  has not confirmed that it has erased the history");
 }
 
 void print_members(const struct ca_members *members, enum output output)

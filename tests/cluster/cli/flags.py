@@ -59,7 +59,8 @@ ELSEWHERE = ("member --block", "member --wait", "node backup --wait", "delete --
              "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
              "delete --prefix", "delete --dry-run", "delete --yes", "delete --in-parts", "checkpoint", "authority",
              "node backup --keep", "validator", "watch", "history", "diff", "rollback", "lock", "sync",
-             "publish", "rollout", "release", "machines")
+             "publish", "rollout", "release", "machines", "enroll",
+             "cluster erase-history --yes", "cluster erase-history --force", "cluster erase-history --wait")
 
 
 class Recorder:

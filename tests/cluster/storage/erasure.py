@@ -55,10 +55,10 @@ def test_a_member_that_is_down_is_named_and_finishes_later(sandbox: Sandbox) -> 
     down.kill()
     addresses = "{api}|{peer}".format(**down.places())
     said, name = erase(live[1], code=1, wait_s=1), f"({down.name}|{id_of(down)}|{addresses})"
-    check(re.search(name + " has not finished", said), said)
+    check(re.search(name + " has not finished", said) and "are not erased" in said, said)
     wait_finished(live, 1)
     values.check_erased(*live)
-    wait_named(live, name, "has not finished erasing", "member", "list")
+    wait_named(live, name, "has not confirmed", "member", "list")
     wait_named(live, name, "has erased the history", "doctor")
     for node in live:  # otherwise the leader may still have the entries in memory
         node.restart()
