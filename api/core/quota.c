@@ -11,19 +11,19 @@ struct limit {
     struct quota_bucket *bucket;
 };
 
-/* What a put takes from the bucket of one slot. */
+/* What a put takes from one bucket. */
 struct charge {
-    uint64_t slot, changes, bytes;
+    bool is_rule;
+    uint64_t changes, bytes;
+    struct limit limit;
+    struct span name; /* of the rule or the client */
 };
 
-/* Every rule, and the client that writes; a guest has the slot behind those of all clients. */
-enum { CHARGES_MAX = RULES_MAX + 1, GUEST = QUOTA_BUCKETS };
+/* Every rule, and the client that writes. */
+enum { CHARGES_MAX = RULES_MAX + 1 };
 
 static struct limit limit_at(struct quota *quota, uint64_t slot)
 {
-    const struct quota_guest *guest = quota->guest;
-    if (slot == GUEST)
-        return (struct limit){guest->changes_s, guest->bytes_s, guest->bucket};
     struct quota_bucket *bucket = &quota->buckets[slot];
     if (slot < RULES_MAX)
         return (struct limit){quota->rules.at[slot].changes_s, quota->rules.at[slot].bytes_s,
@@ -39,36 +39,41 @@ static bool is_counted(const struct rule *rule, bool tags_only)
 }
 
 /* A charge of zero for every rule with a limit, and for the client if it has one. */
-static uint32_t begin_charges(struct quota *quota, const struct entry *entry, bool tags_only,
+static uint32_t begin_charges(struct quota *quota, const struct quota_guest *guest,
+                              const struct entry *entry, bool tags_only,
                               struct charge charges[CHARGES_MAX])
 {
     const struct client *client = clients_of_writer(&quota->clients, entry->writer);
     uint32_t count = 0;
     for (uint64_t slot = 0; slot < quota->rules.count; slot++)
         if (is_counted(&quota->rules.at[slot], tags_only))
-            charges[count++] = (struct charge){.slot = slot};
+            charges[count++] = (struct charge){.is_rule = true,
+                                               .limit = limit_at(quota, slot),
+                                               .name = rule_tag(&quota->rules.at[slot])};
     if (client != NULL && (client->changes_s != 0 || client->bytes_s != 0))
-        charges[count++] =
-            (struct charge){.slot = RULES_MAX + (uint64_t)(client - quota->clients.at)};
-    else if (quota->guest != NULL)
-        charges[count++] = (struct charge){.slot = GUEST};
+        charges[count++] = (struct charge){
+            .limit = limit_at(quota, RULES_MAX + (uint64_t)(client - quota->clients.at)),
+            .name = client_name(client)};
+    else if (guest != NULL)
+        charges[count++] = (struct charge){
+            .limit = {guest->changes_s, guest->bytes_s, guest->bucket}, .name = guest->name};
     return count;
 }
 
 /* A charge may stay zero: then its rule does not apply to the put. */
-static uint32_t list_charges(struct quota *quota, const struct entry *entry, bool tags_only,
+static uint32_t list_charges(struct quota *quota, const struct quota_guest *guest,
+                             const struct entry *entry, bool tags_only,
                              struct charge charges[CHARGES_MAX])
 {
     struct change_walk walk;
     struct change change;
-    uint32_t count = begin_charges(quota, entry, tags_only, charges);
+    uint32_t count = begin_charges(quota, guest, entry, tags_only, charges);
     if (count == 0)
         return 0;
     change_walk_begin(&walk, entry->body);
     for (size_t before = walk.rest.size; change_walk_next(&walk, &change); before = walk.rest.size)
         for (uint32_t i = 0; i < count; i++) {
-            uint64_t slot = charges[i].slot;
-            if (slot < RULES_MAX && !selector_matches(rule_tag(&quota->rules.at[slot]), &change))
+            if (charges[i].is_rule && !selector_matches(charges[i].name, &change))
                 continue;
             charges[i].changes++;
             charges[i].bytes += before - walk.rest.size;
@@ -116,16 +121,14 @@ static uint64_t take_turn(struct quota_bucket *bucket, uint64_t wait_ms, uint64_
                                          : wait_ms;
 }
 
-static void explain(struct quota *quota, uint64_t slot, uint64_t rate, const char *what)
+static void explain(struct quota *quota, const struct charge *charge, uint64_t rate,
+                    const char *what)
 {
-    bool is_rule = slot < RULES_MAX;
-    struct span name = slot == GUEST ? quota->guest->name
-                       : is_rule     ? rule_tag(&quota->rules.at[slot])
-                                     : client_name(&quota->clients.at[slot - RULES_MAX]);
+    struct span name = charge->name;
     const char *rule = selector_is_prefix(name, &name) ? "the rule of prefix" : "the rule of tag";
     snprintf(quota->detail, sizeof quota->detail,
              "%s %.*s: this node accepts %llu %s a second; retry after retry_after_ms",
-             is_rule ? rule : "client", (int)name.size, (const char *)name.data,
+             charge->is_rule ? rule : "client", (int)name.size, (const char *)name.data,
              (unsigned long long)rate, what);
 }
 
@@ -142,7 +145,7 @@ static bool must_queue(const struct limit *limit, uint64_t now_ms)
 static bool allows(struct quota *quota, const struct charge *charge, bool again, uint64_t now_ms,
                    uint64_t *wait_ms)
 {
-    const struct limit limit = limit_at(quota, charge->slot);
+    const struct limit limit = charge->limit;
     struct quota_bucket *bucket = limit.bucket;
     refill(&limit, now_ms);
     uint64_t by_changes = wait_for_level(bucket->changes, limit.changes_s);
@@ -150,10 +153,10 @@ static bool allows(struct quota *quota, const struct charge *charge, bool again,
     if (by_changes == 0 && by_bytes == 0 && (again || !must_queue(&limit, now_ms)))
         return true;
     if (limit.bytes_s == 0 || (limit.changes_s != 0 && by_changes >= by_bytes)) {
-        explain(quota, charge->slot, limit.changes_s, "changes");
+        explain(quota, charge, limit.changes_s, "changes");
         *wait_ms = take_turn(bucket, by_changes, charge->changes, limit.changes_s, now_ms);
     } else {
-        explain(quota, charge->slot, limit.bytes_s, "bytes");
+        explain(quota, charge, limit.bytes_s, "bytes");
         *wait_ms = take_turn(bucket, by_bytes, charge->bytes, limit.bytes_s, now_ms);
     }
     return false;
@@ -175,33 +178,33 @@ void quota_update(struct quota *quota, const struct rules *rules, const struct c
     }
 }
 
-static bool admit(struct quota *quota, const struct entry *entry, bool tags_only, bool again,
-                  uint64_t now_ms, uint64_t *wait_ms)
+static bool admit(struct quota *quota, const struct quota_guest *guest, const struct entry *entry,
+                  bool tags_only, bool again, uint64_t now_ms, uint64_t *wait_ms)
 {
     struct charge charges[CHARGES_MAX];
-    bool bounded = quota->bounded || quota->guest != NULL;
-    uint32_t count = bounded ? list_charges(quota, entry, tags_only, charges) : 0;
+    bool bounded = quota->bounded || guest != NULL;
+    uint32_t count = bounded ? list_charges(quota, guest, entry, tags_only, charges) : 0;
     for (uint32_t i = 0; i < count; i++)
         if (charges[i].changes > 0 && !allows(quota, &charges[i], again, now_ms, wait_ms))
             return false;
     for (uint32_t i = 0; i < count; i++) {
-        struct quota_bucket *bucket = limit_at(quota, charges[i].slot).bucket;
+        struct quota_bucket *bucket = charges[i].limit.bucket;
         bucket->changes -= (int64_t)charges[i].changes * UNIT;
         bucket->bytes -= (int64_t)charges[i].bytes * UNIT;
     }
     return true;
 }
 
-bool quota_admit(struct quota *quota, const struct entry *entry, bool again, uint64_t now_ms,
-                 uint64_t *wait_ms)
+bool quota_admit(struct quota *quota, const struct quota_guest *guest, const struct entry *entry,
+                 bool again, uint64_t now_ms, uint64_t *wait_ms)
 {
-    return admit(quota, entry, false, again, now_ms, wait_ms);
+    return admit(quota, guest, entry, false, again, now_ms, wait_ms);
 }
 
 bool quota_admit_inherited(struct quota *quota, struct span body, bool again, uint64_t now_ms,
                            uint64_t *wait_ms)
 {
-    return admit(quota, &(struct entry){.body = body}, true, again, now_ms, wait_ms);
+    return admit(quota, NULL, &(struct entry){.body = body}, true, again, now_ms, wait_ms);
 }
 
 static int64_t refunded(int64_t level, uint64_t rate, uint64_t amount)
@@ -211,27 +214,28 @@ static int64_t refunded(int64_t level, uint64_t rate, uint64_t amount)
     return level < full ? level : full;
 }
 
-static void refund(struct quota *quota, const struct entry *entry, bool tags_only)
+static void refund(struct quota *quota, const struct quota_guest *guest, const struct entry *entry,
+                   bool tags_only)
 {
     struct charge charges[CHARGES_MAX];
-    bool bounded = quota->bounded || quota->guest != NULL;
-    uint32_t count = bounded ? list_charges(quota, entry, tags_only, charges) : 0;
+    bool bounded = quota->bounded || guest != NULL;
+    uint32_t count = bounded ? list_charges(quota, guest, entry, tags_only, charges) : 0;
     for (uint32_t i = 0; i < count; i++) {
-        const struct limit limit = limit_at(quota, charges[i].slot);
+        const struct limit limit = charges[i].limit;
         limit.bucket->changes =
             refunded(limit.bucket->changes, limit.changes_s, charges[i].changes);
         limit.bucket->bytes = refunded(limit.bucket->bytes, limit.bytes_s, charges[i].bytes);
     }
 }
 
-void quota_refund(struct quota *quota, const struct entry *entry)
+void quota_refund(struct quota *quota, const struct quota_guest *guest, const struct entry *entry)
 {
-    refund(quota, entry, false);
+    refund(quota, guest, entry, false);
 }
 
 void quota_refund_inherited(struct quota *quota, struct span body)
 {
-    refund(quota, &(struct entry){.body = body}, true);
+    refund(quota, NULL, &(struct entry){.body = body}, true);
 }
 
 bool quota_is_resend(struct quota *quota, uint64_t fingerprint)

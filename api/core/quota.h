@@ -29,7 +29,8 @@ struct quota_bucket {
     uint64_t turn_us; /* the time for the retry of the next client that is refused */
 };
 
-/* The limits of a client that is not in the list, but has a certificate. Lent for one put. */
+/* The limits of a client that is not in the list, but has a certificate. The functions below take
+ * NULL for any other client. */
 struct quota_guest {
     struct span name;
     uint64_t changes_s, bytes_s;
@@ -42,10 +43,8 @@ struct quota {
     struct clients clients;
     struct quota_bucket buckets[QUOTA_BUCKETS]; /* of the rules, then of the clients */
     bool bounded;                               /* there is a limit */
-    const struct quota_guest
-        *guest; /* who sent the put that is counted or refunded; NULL: nobody */
-    uint64_t accepted[QUOTA_REMEMBERED]; /* fingerprints of puts, for quota_is_resend */
-    char detail[256];                    /* why the last put was refused */
+    uint64_t accepted[QUOTA_REMEMBERED];        /* fingerprints of puts, for quota_is_resend */
+    char detail[256];                           /* why the last put was refused */
 };
 
 /* Takes over the current rules and clients. If any has changed, all buckets are full again. */
@@ -55,11 +54,11 @@ void quota_update(struct quota *quota, const struct rules *rules, const struct c
 /* Decides on a put whose body change_body_check accepted; `again`: its client has waited for its
  * turn. True: accepted and counted. False: nothing was counted, quota->detail names the limit, and
  * `wait_ms` is the time until the retry. */
-bool quota_admit(struct quota *quota, const struct entry *entry, bool again, uint64_t now_ms,
-                 uint64_t *wait_ms);
+bool quota_admit(struct quota *quota, const struct quota_guest *guest, const struct entry *entry,
+                 bool again, uint64_t now_ms, uint64_t *wait_ms);
 
 /* Takes back what was counted for a put that was not written after all. */
-void quota_refund(struct quota *quota, const struct entry *entry);
+void quota_refund(struct quota *quota, const struct quota_guest *guest, const struct entry *entry);
 
 /* The same for a body with the deletions of an accepted put that have inherited tags. Only the
  * rules of tags count, because the put itself was counted for its keys and its client. */

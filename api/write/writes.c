@@ -163,17 +163,17 @@ static uint64_t fingerprint_of(const struct api *api, const struct entry *entry)
 
 /* False: over a limit. A retry is not counted again: neither while the first request waits, nor
  * when it comes because the reply was lost. */
-static bool admit(struct api *api, const struct entry *entry, bool again, bool *counted,
-                  uint64_t *wait_ms)
+static bool admit(struct api *api, const struct quota_guest *guest, const struct entry *entry,
+                  bool again, bool *counted, uint64_t *wait_ms)
 {
     *counted = false;
-    if (!entry_is_write(entry->kind) || (!api->quota.bounded && api->quota.guest == NULL) ||
+    if (!entry_is_write(entry->kind) || (!api->quota.bounded && guest == NULL) ||
         pending_writes_find(&api->pending_writes, entry->txid, entry->scope) != NULL)
         return true;
     uint64_t fingerprint = fingerprint_of(api, entry);
     if (quota_is_resend(&api->quota, fingerprint))
         return true;
-    *counted = quota_admit(&api->quota, entry, again, api->base.loop.now_ms, wait_ms);
+    *counted = quota_admit(&api->quota, guest, entry, again, api->base.loop.now_ms, wait_ms);
     if (*counted)
         quota_remember(&api->quota, fingerprint);
     return *counted;
@@ -185,9 +185,7 @@ static void refund(struct api *api, const struct entry *entry)
     bool is_guest = (entry->flags & ENTRY_CERTIFIED) != 0 &&
                     requesters_writer_rates(api, entry->writer, &guest);
     quota_is_resend(&api->quota, fingerprint_of(api, entry)); /* forgets it */
-    api->quota.guest = is_guest ? &guest : NULL;
-    quota_refund(&api->quota, entry);
-    api->quota.guest = NULL;
+    quota_refund(&api->quota, is_guest ? &guest : NULL, entry);
 }
 
 /* For a write that has certainly not been done. */
@@ -203,7 +201,7 @@ static void refund_write(struct api *api, const struct pending_write *write)
 /* ---- requests -------------------------------------------------------------------------------- */
 
 /* `write` is NULL if the write was already pending: then there is nothing to propose. */
-static enum err add_waiter(struct api *api, const struct entry *entry,
+static enum err add_waiter(struct api *api, const struct entry *entry, uint64_t sender,
                            const struct write_waiter *waiter, bool counted,
                            struct pending_write **write)
 {
@@ -211,8 +209,10 @@ static enum err add_waiter(struct api *api, const struct entry *entry,
         pending_writes_find(&api->pending_writes, entry->txid, entry->scope);
     if (same != NULL && same->body_hash != waiter->body_hash)
         return ERR_BUSY; /* it would get the other body's error; its retry gets its own */
+    struct entry proposal = *entry;
+    proposal.index = sender; /* the leader reads it there; see entry.h */
     enum err err =
-        pending_writes_add(&api->pending_writes, entry, waiter, api->base.loop.now_ms, write);
+        pending_writes_add(&api->pending_writes, &proposal, waiter, api->base.loop.now_ms, write);
     if (err != ERR_NONE && counted)
         refund(api, entry);
     if (err == ERR_NONE && *write != NULL) {
@@ -283,32 +283,33 @@ bool writes_concerns_validator(const struct api *api, const struct entry *entry)
 
 /* A put that keeps private marks is proposed as it is, and is stale if a key is private.
  * But later puts must not pass an ordered one, and a validator must see the mark. */
-static bool needs_marks_first(const struct api *api, const struct entry *entry)
+static bool needs_marks_first(const struct api *api, const struct entry *entry, bool is_ordered)
 {
     if ((entry->flags & ENTRY_KEEPS_MARKS) == 0)
         return !api->state.synced;
-    return entry->index != 0 || writes_concerns_validator(api, entry);
+    return is_ordered || writes_concerns_validator(api, entry);
 }
 
 static bool may_skip_lookup(struct api *api, const struct entry *entry)
 {
     return entry->kind == ENTRY_DATA &&
-           !inherited_body_may_differ(entry->body, &api->private_keys) && entry->index != 0 &&
+           !inherited_body_may_differ(entry->body, &api->private_keys) &&
            api->state.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS;
 }
 
 /* Queues a new write for deletions.c if it needs a lookup, or if its connection has
  * such a write pending. A node that is catching up may not have applied the feature level yet. */
 static bool enqueue(struct api *api, uint64_t connection, struct pending_write *write,
-                    const struct entry *entry, bool is_retry)
+                    const struct entry *entry, const struct message_put *put)
 {
+    bool is_retry = put->attempt > 1, is_ordered = !put->unordered;
     struct write_queues *queues = &api->write_queues;
     struct write_queue *queue = write_queues_find(queues, connection);
     bool may_inherit =
         api->state.settings.feature_level >= SETTINGS_LEVEL_INHERITANCE || !api->state.synced;
     bool inherits = entry->kind == ENTRY_DATA && may_inherit && inheritance_is_needed(entry->body);
-    bool needs_marks = write->keeps_marks && needs_marks_first(api, entry);
-    bool needs_no_order = needs_marks && !inherits && entry->index == 0;
+    bool needs_marks = write->keeps_marks && needs_marks_first(api, entry, is_ordered);
+    bool needs_no_order = needs_marks && !inherits && !is_ordered;
     if (queue == NULL && !inherits && !needs_marks)
         return false;
     write->inherits_tags = inherits;
@@ -323,7 +324,7 @@ static bool enqueue(struct api *api, uint64_t connection, struct pending_write *
     queue = write->queued->queue;
     write->queued->is_old = entry->born < queue->born;
     queue->born = max_u64(queue->born, entry->born);
-    write->queued->is_optimistic = may_skip_lookup(api, entry) && !is_retry;
+    write->queued->is_optimistic = may_skip_lookup(api, entry) && is_ordered && !is_retry;
     return true;
 }
 
@@ -364,12 +365,13 @@ static void request_outcome_of(struct api *api, const struct pending_write *writ
  * copy would take just as long, so the retry waits until storage has looked for its outcome. The
  * next put ends the wait, because it must not pass this one. */
 static void begin_write(struct api *api, uint64_t connection, struct pending_write *write,
-                        const struct entry *entry, bool is_retry)
+                        const struct entry *entry, const struct message_put *put)
 {
-    bool may_be_done = is_retry && write->record.size >= LARGE_RECORD_BYTES && !write->until_sent;
+    bool may_be_done =
+        put->attempt > 1 && write->record.size >= LARGE_RECORD_BYTES && !write->until_sent;
     if (may_be_done)
         request_outcome_of(api, write);
-    if (enqueue(api, connection, write, entry, is_retry))
+    if (enqueue(api, connection, write, entry, put))
         return;
     if (may_be_done) {
         api->held_write = (struct held_write){.is_set = true, .scope = write->scope};
@@ -410,19 +412,18 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
         consumers_set_sender(api, route, &entry, &report);
         if (!limits_check_put(api, route, message, &entry))
             return;
-        entry.index = message->put.unordered ? 0 : sender_of(api, route);
+        uint64_t sender = message->put.unordered ? 0 : sender_of(api, route);
         waiter.body_hash = change_body_hash(entry.body, api->state.settings.feature_level >= 2);
-        api->quota.guest = requesters_rates(api, route, &guest) ? &guest : NULL;
-        bool admitted = admit(api, &entry, message->put.attempt > 1, &counted, &wait_ms);
-        api->quota.guest = NULL;
-        if (!admitted) {
+        bool is_guest = requesters_rates(api, route, &guest);
+        if (!admit(api, is_guest ? &guest : NULL, &entry, message->put.attempt > 1, &counted,
+                   &wait_ms)) {
             api->counters.puts_over_quota++;
             reply_over_quota(api, route, message->request, wait_ms);
             return;
         }
         if (key != NULL && entry_is_write(entry.kind))
             propose_name(api, route, key);
-        refusal.err = add_waiter(api, &entry, &waiter, counted, &write);
+        refusal.err = add_waiter(api, &entry, sender, &waiter, counted, &write);
     }
     if (refusal.err != ERR_NONE) {
         reply_refused(api, route, message, &refusal);
@@ -435,7 +436,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     if (write == NULL)
         join(api, &entry, &waiter);
     else
-        begin_write(api, route->conn, write, &entry, message->put.attempt > 1);
+        begin_write(api, route->conn, write, &entry, &message->put);
 }
 
 /* Proposes an ABORT entry. The client gets the outcome of its txid. */

@@ -39,16 +39,17 @@ static void add_rule(struct rules *rules, const char *tag, uint64_t changes_s, u
 }
 
 static uint64_t wait_ms;
+static const struct quota_guest *sender; /* for admit and admit_again */
 
 static bool admit(struct quota *quota, uint32_t count, const char *tag, uint64_t now_ms)
 {
-    return quota_admit(quota, put_of(count, tag, NULL, 10), false, now_ms, &wait_ms);
+    return quota_admit(quota, sender, put_of(count, tag, NULL, 10), false, now_ms, &wait_ms);
 }
 
 /* As one that has waited. */
 static bool admit_again(struct quota *quota, uint32_t count, const char *tag, uint64_t now_ms)
 {
-    return quota_admit(quota, put_of(count, tag, NULL, 10), true, now_ms, &wait_ms);
+    return quota_admit(quota, sender, put_of(count, tag, NULL, 10), true, now_ms, &wait_ms);
 }
 
 /* How many puts of one change come in, tried every millisecond. */
@@ -65,10 +66,11 @@ TEST(without_a_bound_everything_comes_in)
 {
     struct quota quota = {0};
     struct rules rules = {0};
-    CHECK(quota_admit(&quota, put_of(1000, "a", NULL, 1), false, 1, &wait_ms));
+    CHECK(quota_admit(&quota, NULL, put_of(1000, "a", NULL, 1), false, 1, &wait_ms));
     add_rule(&rules, "a", 0, 0); /* kept for a second, and nothing else */
     quota_update(&quota, &rules, &nobody, 1);
-    CHECK(!quota.bounded && quota_admit(&quota, put_of(1000, "a", NULL, 1), false, 1, &wait_ms));
+    CHECK(!quota.bounded &&
+          quota_admit(&quota, NULL, put_of(1000, "a", NULL, 1), false, 1, &wait_ms));
 }
 
 TEST(so_many_changes_come_in_a_second_and_no_more)
@@ -93,7 +95,7 @@ TEST(bytes_are_counted_as_they_were_sent)
     quota_update(&quota, &rules, &nobody, 1000);
     size_t size = put_of(1, "a", NULL, 2000)->body.size;
     uint32_t count = 0;
-    while (quota_admit(&quota, put_of(1, "a", NULL, 2000), false, 1000, &wait_ms))
+    while (quota_admit(&quota, NULL, put_of(1, "a", NULL, 2000), false, 1000, &wait_ms))
         count++;
     CHECK(count == 5 && size > 2000); /* the fifth found something left */
     CHECK(strstr(quota.detail, "10000 bytes") != NULL);
@@ -169,8 +171,8 @@ TEST(nobody_waits_in_vain_while_others_pass)
             if (writers[i].due_ms > now_ms)
                 continue;
             CHECK(now_ms - writers[i].since_ms < 30000);
-            bool in =
-                quota_admit(&quota, put_of(1, "a", NULL, 10), writers[i].again, now_ms, &wait_ms);
+            bool in = quota_admit(&quota, NULL, put_of(1, "a", NULL, 10), writers[i].again, now_ms,
+                                  &wait_ms);
             done += in;
             writers[i].since_ms = in ? now_ms : writers[i].since_ms;
             writers[i].due_ms = in ? now_ms + 1 : now_ms + wait_ms;
@@ -186,10 +188,11 @@ TEST(what_did_not_come_in_is_given_back)
     add_rule(&rules, "a", 100, 0);
     quota_update(&quota, &rules, &nobody, 1000);
     CHECK(admit(&quota, 500, "a", 1000));
-    quota_refund(&quota, put_of(500, "a", NULL, 10));
+    quota_refund(&quota, NULL, put_of(500, "a", NULL, 10));
     CHECK(come_in(&quota, "a", 1000, 1001) == 100);
     for (uint32_t i = 0; i < 10; i++)
-        quota_refund(&quota, put_of(500, "a", NULL, 10)); /* never more than a second's worth */
+        quota_refund(&quota, NULL,
+                     put_of(500, "a", NULL, 10)); /* never more than a second's worth */
     CHECK(come_in(&quota, "a", 1000, 1001) == 100);
 }
 
@@ -217,7 +220,7 @@ TEST(each_rule_counts_for_itself)
     CHECK(!admit(&quota, 1, "coke/b/c", 1000)); /* all below the path are one */
     for (uint32_t i = 0; i < 1000; i++)
         CHECK(admit(&quota, 1, "coke", 1000) && admit(&quota, 1, "fanta/a", 1000));
-    CHECK(!quota_admit(&quota, put_of(1, "pepsi/a", "coke/x", 1), false, 1000, &wait_ms));
+    CHECK(!quota_admit(&quota, NULL, put_of(1, "pepsi/a", "coke/x", 1), false, 1000, &wait_ms));
     CHECK(come_in(&quota, "pepsi/a", 1000, 1001) == 20); /* what was refused took nothing */
 }
 
@@ -262,27 +265,29 @@ TEST(a_client_is_bounded_whatever_its_tags_are)
     quota_update(&quota, &rules, &clients, 1000);
     for (put_of(1, "x", NULL, 10); count < 100; count++) {
         memcpy(entry.writer, a, sizeof a);
-        if (!quota_admit(&quota, &entry, false, 1000, &wait_ms))
+        if (!quota_admit(&quota, NULL, &entry, false, 1000, &wait_ms))
             break;
     }
     CHECK(count == 10 && strstr(quota.detail, "client a:") && strstr(quota.detail, "10 changes"));
-    CHECK(!quota_admit(&quota, &entry, true, 1000, &wait_ms));
-    quota_refund(&quota, &entry);
-    CHECK(quota_admit(&quota, &entry, true, 1000, &wait_ms));
+    CHECK(!quota_admit(&quota, NULL, &entry, true, 1000, &wait_ms));
+    quota_refund(&quota, NULL, &entry);
+    CHECK(quota_admit(&quota, NULL, &entry, true, 1000, &wait_ms));
     memcpy(entry.writer, b, sizeof b);
     for (uint32_t i = 0; i < 100; i++)
-        CHECK(quota_admit(&quota, &entry, false, 1000, &wait_ms)); /* its neighbour */
-    CHECK(admit(&quota, 100, "x", 1000));                          /* who came without a key */
+        CHECK(quota_admit(&quota, NULL, &entry, false, 1000, &wait_ms)); /* its neighbour */
+    CHECK(admit(&quota, 100, "x", 1000)); /* who came without a key */
     add_rule(&rules, "x", 5, 0);
     quota_update(&quota, &rules, &clients, 1000);
     put_of(5, "x", NULL, 10);
     memcpy(entry.writer, a, sizeof a);
-    CHECK(quota_admit(&quota, &entry, false, 1000, &wait_ms)); /* both bounds were asked */
-    CHECK(!quota_admit(&quota, &entry, true, 1000, &wait_ms) && strstr(quota.detail, "tag x"));
+    CHECK(quota_admit(&quota, NULL, &entry, false, 1000, &wait_ms)); /* both bounds were asked */
+    CHECK(!quota_admit(&quota, NULL, &entry, true, 1000, &wait_ms) &&
+          strstr(quota.detail, "tag x"));
     put_of(6, "y", NULL, 10);
     memcpy(entry.writer, a, sizeof a);
-    CHECK(quota_admit(&quota, &entry, true, 1000, &wait_ms));
-    CHECK(!quota_admit(&quota, &entry, true, 1000, &wait_ms) && strstr(quota.detail, "client a"));
+    CHECK(quota_admit(&quota, NULL, &entry, true, 1000, &wait_ms));
+    CHECK(!quota_admit(&quota, NULL, &entry, true, 1000, &wait_ms) &&
+          strstr(quota.detail, "client a"));
 }
 
 /* The largest bounds, the smallest, and a clock that stands for a year. */
@@ -304,13 +309,13 @@ TEST(a_certificate_has_rates_of_its_own)
     struct quota quota = {0};
     struct quota_bucket buckets[2] = {0};
     struct quota_guest guest = {SPAN("billing", 7), 10, 0, &buckets[0]};
-    quota.guest = &guest;
+    sender = &guest;
     CHECK(come_in(&quota, "a", 5000, 6000) >= 10 && come_in(&quota, "a", 6000, 8000) <= 21);
     CHECK(!admit(&quota, 1, "a", 8000) || !admit(&quota, 1, "a", 8000));
     CHECK(strstr(quota.detail, "client billing") != NULL && wait_ms > 0);
     guest.bucket = &buckets[1]; /* of somebody else */
     CHECK(admit(&quota, 1, "a", 8000));
-    quota.guest = NULL;
+    sender = NULL;
     for (uint32_t i = 0; i < 100; i++)
         CHECK(admit(&quota, 1, "a", 8000));
 }
@@ -320,10 +325,11 @@ TEST(what_a_certificate_did_not_write_is_given_back)
     struct quota quota = {0};
     struct quota_bucket bucket = {0};
     struct quota_guest guest = {SPAN("billing", 7), 10, 0, &bucket};
-    quota.guest = &guest;
+    sender = &guest;
     CHECK(admit(&quota, 50, "a", 5000) && !admit(&quota, 1, "a", 5001));
-    quota_refund(&quota, put_of(50, "a", NULL, 10));
+    quota_refund(&quota, &guest, put_of(50, "a", NULL, 10));
     CHECK(admit_again(&quota, 10, "a", 5001));
+    sender = NULL;
 }
 
 TEST(a_prefix_counts_a_deletion_once_although_it_inherits_tags)
@@ -340,11 +346,11 @@ TEST(a_prefix_counts_a_deletion_once_although_it_inherits_tags)
                     &(struct change){.has_key = true, .key = SPAN_TEXT("a/b"), .removes = true});
     const struct entry put = {.body = bytes_span(&deletion)};
     for (int i = 0; i < 2; i++) {
-        CHECK(quota_admit(&quota, &put, false, 1, &wait_ms));
+        CHECK(quota_admit(&quota, NULL, &put, false, 1, &wait_ms));
         CHECK(quota_admit_inherited(&quota, put.body, false, 1, &wait_ms));
     }
     quota_refund_inherited(&quota, put.body);
-    CHECK(!quota_admit(&quota, &put, false, 1, &wait_ms));
+    CHECK(!quota_admit(&quota, NULL, &put, false, 1, &wait_ms));
     CHECK(strstr(quota.detail, "the rule of prefix a/:") != NULL && admit(&quota, 1, "a/", 1));
 }
 
