@@ -9,6 +9,7 @@
 void retry_later(struct retry *retry, const struct failure *failure, uint64_t id, bool is_last)
 {
     char change[64] = "";
+    retry->state = RETRY_DEFERRED;
     retry->failure = *failure;
     retry->pause_ms = min_u64(max_u64(2 * retry->pause_ms, RETRY_MIN_MS), RETRY_MAX_MS);
     retry->due_ms = clock_now_ms() + retry->pause_ms;

@@ -8,10 +8,16 @@
 
 enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 30000 };
 
+enum retry_state {
+    RETRY_IDLE,     /* nothing is scheduled */
+    RETRY_WANTED,   /* the first attempt for the last state is scheduled */
+    RETRY_DEFERRED, /* an attempt is scheduled, but no report waits for it */
+};
+
 /* Zeroed is not scheduled, and has not failed. */
 struct retry {
-    uint64_t due_ms;        /* 0: it is not scheduled */
-    uint64_t pause_ms;      /* 0: it has not failed for the present state */
+    enum retry_state state;
+    uint64_t due_ms, pause_ms;
     bool is_rejected;       /* the state or a command is the cause, and not the system */
     struct failure failure; /* of the last attempt */
 };

@@ -46,6 +46,7 @@ static enum err open_copy(struct state_feed *feed, struct watch_place *place)
 static void open_again(struct state_feed *feed)
 {
     local_copy_close(&feed->copy);
+    feed->open.state = RETRY_WANTED;
     feed->open.due_ms = clock_now_ms();
 }
 
@@ -252,7 +253,7 @@ void state_feed_open(struct state_feed *feed)
 {
     struct ca_watch_options watch = feed->options->watch;
     struct watch_place place = {0};
-    feed->open.due_ms = 0;
+    feed->open.state = RETRY_IDLE;
     enum err err = open_copy(feed, &place);
     if (feed->exit != SYNC_RUNNING || (err != ERR_NONE && feed->watch != NULL))
         return;

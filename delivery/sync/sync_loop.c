@@ -61,38 +61,39 @@ static bool owes_reload(const struct sync_loop *loop)
     return loop->directory != NULL && directory_needs_reload(loop->directory);
 }
 
-static const struct retry *failed_work(const struct sync_loop *loop)
-{
-    const struct retry *work[] = {&loop->feed.open, &loop->update, &loop->reload};
-    for (size_t i = 0; i < COUNT_OF(work); i++)
-        if (retry_has_failed(work[i]))
-            return work[i];
-    return NULL;
-}
-
-/* Returns true while the outcome for the last synced event is not known. */
-static bool is_pending(const struct sync_loop *loop)
+static struct sync_progress progress_of(const struct sync_loop *loop)
 {
     const struct state_feed *feed = &loop->feed;
-    if (!feed->is_synced || feed->held_ms != 0 || feed->is_resetting)
-        return true;
-    if (!state_feed_has_copy(feed))
-        return !retry_has_failed(&feed->open);
-    return (loop->update.due_ms != 0 && loop->update.pause_ms == 0) ||
-           (owes_reload(loop) && !retry_has_failed(&loop->reload));
+    const struct directory *directory = loop->directory;
+    return (struct sync_progress){.open = &feed->open,
+                                  .update = &loop->update,
+                                  .reload = &loop->reload,
+                                  .has_copy = state_feed_has_copy(feed),
+                                  .is_synced = feed->is_synced,
+                                  .is_current = feed->is_current,
+                                  .is_resetting = feed->is_resetting,
+                                  .is_held = feed->held_ms != 0,
+                                  .is_behind_marker = feed->marker.since_ms != 0,
+                                  .began_empty = feed->marker.began_empty,
+                                  .is_overdue = feed->marker.overdue.text[0] != '\0',
+                                  .has_base = directory != NULL && !feed->copy.has_reset,
+                                  .is_built = directory != NULL && directory->is_compared &&
+                                              !directory_is_changed(directory, &feed->copy),
+                                  .owes_reload = owes_reload(loop)};
 }
 
 static struct trial_facts trial_facts_of(const struct sync_loop *loop)
 {
     const struct state_feed *feed = &loop->feed;
-    const struct retry *failed = failed_work(loop);
+    const struct sync_progress progress = progress_of(loop);
+    const struct retry *failed = sync_progress_failure(&progress);
     const struct health *health = &loop->audit.rules.health;
     return (struct trial_facts){.now_ms = clock_now_ms(),
                                 .history = feed->stored.history,
                                 .id = feed->stored.id,
                                 .fingerprint = feed->stored.fingerprint,
                                 .is_live = !feed->copy.has_staged && feed->marker.since_ms == 0 &&
-                                           !is_pending(loop) && failed == NULL,
+                                           !sync_progress_is_pending(&progress) && failed == NULL,
                                 .rest_end_ms = loop->rest_end_ms,
                                 .is_stopping = is_stopping(loop),
                                 .signs_off = loop->signs_off,
@@ -104,7 +105,7 @@ static struct trial_facts trial_facts_of(const struct sync_loop *loop)
 
 static uint64_t due_ms(const struct retry *retry)
 {
-    return retry->due_ms != 0 ? retry->due_ms : SYNC_NEVER;
+    return retry->state != RETRY_IDLE ? retry->due_ms : SYNC_NEVER;
 }
 
 /* Everything but `trial_step`. */
@@ -124,7 +125,7 @@ static struct sync_facts facts_of(const struct sync_loop *loop)
         .trial_ms = loop->trial.rules.due_ms,
         .rest_end_ms = loop->rest_end_ms,
         .is_changed = can_update && directory_is_changed(loop->directory, &loop->feed.copy),
-        .has_update_failed = loop->update.pause_ms != 0,
+        .has_update_failed = loop->update.state == RETRY_DEFERRED,
         .has_reload_failed = retry_has_failed(&loop->reload),
         .has_trial_ended = loop->has_trial_ended,
         .is_health_starved = audit_rules_holds_states(&loop->audit.rules, trial.now_ms),
@@ -134,40 +135,25 @@ static struct sync_facts facts_of(const struct sync_loop *loop)
 
 /* ---- reports --------------------------------------------------------------------------------- */
 
-static void finish_once(struct sync_loop *loop)
+static void note_service(struct sync_loop *loop)
 {
-    struct state_feed *feed = &loop->feed;
-    const struct retry *failed = failed_work(loop);
-    if (!loop->options->once || feed->exit != SYNC_RUNNING || is_pending(loop))
-        return;
-    bool is_settled =
-        feed->marker.since_ms == 0 ||
-        (feed->marker.began_empty && (failed != NULL || state_feed_has_state_in_use(feed)));
-    bool is_system_error = failed == &loop->update && !failed->is_rejected;
-    if (feed->marker.overdue.text[0] != '\0')
-        feed->exit = EXIT_REFUSED;
-    else if (is_settled && feed->is_current && state_feed_has_copy(feed))
-        feed->exit = failed == NULL ? EXIT_OK : is_system_error ? EXIT_SYSTEM : EXIT_REFUSED;
+    audit_see(&loop->audit, !owes_reload(loop), trial_release(&loop->trial) != SYNC_RELEASE_NONE);
+    loop->has_reverted &= owes_reload(loop) || loop->audit.rules.is_verifying;
 }
 
 /* The only place that reports for the prefix. It is called after each step, and during commands. */
-static void report(struct sync_loop *loop)
+static void report(const struct sync_loop *loop)
 {
     const struct state_feed *feed = &loop->feed;
     const struct audit_rules *audit = &loop->audit.rules;
-    const struct retry *failed = failed_work(loop);
     char certificate[CREDENTIALS_REJECTION_MAX];
     enum sync_release release = trial_release(&loop->trial);
-    audit_see(&loop->audit, !owes_reload(loop), release != SYNC_RELEASE_NONE);
-    loop->has_reverted &= owes_reload(loop) || audit->is_verifying;
     const struct sync_status status = sync_status_of(&(struct sync_observation){
         .is_once = loop->options->once,
         .is_empty = loop->directory != NULL && directory_lacks_files(loop->directory),
-        .is_pending = is_pending(loop),
-        .has_earlier_state = loop->linked_id != 0 && !owes_reload(loop),
-        .is_behind_marker = feed->marker.since_ms != 0,
+        .progress = progress_of(loop),
+        .linked_id = loop->linked_id,
         .overdue = feed->marker.overdue.text[0] != '\0' ? feed->marker.overdue.text : NULL,
-        .failure = failed != NULL ? failed->failure.text : NULL,
         .certificate = credentials_rejection(loop->options->ca, certificate) ? certificate : NULL,
         .is_verifying = audit->is_verifying,
         .health = &audit->shown_health,
@@ -215,40 +201,36 @@ static void flush_report(struct sync_loop *loop)
  * same version. */
 static void want_update(struct sync_loop *loop)
 {
-    if (loop->update.due_ms == 0 || loop->update.pause_ms != 0)
+    if (loop->update.state != RETRY_WANTED)
         loop->update.due_ms = clock_now_ms() + min_u64(loop->busy_ms / 10, SYNC_CATCH_UP_MAX_MS);
+    loop->update.state = RETRY_WANTED;
     loop->update.pause_ms = 0;
 }
 
 static void note_linked(struct sync_loop *loop)
 {
-    const struct state_feed *feed = &loop->feed;
-    if (loop->directory == NULL || !feed->is_synced || !state_feed_has_copy(feed) ||
-        feed->copy.has_reset)
-        loop->linked_id = 0;
-    else if (loop->directory->is_compared && !directory_is_changed(loop->directory, &feed->copy) &&
-             loop->update.due_ms == 0 && !retry_has_failed(&loop->update))
-        loop->linked_id = feed->id;
+    const struct sync_progress progress = progress_of(loop);
+    loop->linked_id = sync_progress_linked_id(&progress, loop->linked_id, loop->feed.id);
 }
 
-/* Behind a marker, the stored state serves only to replace a directory that is missing. */
 static void note_state(struct sync_loop *loop)
 {
     struct state_feed *feed = &loop->feed;
     const struct state_digest *digest = &feed->copy.digests.secret;
-    bool is_behind_marker = feed->marker.since_ms != 0;
-    if (!state_feed_has_copy(feed) || feed->held_ms != 0 ||
-        (is_behind_marker && !state_feed_use_stored(feed)))
+    const struct sync_progress progress = progress_of(loop);
+    if (!progress.has_copy || progress.is_held ||
+        (progress.is_behind_marker && !state_feed_use_stored(feed)))
         return;
     if (loop->directory == NULL) {
         feed->open = (struct retry){0};
-    } else if (!is_behind_marker &&
-               !(loop->has_wanted && state_digest_equal(&loop->wanted, digest))) {
+        return;
+    }
+    bool has_new_keys = !loop->has_wanted || !state_digest_equal(&loop->wanted, digest);
+    if (sync_progress_wants_update(&progress, has_new_keys, directory_is_intact(loop->directory)))
+        want_update(loop);
+    if (!progress.is_behind_marker) {
         loop->wanted = *digest;
         loop->has_wanted = true;
-        want_update(loop);
-    } else if (!retry_has_failed(&loop->update) && !directory_is_intact(loop->directory)) {
-        want_update(loop);
     }
 }
 
@@ -268,6 +250,7 @@ static bool poll_command(void *owner)
 {
     struct sync_loop *loop = owner;
     trial_poll(&loop->trial);
+    note_service(loop);
     report(loop);
     if (loop->feed.watch != NULL && clock_now_ms() >= loop->flush_ms) {
         (void)ca_watch_flush(loop->feed.watch, 0);
@@ -311,12 +294,14 @@ static void open_feed(struct sync_loop *loop)
 {
     state_feed_open(&loop->feed);
     loop->has_wanted = false;
-    loop->update.due_ms = loop->linked_id = 0;
+    loop->update.state = RETRY_IDLE;
+    loop->linked_id = 0;
     if (loop->directory == NULL || loop->directory->render.command == NULL ||
         !state_feed_use_stored(&loop->feed))
         return;
     loop->update.due_ms = clock_now_ms() + OFFLINE_RENDER_MS;
-    loop->update.pause_ms = 1; /* so that the first state does not wait for that time */
+    loop->update.state = RETRY_DEFERRED;
+    loop->update.pause_ms = 0;
 }
 
 static void update(struct sync_loop *loop)
@@ -487,8 +472,12 @@ static void take_step(struct sync_loop *loop)
     enum sync_step step = sync_rules_next(&facts);
     perform(loop, step, &facts);
     loop->last_step = step;
+    note_service(loop);
     report(loop);
-    finish_once(loop);
+    const struct sync_progress progress = progress_of(loop);
+    if (loop->options->once && loop->feed.exit == SYNC_RUNNING)
+        sync_progress_finish_once(&progress, state_feed_has_state_in_use(&loop->feed),
+                                  &loop->feed.exit);
 }
 
 static void begin_directory(struct sync_loop *loop)
@@ -512,7 +501,7 @@ int sync_loop_run(const struct sync_options *options)
                              .feed = {.options = options,
                                       .keepalive = &loop.keepalive,
                                       .exit = options->exit != 0 ? options->exit : SYNC_RUNNING,
-                                      .open.due_ms = now_ms}};
+                                      .open = {.state = RETRY_WANTED, .due_ms = now_ms}}};
     if (options->once && options->timeout_ms > 0)
         loop.feed.give_up_ms = now_ms + min_u64(options->timeout_ms, UINT32_MAX);
     trial_open(&loop.trial, &(struct trial_options){.ca = options->ca,

@@ -2,6 +2,7 @@
 
 #include "client/changeagent.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -42,25 +43,27 @@ static void describe(const struct sync_observation *seen, struct sync_status *st
 
 static const char *failure_of(const struct sync_observation *seen)
 {
-    if (seen->is_pending)
+    const struct retry *failed = sync_progress_failure(&seen->progress);
+    if (sync_progress_is_pending(&seen->progress))
         return NULL;
-    if (seen->is_behind_marker)
+    if (seen->progress.is_behind_marker)
         return seen->overdue;
-    return seen->failure != NULL ? seen->failure : seen->certificate;
+    return failed != NULL ? failed->failure.text : seen->certificate;
 }
 
 /* During a trial, the health run that is awaited is that of the candidate, not of the state. */
 static bool can_acknowledge(const struct sync_observation *seen)
 {
-    return !seen->is_pending && !seen->is_behind_marker &&
+    return !sync_progress_is_pending(&seen->progress) && !seen->progress.is_behind_marker &&
            (!seen->is_verifying || seen->release == SYNC_RELEASE_OPEN);
 }
 
 /* If states keep arriving, the last one is always pending. */
 static bool can_acknowledge_earlier(const struct sync_observation *seen)
 {
-    return seen->has_earlier_state && !seen->is_verifying && seen->release == SYNC_RELEASE_NONE &&
-           !seen->is_behind_marker && seen->failure == NULL && seen->certificate == NULL;
+    return seen->linked_id != 0 && !seen->progress.owes_reload && !seen->is_verifying &&
+           seen->release == SYNC_RELEASE_NONE && !seen->progress.is_behind_marker &&
+           sync_progress_failure(&seen->progress) == NULL && seen->certificate == NULL;
 }
 
 struct sync_status sync_status_of(const struct sync_observation *seen)
@@ -72,6 +75,7 @@ struct sync_status sync_status_of(const struct sync_observation *seen)
         status.answer = SYNC_ACKNOWLEDGE;
     else if (can_acknowledge_earlier(seen))
         status.answer = SYNC_ACKNOWLEDGE_EARLIER;
+    assert(status.answer != SYNC_ACKNOWLEDGE || !seen->progress.owes_reload);
     describe(seen, &status);
     return status;
 }

@@ -3,6 +3,7 @@
 #define DELIVERY_SYNC_SYNC_STATUS_H
 
 #include "delivery/sync/audit_rules.h"
+#include "delivery/sync/sync_progress.h"
 
 enum sync_release {
     SYNC_RELEASE_NONE,
@@ -15,12 +16,10 @@ enum sync_release {
 /* Everything is borrowed. A text is NULL if there is no such problem. */
 struct sync_observation {
     bool is_once;
-    bool is_empty;   /* the directory has never had a file, and --allow-empty was not given */
-    bool is_pending; /* the last state has not been applied or rejected yet */
-    bool has_earlier_state;  /* an earlier one is linked and reloaded */
-    bool is_behind_marker;   /* it is part of a large publish */
-    const char *overdue;     /* that publish has been incomplete for too long */
-    const char *failure;     /* of the copy, the render, the check or the reload */
+    bool is_empty; /* the directory has never had a file, and --allow-empty was not given */
+    struct sync_progress progress;
+    uint64_t linked_id;      /* see sync_progress_linked_id */
+    const char *overdue;     /* a large publish has been incomplete for too long */
     const char *certificate; /* why the handle has rejected its credentials file */
     bool is_verifying;       /* see audit_rules.h */
     const struct health *health;

@@ -8,10 +8,19 @@
 
 static const struct health passed = {.state = HEALTH_PASSED};
 static const struct edits unedited;
+static const struct retry idle, wanted = {.state = RETRY_WANTED};
+static const struct retry failed = {.state = RETRY_DEFERRED, .failure = {"exit code 1"}};
 
 static struct sync_observation quiet(void)
 {
-    return (struct sync_observation){.health = &passed, .edits = &unedited, .release_id = "r1"};
+    return (struct sync_observation){.progress = {.open = &idle,
+                                                  .update = &idle,
+                                                  .reload = &idle,
+                                                  .has_copy = true,
+                                                  .is_synced = true},
+                                     .health = &passed,
+                                     .edits = &unedited,
+                                     .release_id = "r1"};
 }
 
 static bool has_status(const struct sync_observation *seen, enum sync_answer answer, uint64_t flags,
@@ -35,17 +44,29 @@ TEST(a_state_is_acknowledged_only_after_its_health_run)
     CHECK(has_status(&seen, SYNC_NO_ANSWER, CA_REPORT_REVERTING, "reverting a release"));
 }
 
+TEST(a_version_is_acknowledged_only_after_its_reload_has_succeeded)
+{
+    struct sync_observation seen = quiet();
+    seen.linked_id = 7;
+    seen.progress.owes_reload = true;
+    CHECK_NUMBER(sync_status_of(&seen).answer, SYNC_NO_ANSWER);
+    seen.progress.reload = &failed;
+    CHECK_NUMBER(sync_status_of(&seen).answer, SYNC_FAIL);
+    seen.progress.update = &wanted;
+    CHECK_NUMBER(sync_status_of(&seen).answer, SYNC_NO_ANSWER);
+}
+
 TEST(an_earlier_state_is_acknowledged_while_the_last_one_is_pending)
 {
     struct sync_observation seen = quiet();
-    seen.is_pending = true;
+    seen.progress.is_held = true;
     CHECK(has_status(&seen, SYNC_NO_ANSWER, 0, ""));
-    seen.has_earlier_state = true;
+    seen.linked_id = 7;
     CHECK(has_status(&seen, SYNC_ACKNOWLEDGE_EARLIER, 0, ""));
     seen.is_verifying = true;
     CHECK(has_status(&seen, SYNC_NO_ANSWER, 0, ""));
     seen.is_verifying = false;
-    seen.failure = "check: exit code 1";
+    seen.progress.update = &failed;
     CHECK(has_status(&seen, SYNC_NO_ANSWER, 0, ""));
 }
 
@@ -70,16 +91,16 @@ TEST(a_failure_does_not_wait_for_the_health_run_but_for_its_state)
     seen.certificate = "certificate";
     CHECK(sync_status_of(&seen).answer == SYNC_FAIL);
     CHECK(sync_status_of(&seen).failure == seen.certificate);
-    seen.failure = "check";
-    CHECK(sync_status_of(&seen).failure == seen.failure);
-    seen.is_pending = true;
+    seen.progress.update = &failed;
+    CHECK(sync_status_of(&seen).failure == failed.failure.text);
+    seen.progress.is_held = true;
     CHECK(sync_status_of(&seen).answer == SYNC_NO_ANSWER);
 }
 
 TEST(a_part_of_a_large_publish_is_never_acknowledged)
 {
     struct sync_observation seen = quiet();
-    seen.is_behind_marker = true;
+    seen.progress.is_behind_marker = true;
     CHECK(sync_status_of(&seen).answer == SYNC_NO_ANSWER);
     seen.overdue = "incomplete";
     CHECK(sync_status_of(&seen).answer == SYNC_FAIL);
