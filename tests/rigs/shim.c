@@ -5,9 +5,8 @@
  *                                truncate, read; HOW is EIO, ENOSPC, EDQUOT, or SHORT: half of it
  *                                is written, and the next write fails with ENOSPC. With a + behind
  *                                HOW every later one fails too. HANG: it does not fail, it takes
- *                                longer than a neighbour waits for a word.
- *                                STOP: the process stops before the call, for a power cut. STUCK: it
- *                                never returns, but the other threads continue
+ *                                longer than a neighbour waits for a word. STUCK: it never returns.
+ *                                STOP: the process stops before the call, for a power cut
  *   FAULT_FILE=PATTERN           FAULT_CALL counts only the calls whose path matches
  *   FAULT_AFTER=TEXT             FAULT_CALL counts only after the program has logged this text
  *   FAULT_PAGE=NAME:AT[:HOW]     the 4 KiB page at byte AT of files whose name is like NAME (a
