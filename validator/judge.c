@@ -239,7 +239,7 @@ bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *ca
     begin_waiting(judge);
     for (uint32_t i = 0; i < judge->count; i++) {
         struct judge_check *check = check_at(judge, i);
-        for (uint32_t j = 0; check->judged && check->unasked >> j != 0; j++)
+        for (uint32_t j = 0; check->judged && j < VALIDATORS_MAX && check->unasked >> j != 0; j++)
             if ((check->unasked & bit(j)) != 0 && ask(judge, check, j, now_ms, call))
                 return true;
     }

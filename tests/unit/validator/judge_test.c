@@ -78,6 +78,20 @@ TEST(only_those_that_match_are_asked)
     CHECK(calls[0].ticket == 1 && calls[0].validator == 0 && calls[2].validator == 1);
 }
 
+TEST(a_put_waits_while_the_last_of_64_validators_is_busy)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < VALIDATORS_MAX; i++) {
+        const char name[] = {'v', (char)('0' + i / 10), (char)('0' + i % 10), '\0'};
+        add(name, name, 0);
+    }
+    for (uint64_t ticket = 1; ticket <= JUDGE_CALLS_MAX + 1; ticket++) {
+        check_put(ticket, "v63");
+        count += take_calls(0);
+    }
+    CHECK_NUMBER(count, JUDGE_CALLS_MAX);
+}
+
 TEST(one_refusal_is_enough_and_says_why)
 {
     add("a", "", 0);
