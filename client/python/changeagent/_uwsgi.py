@@ -1,7 +1,7 @@
-"""What a mirror must know about uWSGI, which forks its workers without running Python's fork hooks.
+"""Support for mirrors under uWSGI, which forks its workers without running Python's fork hooks.
 
 A worker that is forked while another thread holds or awaits the interpreter lock can hang. So a mirror has no thread
-in the process that loads the application, except while the application waits for it."""
+in the process that loads the application, except while the application waits for the mirror."""
 from __future__ import annotations
 
 import os
@@ -31,7 +31,8 @@ def stops_threads() -> bool:
 
 
 def call_in_workers(function: Callable[[], None]) -> None:
-    """There is only one hook, so the application may replace it later."""
+    """Arranges for `function` to run in each worker after the fork. uWSGI has only one post-fork hook, so the
+    application may replace this hook later."""
     uwsgi = _server()
     earlier = getattr(uwsgi, "post_fork_hook", None)
 

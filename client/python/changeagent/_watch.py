@@ -29,9 +29,9 @@ class Watcher:
         self._survey: Optional[Survey] = None
         self._events: List[WatchEvent] = []
         self._next_event = 0
-        self._was_denied = False            # the last request
-        self.error: Optional[Error] = None  # that ended it
-        self.damage: Optional[Error] = None  # the error of the last request, if it waits for a repair
+        self._was_denied = False            # the last request failed with E_DENIED
+        self.error: Optional[Error] = None  # the error that ended the watch
+        self.damage: Optional[Error] = None  # the error of the last request, while the watch waits for a repair
         self.wake: Callable[[], None] = lambda: None  # called when a reply has arrived
         self.is_stopped = False
         self.undo: Optional[int] = None     # the index of the event that next() is taking
@@ -44,7 +44,7 @@ class Watcher:
     def _on_error(self, error: Error) -> None:
         self._slot, self._pause_ms = -1, self._engine.now_ms + LAG_MS
         if error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
-            self._was_denied = True  # the file may have replaced the key that the request was sent with
+            self._was_denied = True  # retry once: the credentials file may have a newer key than the request used
         elif error.name in REPAIRABLE:
             self.damage, self._pause_ms = error, self._engine.now_ms + REPAIR_PAUSE_MS
             self._engine.log("waiting for a repair:", str(error))
@@ -134,7 +134,7 @@ class Watcher:
             self._engine.cancel(request)
 
     def take_back(self) -> None:
-        """An exception kept the event that next() was taking from the application, so it is delivered again."""
+        """Makes next() return its last event again, because an exception kept the application from receiving it."""
         if self.undo is not None:
             self._next_event, self.undo = self.undo, None
 

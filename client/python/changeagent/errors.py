@@ -1,4 +1,4 @@
-"""What a call can fail with. One class for each thing that a program can do about it."""
+"""The exceptions of the client. There is one class for each way in which a program can react to a failure."""
 from __future__ import annotations
 
 from typing import Any, Mapping, Optional, Tuple, Type
@@ -9,19 +9,19 @@ __all__ = ["Error", "Refused", "UsageError", "TimedOut", "OutcomeOpen", "NoLeade
 
 
 class Error(Exception):
-    """The base of all others. A write that ended with any but OutcomeOpen was not done."""
+    """The base class of all client errors. A failed write has not taken effect, unless the error is OutcomeOpen."""
 
     name: str                           # the error of the protocol, such as "E_NO_LEADER"
     detail: str                         # a sentence with advice
-    write: Optional[Write]              # of a write: its identity, for outcome() or to send it again
+    write: Optional[Write]              # the id of the failed write, for outcome() or for a retry
     first_id: int                       # Truncated: the first change that is kept
-    earliest_id: int                    # Truncated, of a read with `at`: the earliest point that is available
+    earliest_id: int                    # Truncated, for a read with `at`: the earliest point that is available
     checkpoint: Optional[Mapping[str, Any]]  # Truncated: where a copy of the state is, if the cluster has one
-    history: str                        # E_HISTORY: the present history of the log,
-    parent: str                         # the one that it continues,
-    fork_id: int                        # and the last change that both have
+    history: str                        # E_HISTORY: the current history of the log
+    parent: str                         # E_HISTORY: the history from which the current history was forked
+    fork_id: int                        # E_HISTORY: the last change that `history` and `parent` share
     unmet: int                          # Conflict: which condition does not hold; 1 is the first
-    current: int                        # Conflict: id of the newest change of its key, tag or prefix; 0: none
+    current: int                        # Conflict: newest change id of the condition's key, tag or prefix, or 0
 
     def __init__(self, name: str, detail: str, write: Optional[Write] = None,
                  reply: Optional[Mapping[str, Any]] = None) -> None:
@@ -34,7 +34,7 @@ class Error(Exception):
         self.current, self.earliest_id = more.get("current") or 0, more.get("earliest_id") or 0
 
     def __reduce__(self) -> Tuple[Any, ...]:
-        """For pickle and copy, which by default call the class with `args`."""
+        """Lets pickle and copy bypass __init__, which they would otherwise call with `args`."""
         return _restore, (type(self), self.args), self.__dict__
 
 
@@ -45,7 +45,7 @@ def _restore(kind: Type[Error], args: Tuple[Any, ...]) -> Error:
 
 
 class Refused(Error):
-    """The cluster does not do it, and a retry does not help. `name` says why."""
+    """The cluster rejected the request, and a retry does not help. `name` says why."""
 
 
 class UsageError(Error, ValueError):
@@ -56,15 +56,15 @@ class UsageError(Error, ValueError):
 
 
 class TimedOut(Error, TimeoutError):
-    """No node did it in time. A write was not done, and will not be."""
+    """No node completed the request in time. If it was a write, it has not taken effect and never will."""
 
 
 class OutcomeOpen(Error):
-    """It is not known whether the write was done, or still will be: ask outcome(error.write)."""
+    """The write may have taken effect, or may still do so. Call outcome(error.write) to find out."""
 
 
 class NoLeader(Error):
-    """The cluster had no leader for all that time. A write was not done."""
+    """The cluster had no leader until the request timed out. If it was a write, it has not taken effect."""
 
 
 class Truncated(Error):
@@ -72,4 +72,4 @@ class Truncated(Error):
 
 
 class Conflict(Error):
-    """A condition of the write does not hold. It was not done."""
+    """A condition of the write does not hold, so nothing was written."""

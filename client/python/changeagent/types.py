@@ -1,4 +1,4 @@
-"""What programs give and get."""
+"""The types of the client's arguments and results."""
 from __future__ import annotations
 
 import dataclasses
@@ -14,20 +14,20 @@ TTL_HEADER = "changeagent-ttl"
 
 
 def to_datetime(ts: int) -> datetime.datetime:
-    """Log time, without its last three digits."""
+    """Converts a log timestamp in nanoseconds to a UTC datetime, truncated to microseconds."""
     return EPOCH + datetime.timedelta(microseconds=ts // 1000)
 
 
 class Write(NamedTuple):
-    """The identity of a write. Sent again under it, even by another process, a write takes effect only once."""
+    """The id of a write. A write that is resent with the same id, even by another process, takes effect only once."""
 
     txid: bytes  # 16 bytes
     born: int
 
 
 class Expect(NamedTuple):
-    """A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none.
-    With `prefix`: no key that begins with it has changed after this id.
+    """A condition of a write: the newest change of `key` or `tag` must have this `id`, or not exist if `id` is 0.
+    With `prefix`, no key under the prefix may have changed after `id`.
     A `cursor` takes the place of the id, and also makes the write fail if a restore has discarded that position."""
 
     key: Optional[str] = None
@@ -38,23 +38,23 @@ class Expect(NamedTuple):
 
 
 class Change:
-    """One change. Those that are read also have an id, a time and a hash."""
+    """One change. A change that was read from the log also has an id, a time and a hash."""
 
     __slots__ = ("data", "key", "tags", "type", "ctype", "headers", "delete",
                  "id", "ts", "hash", "writer", "size", "_position")
 
     data: bytes
-    key: Optional[str]       # what it is about: get(key=…) finds the newest change of a key
-    tags: Sequence[str]      # what readers can select by
-    type: int                # a number of your own
+    key: Optional[str]       # the key that is changed; get(key=…) finds the newest change of a key
+    tags: Sequence[str]      # labels by which readers can filter
+    type: int                # an application-defined number
     ctype: str               # content type of the data
     headers: Mapping[str, str]
     delete: bool             # the key is deleted
     id: int                  # 1, 2, 3 … without gaps, the same on every node
     ts: int                  # log time, nanoseconds since 1970
-    hash: bytes              # covers the log up to this change: equal hashes, equal logs
-    writer: bytes            # first half of the writer's public key; empty: it had none
-    size: int                # bytes of the data, also where it was left out
+    hash: bytes              # the hash of the log up to this change; equal hashes mean equal logs
+    writer: bytes            # first half of the writer's public key; empty if the writer had no key
+    size: int                # the size of the data in bytes, even if the read omitted the data
 
     def __init__(self, data: Union[bytes, str] = b"", key: Optional[str] = None, tags: Sequence[str] = (),
                  type: int = 0, ctype: str = "", headers: Optional[Mapping[str, str]] = None,
@@ -62,7 +62,7 @@ class Change:
         self.data = data.encode() if isinstance(data, str) else data
         self.key, self.tags, self.type, self.ctype = key, tags, type, ctype
         self.headers, self.delete = headers or {}, delete
-        if ttl is not None and isinstance(self.headers, Mapping):  # both are checked when the change is written
+        if ttl is not None and isinstance(self.headers, Mapping):  # ttl and headers are validated on write
             seconds = int(ttl) if isinstance(ttl, float) and ttl.is_integer() else ttl
             self.headers = {**self.headers, TTL_HEADER: str(seconds)}
         self.id = self.ts = 0
@@ -72,7 +72,7 @@ class Change:
 
     @property
     def cursor(self) -> str:
-        """The position after this change: a follower that starts there continues at any node, in any language."""
+        """The position after this change. A follower can resume from it at any node, with any client library."""
         return "%s.%d.%s" % (self._position, self.id, self.hash.hex()) if self._position else ""
 
     @property
@@ -87,15 +87,15 @@ class Change:
         return int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else None
 
     def text(self) -> str:
-        """The data as text. UnicodeDecodeError: it is not UTF-8."""
+        """The data as text. Raises UnicodeDecodeError if it is not UTF-8."""
         return self.data.decode()
 
     def json(self) -> Any:
-        """The data, read as JSON. ValueError: it is none."""
+        """The data, parsed as JSON. Raises ValueError if it is not valid JSON."""
         return json.loads(self.data)
 
     def __reduce_ex__(self, protocol: Any) -> Any:
-        """By default, pickle protocols 0 and 1 reject a class with slots."""
+        """Always reduces as for pickle protocol 2, because protocols 0 and 1 reject a class with slots."""
         return super().__reduce_ex__(2)
 
     def __repr__(self) -> str:
@@ -107,7 +107,7 @@ class Change:
 class Reset:
     """Discard your copy and its cursor. The full state follows."""
 
-    id: int = 0  # from a follower: the state is that at this change; from a watch: 0
+    id: int = 0  # for a follower, the state that follows is as of this change id; for a watch, always 0
 
 
 class Synced(NamedTuple):
@@ -123,15 +123,15 @@ StateEvent = Union[Reset, Change]
 
 
 class Result(NamedTuple):
-    """What became of a write."""
+    """The result of a write."""
 
-    id: int          # of its first change; 0 with ack="sent", which has only the identity
-    last_id: int     # of its last one
+    id: int          # the id of the first change; 0 with ack="sent", where only the write id is known
+    last_id: int     # the id of the last change
     ts: int
     hash: bytes
     history: str
-    cursor: str      # the position after it
-    ack: str         # what was reached: "quorum", "sent" or "all"
+    cursor: str      # the position after the write
+    ack: str         # the acknowledgment level reached: "quorum", "sent" or "all"
     write: Write
 
     @property
@@ -141,16 +141,16 @@ class Result(NamedTuple):
 
 
 class Page(NamedTuple):
-    """Some changes in the order of the log, and where the pages around them are."""
+    """A page of changes in log order, with the positions of the next and previous pages."""
 
     changes: List[Change]
     next: str          # list(cursor=…) continues after this page; scan(after=…) and history(before=int(…)) likewise
     prev: str          # list(before=…) gives the page before this one
     at_start: bool     # nothing before this page matches
-    at_end: bool       # nothing after it does; a page may be short, or empty, and not at the end
+    at_end: bool       # nothing after this page matches; a short or empty page need not be the last
     first_id: int      # the first change that is kept
-    last_id: int       # the newest change of that node; with scan(at=…), the id of that point
-    scanned_to: int    # no match up to this id is missing
+    last_id: int       # the newest change of the node that replied; with scan(at=…), the id of that point
+    scanned_to: int    # the log was searched for matches up to this id
 
 
 @dataclasses.dataclass(frozen=True)
@@ -158,7 +158,7 @@ class Count:
     """How many changes match."""
 
     count: int       # always exact
-    bytes: int       # as list() would transfer them
+    bytes: int       # the size of the changes as list() would transfer them
     exact: bool      # `bytes` is exact, too; else it is estimated from a sample
     first_id: int
     last_id: int
@@ -181,11 +181,11 @@ class Status(NamedTuple):
     name: str
     role: str
     leader: str
-    ready: bool          # for new work
+    ready: bool          # the node is ready for new requests
     term: int
     first_id: int
     last_id: int
     cluster: str
     history: str
-    waits_for: str       # in words; empty: nothing
-    fields: Mapping[str, Any]  # all that docs/internals/protocol.md lists, by the names there
+    waits_for: str       # describes what the node is waiting for; empty if it is not waiting
+    fields: Mapping[str, Any]  # all status fields, named as in docs/internals/protocol.md
