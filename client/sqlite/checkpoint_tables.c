@@ -33,7 +33,8 @@ static int bind_blob(sqlite3_stmt *statement, int at, struct span blob)
                                blob.size, SQLITE_STATIC);
 }
 
-/* Text that every language reads back as it was: SQLite tools end it at a NUL. */
+/* Returns true if the data can be stored as TEXT and read back unchanged in any language: it must
+ * be UTF-8 without a NUL, because SQLite tools truncate text at a NUL. */
 static bool is_plain_text(struct span data)
 {
     return (data.size == 0 || memchr(data.data, 0, data.size) == NULL) && utf8_is_valid(data);
