@@ -13,7 +13,7 @@ static _Noreturn void fail(const char *what, const char *why)
     _Exit(1);
 }
 
-/* The result is valid until the next call with the same `unpacked`, and as long as the frame. */
+/* The result is valid until the frame is destroyed or `unpacked` is used again. */
 static msgpack_object decode(zframe_t *frame, msgpack_unpacked *unpacked)
 {
     if (msgpack_unpack_next(unpacked, (char *)zframe_data(frame), zframe_size(frame), NULL) <= 0)
@@ -59,7 +59,7 @@ static const char *credential(const char *path)
     return value;
 }
 
-/* With the option ipv6, ZeroMQ ignores the IPv4 address of a name that has both. */
+/* With the ipv6 option set, ZeroMQ ignores the IPv4 address of a dual-stack host. */
 static bool has_ipv4(const char *endpoint)
 {
     char host[256];
@@ -188,7 +188,7 @@ static void handle(msgpack_object message)
     check_history(message);
     if (is(get(message, "verb"), "failed")) {
         fprintf(stderr, "subscription: %s\n", text(message, "detail"));
-        catch_up(position); /* after a restart of the node, its hello repairs this */
+        catch_up(position); /* sends hello, which fixes the subscription after a node restart */
     }
     if (get(message, "contact_ms").via.u64 > 10000)
         fail("stream", "the node has lost contact with its cluster");

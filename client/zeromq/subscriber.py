@@ -26,7 +26,7 @@ def has_ipv4(address: str) -> bool:
 def connect(kind: int, address: str) -> Any:
     socket = zmq.Context.instance().socket(kind)
     socket.linger, socket.sndtimeo, socket.rcvtimeo = 0, 3000, 3000
-    socket.ipv6 = not has_ipv4(address)  # with this option, ZeroMQ ignores the IPv4 address of a name that has both
+    socket.ipv6 = not has_ipv4(address)  # with this option, ZeroMQ ignores the IPv4 address of a dual-stack host
     if kind == zmq.REQ:  # without these options, a lost reply blocks the socket forever
         socket.req_relaxed = socket.req_correlate = 1
     if sys.argv[4:]:
@@ -95,7 +95,7 @@ def follow(stream: Any) -> None:
         elif topic in (b"h", f"t{tag}\0".encode()):  # other topics can have the same prefix
             message = msgpack.unpackb(body[0])
             check_history(message)
-            if message["verb"] == "failed":  # after a restart of the node, the next hello repairs this
+            if message["verb"] == "failed":  # after a node restart, the hello in catch_up() fixes the subscription
                 print("subscription:", message["detail"], file=sys.stderr)
                 catch_up(position)
             if message.get("contact_ms", 0) > 10000:

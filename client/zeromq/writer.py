@@ -27,7 +27,7 @@ def has_ipv4(address: str) -> bool:
 def connect(kind: int, address: str) -> Any:
     socket = zmq.Context.instance().socket(kind)
     socket.linger, socket.sndtimeo, socket.rcvtimeo = 0, 3000, 3000
-    socket.ipv6 = not has_ipv4(address)  # with this option, ZeroMQ ignores the IPv4 address of a name that has both
+    socket.ipv6 = not has_ipv4(address)  # with this option, ZeroMQ ignores the IPv4 address of a dual-stack host
     if kind == zmq.REQ:  # without these options, a lost reply blocks the socket forever
         socket.req_relaxed = socket.req_correlate = 1
     if sys.argv[4:]:
