@@ -1,7 +1,8 @@
 /* cached_pid.c - replaces getpid() of the C library in the processes on the path of a write.
  *
- * libzmq calls it for every signal between threads, to detect a fork, and those calls are a third
- * of all system calls of a write. The client library and other programs do not link this file. */
+ * libzmq calls getpid() for every signal between threads, to detect a fork, and those calls are a
+ * third of all system calls of a write. The client library and other programs do not link this
+ * file. */
 #include <pthread.h>
 #include <sys/syscall.h>
 #include <unistd.h>

@@ -1,4 +1,5 @@
-/* changeagent-gateway.c - a cluster over HTTP, as a process of its own or of a node. */
+/* changeagent-gateway.c - the HTTP gateway to a cluster. It runs standalone or as part of a
+ * node. */
 #include "gateway/process.h"
 #include "gateway/http/tokens.h"
 

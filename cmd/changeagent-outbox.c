@@ -1,4 +1,4 @@
-/* changeagent-outbox.c - brings what PostgreSQL commits into the log. */
+/* changeagent-outbox.c - relays changes that are committed in PostgreSQL to the log. */
 #include "outbox/relay.h"
 
 int main(int argc, char **argv)

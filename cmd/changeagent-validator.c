@@ -1,4 +1,4 @@
-/* changeagent-validator.c - asks validators about puts, for the leader. */
+/* changeagent-validator.c - sends puts to the validators on behalf of the leader. */
 #include "validator/validator.h"
 
 int main(int argc, char **argv)

@@ -1,11 +1,12 @@
-/* static_build.c - what only the static changeagent is linked with; see scripts/static.mk. */
+/* static_build.c - code that is linked only into the static changeagent; see scripts/static.mk. */
 #include <nss.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* glibc has these sources built in. For any other that /etc/nsswitch.conf names, it would load a
- * module of the system, which belongs to another version of glibc and can crash this one. */
+/* Restricts NSS to the sources that are built into glibc. For any other source in
+ * /etc/nsswitch.conf, glibc would load a system module, which belongs to another glibc version and
+ * can crash the program. */
 __attribute__((constructor)) static void use_only_built_in_sources(void)
 {
     static const char *const databases[] = {"passwd", "group", "services", "protocols", "networks"};
@@ -15,7 +16,7 @@ __attribute__((constructor)) static void use_only_built_in_sources(void)
 }
 
 /* Debian builds libzmq and CZMQ with multicast, GSSAPI and other parts that changeagent never uses.
- * The linker puts these two functions in the place of their libraries. */
+ * The linker substitutes these two stubs for the functions of the omitted libraries. */
 bool static_build_succeed(void);
 void static_build_abort(void);
 
