@@ -1,4 +1,5 @@
-/* args_file.c - zconfig is not used here, because it would cut a command at its first #. */
+/* args_file.c - parses the configuration file of sync. zconfig is not used, because it would
+ * truncate a command at its first #. */
 #include "cmd/changeagent/args_file.h"
 
 #include "client/program/print_text.h"
@@ -132,7 +133,9 @@ static const char *check_value(const struct verb_row *flag, const char *value)
     return NULL;
 }
 
-/* The nodes of a flag may be another cluster, so they are not added to those of the file. */
+/* Returns true if the command line overrides this setting of the file. Endpoints on the command
+ * line replace the file's endpoints instead of adding to them, because they may belong to another
+ * cluster. */
 static bool is_overridden(const struct args *args, const struct verb_row *flag)
 {
     if (args_given_accumulates(flag) && flag->kind != ROW_ENDPOINTS && flag->kind != ROW_ARGUMENT)
@@ -203,7 +206,8 @@ static bool read_lines(struct reader *reader, struct span text)
     return true;
 }
 
-/* DIR follows PREFIX, so it needs exactly one argument before it. */
+/* Appends the `directory` setting as the argument DIR. DIR follows PREFIX, so exactly one argument
+ * must precede it. */
 static bool add_directory(struct reader *reader)
 {
     struct args *args = reader->args;
@@ -252,7 +256,9 @@ static bool read_config(struct args *args)
 
 /* ---- the unit -------------------------------------------------------------------------------- */
 
-/* systemd reads the file as root, so a service with User= may be unable to. */
+/* Reports mistakes in the unit's environment file, and returns false if one is an error. An
+ * unreadable file only causes a warning: systemd reads it as root, but a service with User= may
+ * lack the permission. */
 static bool check_environment_file(const char *path)
 {
     SCOPED(bytes) text = {0};

@@ -16,7 +16,8 @@ bool args_file_read(struct args *args);
 /* Writes the name that a flag has in the file, and returns it. */
 const char *args_file_setting(const struct verb_row *flag, char name[ARGS_SETTING_SIZE]);
 
-/* Returns true for the --consumer that the unit passes, which is only a default. */
+/* Returns true if `given` is the --consumer flag that the systemd unit passes. That value is only a
+ * default, which the file may override. */
 bool args_file_is_unit_default(const struct given_flag *given);
 
 #endif

@@ -9,8 +9,8 @@ static bool is_comma_list(const struct verb_row *flag)
             strcmp(flag->value, "A,B") == 0);
 }
 
-/* The last line of output names the command, because the output of those before it is misleading
- * if it fails silently. */
+/* Appends a command to the script. If the command fails, the script prints its number and exits.
+ * Otherwise, after a silent failure, the output of the preceding commands would be misleading. */
 static void append_command(struct bytes *script, const char *command, size_t number)
 {
     char end[100];

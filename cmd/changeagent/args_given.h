@@ -1,8 +1,8 @@
-/* args_given.h - the flags of a command in the order in which they were given, and what it means
- * to repeat one.
+/* args_given.h - records the flags of a command in the order in which they were given, and combines
+ * repeated flags.
  *
- * Lists keep each value. The values of other flags are joined if the word for their value in
- * verbs.def is COMMAND, LIST, PATTERN or A,B. Of any other flag, the last value counts. */
+ * A list flag keeps each value. The values of another flag are joined if its placeholder in
+ * verbs.def is COMMAND, LIST, PATTERN or A,B. For all remaining flags, the last value wins. */
 #ifndef CMD_CHANGEAGENT_ARGS_GIVEN_H
 #define CMD_CHANGEAGENT_ARGS_GIVEN_H
 
@@ -12,10 +12,10 @@
 struct given_flag {
     const struct verb_row *flag;
     const char *value; /* NULL for a switch */
-    unsigned line;     /* in the configuration file; 0: on the command line */
+    unsigned line;     /* the line in the configuration file, or 0 for a command-line flag */
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct args_given {
     struct given_flag *at;
     size_t count;
@@ -23,7 +23,8 @@ struct args_given {
     size_t text_count;
 };
 
-/* Settings of a file come before the flags of the command line. The value is borrowed. */
+/* Adds a flag. Settings from a file are inserted before all command-line flags. The value is
+ * borrowed. */
 void args_given_add(struct args_given *given, struct given_flag flag);
 
 /* Returns the first flag at or after `from` that sets the same field as `flag`, or NULL. */
@@ -39,7 +40,7 @@ const char *args_given_join(struct args_given *given, const struct verb_row *fla
 
 bool args_given_is_command(const struct verb_row *flag);
 
-/* Returns true if every value of the flag counts. */
+/* Returns true if repeating the flag adds a value instead of replacing the previous one. */
 bool args_given_accumulates(const struct verb_row *flag);
 
 void args_given_close(struct args_given *given);

@@ -1,4 +1,4 @@
-/* args_open.c - what verbs share besides their arguments: opening a handle and reporting errors. */
+/* args_open.c - helpers that the commands share to open a client handle and report errors. */
 #include "cmd/changeagent/args.h"
 
 #include "client/config/client_config.h"
@@ -30,8 +30,9 @@ static bool is_about_waiting(const char *line)
     return strncmp(line, "waits: ", 7) == 0 || strncmp(line, "continues after", 15) == 0;
 }
 
-/* Why a checkpoint is not loaded, that a consumer name is shared, and that data is stale, corrupt
- * or of another history; and where somebody looks on, why nothing happens, and when it goes on. */
+/* Prints the library's log lines that are warnings, for example about a checkpoint that cannot be
+ * loaded, a shared consumer name, or data that is stale, corrupt or from another history. If stderr
+ * is a terminal, also prints why the client is waiting and when it resumes. */
 static void print_troubles(void *owner, const char *line)
 {
     bool is_warning = strncmp(line, "patch ", 6) == 0 || strncmp(line, "checkpoint ", 11) == 0 ||
@@ -49,8 +50,8 @@ static const char *or_from_environment(const char *given, const char *name)
     return found != NULL && *found != '\0' ? found : NULL;
 }
 
-/* Returns why the host has no address. NULL also while the name server has not replied: that says
- * nothing about the name. */
+/* Returns why the endpoint's host has no address, or NULL if it has one. Also returns NULL if the
+ * name server has not replied by `end_ms`, because the name may still be valid. */
 static const char *find_lookup_failure(const char *endpoint, uint64_t end_ms)
 {
     struct address found[ADDRESSES_MAX];
@@ -68,8 +69,9 @@ static const char *find_lookup_failure(const char *endpoint, uint64_t end_ms)
     return reason;
 }
 
-/* The library looks an unknown host up again and again, since it may only be about to start. A word
- * without tcp:// is more often a mistake, so it needs an address from the beginning. */
+/* Reports a usage error if no endpoint resolves, unless `awaits_hosts` is set. The library keeps
+ * retrying an unknown host, because the host may be about to start. An unknown name without tcp://
+ * is more often a mistake, so it must resolve immediately. */
 static bool check_hosts(const struct args *args)
 {
     bool is_short = args->timeout_ms > 0 && args->timeout_ms < LOOKUP_MS;
@@ -87,7 +89,8 @@ static bool check_hosts(const struct args *args)
         args->endpoints.count > 1 ? ", nor for the other endpoints" : "", reason, endpoint);
 }
 
-/* Keys in flags count more than credentials in the environment, if there is a server key. */
+/* Returns true if the client should use a credentials file. Key flags take precedence over
+ * CHANGEAGENT_CREDENTIALS, provided that a server key is available. */
 static bool uses_credentials(const struct args *args)
 {
     bool has_keys =
@@ -105,8 +108,10 @@ void args_choose_ports(struct args *args)
         endpoint_text_set_default_port((char *)(uintptr_t)args->portless.at[i], args->has_keys);
 }
 
-/* Credentials with a secret key of their own need no key file, even if the environment has one.
- * But if KEYFILE.cred exists, the credentials file that goes with it is not trusted to say so. */
+/* Returns the key file to use with the credentials at `path`, or NULL. Credentials that contain a
+ * secret key need no key file, even if the environment names one. However, if the key file was
+ * given along with the credentials and KEYFILE.cred exists, the key file is used regardless of what
+ * the credentials contain. */
 static const char *key_file_for(const struct args *args, const char *path)
 {
     SCOPED(credentials) credentials = {0};
@@ -145,7 +150,8 @@ static void read_config(const struct args *args, struct bytes *list, struct clie
     config->server_key = or_from_environment(args->server_key, "CHANGEAGENT_SERVER_KEY");
 }
 
-/* The message starts with the name of an option, which is shown as the flag. */
+/* Validates the client configuration. An error message starts with the name of an option, which is
+ * converted to the corresponding flag before it is printed. */
 static bool check_config(const struct args *args, struct client_config *config)
 {
     char errmsg[ERRMSG_MAX];
@@ -157,7 +163,7 @@ static bool check_config(const struct args *args, struct client_config *config)
         if (*at == '_')
             *at = '-';
     if (strncmp(errmsg, "credentials: ", strlen("credentials: ")) == 0)
-        print_stderr("%s", errmsg + strlen("credentials: ")); /* it names the file */
+        print_stderr("%s", errmsg + strlen("credentials: ")); /* the rest names the file */
     else
         args_usage(args, "--%s", errmsg);
     return false;

@@ -74,7 +74,7 @@ struct release_args {
     const char *id;
     bool shows_diff;
     uint64_t limit;
-    struct stages_args stages;   /* of the action policy */
+    struct stages_args stages;   /* the flags of `release policy` */
     struct rollout_args rollout; /* --wait-for and the flags that depend on it */
 };
 

@@ -1,7 +1,8 @@
-/* completion.c - the verb completion: scripts for shells, and the words that they ask for.
+/* completion.c - the command completion: prints shell completion scripts, and the candidates that
+ * these scripts request.
  *
- * The scripts hold no verbs and no flags: at each TAB they run `changeagent completion next`, which
- * reads the table of verbs and connects to nothing. */
+ * The scripts hold no commands and no flags: at each TAB they run `changeagent completion next`,
+ * which reads the table of commands and connects to nothing. */
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
 
@@ -53,12 +54,13 @@ static const struct {
 
 /* What was typed so far, without flags and their values. */
 struct typed {
-    const struct verb_row *flag; /* the word is its value; NULL: it is not one */
+    const struct verb_row *flag; /* the flag whose value is being completed, or NULL */
     const char *words[ARGS_WORDS_MAX];
     uint32_t count;
 };
 
-/* The first word is "next", and the last one is not finished. */
+/* Parses the words that are already typed. Skips the first word, which is "next", and the last
+ * word, which is being completed. */
 static void read_typed(const struct args *args, struct typed *typed)
 {
     for (uint32_t i = 1; i + 1 < args->word_count; i++) {
@@ -74,7 +76,7 @@ static void read_typed(const struct args *args, struct typed *typed)
     }
 }
 
-/* NULL: there are none. */
+/* Prints the flags of a command or action as candidates. Does nothing if `section` is NULL. */
 static void offer_flags(const struct verb_row *section)
 {
     for (const struct verb_row *row = section; row != NULL && verb_row_belongs(row + 1); row++)
@@ -88,7 +90,8 @@ static void offer_verbs(void)
         printf("%s\t%s\n", verb->name, verb->sentence);
 }
 
-/* The next word of each action that begins with the words typed: "config", then "show". */
+/* Prints the next word of each action whose name begins with `words`. For example, it offers "show"
+ * after "config". */
 static void offer_actions(const struct verb_row *verb, const char *const *words, uint32_t count)
 {
     char last[64] = "";

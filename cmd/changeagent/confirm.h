@@ -12,7 +12,8 @@
 int confirm_check_prefix(const struct args *args, const struct confirm_args *flags,
                          const char *prefix);
 
-/* Returns where to show the plan. A user who is asked must see it even if stdout is redirected. */
+/* Returns the stream on which to print the planned changes. This is stderr if confirmation is
+ * needed and stdout is redirected, so that the user sees what to confirm. */
 FILE *confirm_plan_file(const struct confirm_args *flags);
 
 /* Asks the question on stderr if confirmation is needed. Returns false, after reporting it, unless

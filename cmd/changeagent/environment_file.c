@@ -11,18 +11,18 @@ struct parser {
     size_t at;
     char *(*lookup)(const char *name);
     struct environment_finding found;
-    struct environment_finding in_arguments; /* of the last SYNC_ARGUMENTS */
+    struct environment_finding in_arguments; /* the finding in the last SYNC_ARGUMENTS assignment */
     bool has_arguments;
 };
 
-/* A value, and the state of its splitting into words. */
+/* The value of a variable, and the state needed to split it into words as systemd does. */
 struct value {
     struct bytes text;
-    uint8_t quote; /* that is open in the current word, or 0 */
+    uint8_t quote; /* the quote character that is open in the current word, or 0 */
     bool is_in_word;
     bool is_escaping;                 /* the last byte was a backslash that the splitting removes */
-    bool was_doubled;                 /* that backslash was written as two */
-    struct environment_finding found; /* counts only if the value is split */
+    bool was_doubled;                 /* the pending backslash was written as two in the file */
+    struct environment_finding found; /* applies only if systemd splits the value into words */
 };
 
 static bool is_one_of(uint8_t byte, const char *set)
@@ -62,7 +62,8 @@ static bool outranks(bool is_error, const struct environment_finding *found)
     return found->text == NULL || (is_error && !found->is_error);
 }
 
-/* `at` is an offset in the file. */
+/* Records a finding at file offset `at`, unless `found` already has one that is at least as
+ * severe. */
 static void note(const struct parser *parser, struct environment_finding *found, size_t at,
                  bool is_error, const char *text)
 {
@@ -75,7 +76,9 @@ static void note(const struct parser *parser, struct environment_finding *found,
 
 /* ---- splitting into words -------------------------------------------------------------------- */
 
-/* Before $, it was probably meant for systemd. Within double quotes, a shell removes it too. */
+/* Records that systemd removes the backslash before `byte`. A backslash before $ is only a warning,
+ * because it was probably meant for systemd. Within double quotes, \$ is not reported at all,
+ * because a shell would remove the backslash too. */
 static void note_lost_backslash(const struct parser *parser, struct value *value, uint8_t byte,
                                 bool was_doubled)
 {
@@ -178,7 +181,8 @@ static bool follows_backslash(const struct parser *parser, size_t start)
     return span_ends_with(trim_end(SPAN(parser->text.data, start)), SPAN_TEXT("\\"));
 }
 
-/* A line such as [Service] is neither an assignment nor a part of one. */
+/* Returns true if the line looks like an assignment or a part of one, unlike [Service], for
+ * example. */
 static bool has_meaning(struct span line)
 {
     for (size_t i = 0; i < line.size; i++)
@@ -208,7 +212,9 @@ static bool has_arrived(const struct parser *parser, struct span name, struct sp
     return found != NULL && span_equal(trim_end(SPAN_TEXT(found)), trim_end(value));
 }
 
-/* Before version 254, a backslash at the end of a comment extends it to the next line. */
+/* Parses and checks the value of an assignment. `follows_comment` means that the previous line is a
+ * comment that ends in a backslash; systemd before version 254 extends such a comment to this
+ * line. */
 static void read_assignment(struct parser *parser, struct span name, size_t start,
                             bool follows_comment)
 {

@@ -8,13 +8,14 @@
 #include "common/bytes.h"
 
 struct environment_finding {
-    const char *text; /* constant, with cause and remedy; NULL: nothing was found */
+    const char *text; /* a static message with cause and remedy, or NULL if nothing was found */
     unsigned line;
-    bool is_error; /* otherwise a warning */
+    bool is_error; /* false for a warning */
 };
 
 /* Returns the first error, or else the first warning. `lookup` returns the value that systemd has
- * given a variable, or NULL; it decides where the versions of systemd differ. */
+ * given a variable, or NULL. It is consulted in cases that versions of systemd handle
+ * differently. */
 struct environment_finding environment_file_check(struct span text,
                                                   char *(*lookup)(const char *name));
 

@@ -24,7 +24,8 @@ static bool is_digits(const char *text)
 
 /* ---- flags that stand for arguments ---------------------------------------------------------- */
 
-/* Returns the number of arguments before `end` in their description. */
+/* Counts the spaces before `end`. In a synopsis such as "DIR PREFIX", this is the number of
+ * preceding arguments. */
 static uint32_t count_spaces(const char *text, const char *end)
 {
     uint32_t count = 0;
@@ -68,7 +69,8 @@ static const char *take_first_word(struct args *args)
     return word;
 }
 
-/* A single argument is the data, unless a flag provides that. */
+/* Moves the KEY argument of put to `args->key`. A single argument is the data rather than the key,
+ * unless --file or --lines provides the data. */
 static bool set_key_of_put(struct args *args, char *wrong)
 {
     bool is_key = args->word_count == 1 && (args->file != NULL || args->lines) &&
@@ -81,7 +83,9 @@ static bool set_key_of_put(struct args *args, char *wrong)
     return true;
 }
 
-/* An id, a count or a time in this position is more often a mistake than a key. */
+/* Turns the positional argument into --key, or into --prefix if it ends in a slash. Rejects an
+ * argument that looks like an id, a count or a relative time, which is more often a mistake than a
+ * key. */
 static bool set_filter(struct args *args, bool may_have_command, char *wrong)
 {
     if ((may_have_command ? args->plain_words : args->word_count) == 0)

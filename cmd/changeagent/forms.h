@@ -1,4 +1,4 @@
-/* forms.h - turns the alternative forms of a command into the one that the command reads.
+/* forms.h - normalizes the alternative ways to write the arguments of a command.
  *
  * A key or prefix may be an argument or a flag, and --since and --until take an id or a time. This
  * file prints nothing; the arguments are parsed in args.h. */
@@ -9,8 +9,9 @@
 
 enum { FORMS_WRONG_MAX = 400 };
 
-/* Inserts the values of an ARGUMENT flag into the words, of which the first `used` are the action.
- * Call it before the words are counted. Returns false with the reason in `wrong`. */
+/* Inserts the values of an ARGUMENT flag into `args->words`, as if they were positional arguments.
+ * The first `used` words are the name of the action. Call it before checking the number of words.
+ * Returns false with the reason in `wrong`. */
 bool forms_insert_words(struct args *args, uint32_t used, char wrong[FORMS_WRONG_MAX]);
 
 /* Moves an argument that stands for --key or --prefix out of the words, and sorts the values of

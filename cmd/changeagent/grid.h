@@ -11,13 +11,13 @@
 
 enum { GRID_COLUMNS_MAX = 10 };
 
-/* Zeroed is an empty table on stdout, whose first row may be a heading. */
+/* A zeroed struct is an empty table that prints to stdout. The first row may be a heading. */
 struct grid {
     FILE *file;                      /* NULL: stdout */
     const char *alignment;           /* 'l' or 'r' for each column; missing ones are 'l' */
     size_t widths[GRID_COLUMNS_MAX]; /* may be preset to minimum widths */
     struct bytes pending;
-    size_t column; /* of the next cell */
+    size_t column; /* the column of the next cell */
 };
 
 /* Adds a row whose cells are separated by tabs in `cells`. */
@@ -32,7 +32,8 @@ void grid_time(struct grid *grid, uint64_t ns);
 void grid_format(struct grid *grid, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void grid_end_row(struct grid *grid);
 
-/* Ends the current row with a text that is not measured and may span the remaining columns. */
+/* Ends the current row with text that does not affect the column widths and may span the remaining
+ * columns. */
 void grid_remark(struct grid *grid, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Prints the rows that were added since the last call, and frees their memory. */

@@ -1,4 +1,4 @@
-/* help.c - the help, and the verb of that name; see help.h. */
+/* help.c - the help texts and the command help; see help.h. */
 #include "cmd/changeagent/help.h"
 
 #include "cmd/changeagent/print.h"
@@ -13,7 +13,7 @@
 
 enum { FLAG_INDENT = 27, NARROWEST = 60, WIDEST = 100 };
 
-/* The first verb of each group in the list of all. */
+/* The headings in the list of all commands, each with the first command of its group. */
 static const struct {
     const char *verb, *title;
 } groups[] = {
@@ -80,7 +80,8 @@ const char help_exit_codes[] =
     "The codes of lock, publish, release, rollout and sync are explained in cli.md in the "
     "manual.\n";
 
-/* Returns the width of the text. A very narrow terminal has to break the lines itself. */
+/* Returns the width at which to wrap text. A terminal narrower than NARROWEST gets the default
+ * width, and has to wrap the lines itself. */
 static size_t columns(void)
 {
     struct winsize size;
@@ -88,7 +89,7 @@ static size_t columns(void)
     return is_known && size.ws_col >= NARROWEST ? min_u64(size.ws_col, WIDEST) : WIDEST;
 }
 
-/* Prints a text that begins in column `indent`, broken between words where the terminal ends. */
+/* Prints text that begins in column `indent`, word-wrapped to the width of the terminal. */
 static void print_wrapped(const char *text, size_t indent)
 {
     size_t width = columns(), used = indent;
@@ -128,7 +129,8 @@ static void print_flag(const struct verb_row *flag)
         print_client_limits();
 }
 
-/* The flags of a verb or of an action, under a title if there are any. */
+/* Prints the flags of a command or action. `title` is printed only if there is at least one
+ * flag. */
 static void print_flags(const struct verb_row *row, const char *title)
 {
     for (row++; verb_row_belongs(row); row++)
@@ -164,7 +166,7 @@ static void print_examples(const struct verb_row *row)
             print_example(row->sentence);
 }
 
-/* A verb without actions, or one action. */
+/* Prints the help for one action or, if `action` is NULL, for a command that has no actions. */
 static void print_command(const struct verb_row *verb, const struct verb_row *action)
 {
     const struct verb_row *row = action != NULL ? action : verb;
@@ -176,7 +178,7 @@ static void print_command(const struct verb_row *verb, const struct verb_row *ac
     printf("\n");
 }
 
-/* The first lines of a verb with actions. */
+/* Prints the synopsis and description of a command that has actions. */
 static void print_group(const struct verb_row *verb)
 {
     printf("changeagent %s ACTION\n    ", verb->name);

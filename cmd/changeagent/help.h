@@ -1,18 +1,19 @@
-/* help.h - prints the help of the command line from the table of its verbs. */
+/* help.h - prints the command-line help from the table of commands. */
 #ifndef CMD_CHANGEAGENT_HELP_H
 #define CMD_CHANGEAGENT_HELP_H
 
 #include "cmd/changeagent/verb_table.h"
 
-/* With `verb` NULL: all verbs, and the flags that each of them takes. Else that verb, with
- * examples and its flags; with `action` only that action. Returns the exit code. */
+/* Prints the help for the command `verb`, with its examples and flags, or only for `action` if that
+ * is not NULL. If `verb` is NULL, lists all commands and the global flags. Returns the exit
+ * code. */
 int help_print(const struct verb_row *verb, const struct verb_row *action);
 
-/* Prints the commands of daily work, on one screen of 80 columns. */
+/* Prints the most commonly used commands, on one screen of 80 columns. */
 void help_print_daily(void);
 
-extern const char help_start[];      /* lines: the first commands to try */
-extern const char help_values[];     /* lines: how to write durations, sizes and times */
-extern const char help_exit_codes[]; /* lines: what each exit code means */
+extern const char help_start[];      /* help text: the first commands to try */
+extern const char help_values[];     /* help text: how to write durations, sizes and times */
+extern const char help_exit_codes[]; /* help text: what each exit code means */
 
 #endif

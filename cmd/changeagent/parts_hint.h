@@ -4,8 +4,8 @@
 
 #include "client/changeagent.h"
 
-/* Prints a line on stderr if `key` names a file that is stored in parts at `at`, or at present if
- * that is NULL. Replaces ca_last_error. */
+/* Prints a hint on stderr if `key` names a file that is stored in parts. Checks the state at the
+ * point `at`, or the current state if `at` is NULL. Overwrites ca_last_error. */
 void parts_hint_print(struct ca *ca, const char *command, const char *key, struct ca_point *at);
 
 #endif

@@ -4,7 +4,8 @@
 #include "common/clock.h"
 #include "common/text.h"
 
-/* If the cluster does not answer, the command's own request will report that. */
+/* Returns the current time, checked against the cluster's clock. If the cluster does not answer,
+ * uses the local clock; the command's own request will then report the failure. */
 static uint64_t present_ns(const struct args *args)
 {
     enum { TIMEOUT_MS = 5000 };

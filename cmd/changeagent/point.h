@@ -1,4 +1,4 @@
-/* point.h - a point in the past as it is typed: a change id or a time. */
+/* point.h - parses a point in the log's history, which the user gives as a change id or a time. */
 #ifndef CMD_CHANGEAGENT_POINT_H
 #define CMD_CHANGEAGENT_POINT_H
 
@@ -19,7 +19,8 @@ bool point_read(const struct args *args, const char *flag, const char *text,
  * EXIT_OK, or the exit code of an error that it has reported. */
 int point_resolve(struct ca *ca, struct ca_point *point);
 
-/* Both steps: sets `id` from the value of a flag, unless `text` is NULL. */
+/* Combines point_read and point_resolve: sets `id` from the value of a flag, unless `text` is
+ * NULL. */
 int point_find_id(struct ca *ca, const struct args *args, const char *flag, const char *text,
                   uint64_t *id);
 

@@ -3,8 +3,8 @@
 #include "common/err.h"
 #include "common/utf8.h"
 
-/* Unicode's controls, separators other than the space, and default ignorable code points; also the
- * empty Braille pattern and the marks of annotations. */
+/* The characters that cannot be seen: Unicode's controls, separators other than the space, default
+ * ignorable code points, the empty Braille pattern and the annotation marks. */
 static const struct {
     uint32_t first, last;
 } hidden[] = {

@@ -12,7 +12,7 @@ enum { NAME_BYTES = 256, ENDPOINT_COLUMN = 7 };
 
 static void write_value(struct json_out *json, const char *name, struct span *rest);
 
-/* The pairs of a map, or the items of an array. */
+/* Writes the pairs of a msgpack map, or the items of an array, as JSON. */
 static void write_items(struct json_out *json, const struct wire_value *value, struct span *rest)
 {
     for (uint64_t i = 0; i < value->number; i++) {
@@ -24,7 +24,7 @@ static void write_items(struct json_out *json, const struct wire_value *value, s
     }
 }
 
-/* A msgpack value that wire_check accepted. */
+/* Writes the next msgpack value in `rest` as JSON. The input must have passed wire_check. */
 static void write_value(struct json_out *json, const char *name, struct span *rest)
 {
     struct wire_value value = {.kind = WIRE_NIL};

@@ -19,7 +19,7 @@ static bool addresses_single_nodes(const struct args *args)
 {
     static const char *const verbs[] = {"status", "doctor", "node", "leader", "member", "bench"};
     if (is_action(args, "init") || is_action(args, "force-new-cluster"))
-        return false; /* they make no connection */
+        return false; /* these actions do not connect to a node */
     for (size_t i = 0; i < COUNT_OF(verbs); i++)
         if (strcmp(args->verb->name, verbs[i]) == 0)
             return true;
@@ -65,7 +65,7 @@ int srv_targets_expand(struct args *args)
         return EXIT_OK;
     const char *failure = add_servers(args, list->at[slot] + strlen("srv://"));
     if (failure != NULL && strcmp(args->verb->name, "doctor") == 0)
-        return EXIT_OK; /* it reports the endpoint as a finding */
+        return EXIT_OK; /* doctor reports the endpoint as a finding */
     if (failure != NULL)
         print_stderr("no servers found for %s: %s; check the name and its SRV records",
                      list->at[slot], failure);

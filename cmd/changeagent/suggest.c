@@ -7,7 +7,7 @@
 
 enum { WORD_MAX = 32 };
 
-/* Words that etcdctl, kubectl, nats, rpk, redis-cli and file systems use. */
+/* Maps command names of etcdctl, kubectl, nats, rpk, redis-cli and file tools to ours. */
 static const char *const other_words[][2] = {
     {"add", "put"},        {"cat", "get --raw"},
     {"consume", "follow"}, {"del", "delete"},
@@ -22,7 +22,7 @@ static const char *const other_words[][2] = {
     {"init", "node init"}, {"config", "cluster config"},
 };
 
-/* How many letters must be inserted, removed or replaced to make one word of the other. */
+/* Returns the Levenshtein distance of two words, or UINT32_MAX if either is too long. */
 static uint32_t distance(const char *one, size_t one_size, const char *other)
 {
     uint32_t row[WORD_MAX + 1];
@@ -48,7 +48,8 @@ struct nearest {
     uint32_t distance;
 };
 
-/* In a short word, two other letters make another word. */
+/* Updates `nearest` if `name` is a closer match. A short word may differ by only one edit, because
+ * two edits would make it a different word. */
 static void compare(struct nearest *nearest, const char *word, size_t size, const char *name)
 {
     uint32_t found = distance(word, size, name);

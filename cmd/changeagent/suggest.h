@@ -1,18 +1,19 @@
-/* suggest.h - what was probably meant: the nearest verb or flag, and the words of other systems. */
+/* suggest.h - suggests a command or flag when the user mistypes one, or uses a command name from
+ * another system. */
 #ifndef CMD_CHANGEAGENT_SUGGEST_H
 #define CMD_CHANGEAGENT_SUGGEST_H
 
 #include "cmd/changeagent/verb_table.h"
 
-/* The verb or command that stands for a word; NULL: nothing is near. */
+/* Returns the command that `word` probably means, or NULL if none is similar. */
 const char *suggest_verb(const char *word);
 
-/* The flag of the verb, of its action (may be NULL) or of every verb that is nearest to a name of
- * `size` bytes; NULL: none is near. */
+/* Returns the flag that is most similar to `name`, which has `size` bytes, or NULL if none is
+ * similar. Searches the flags of `verb`, of `action` (which may be NULL), and the global flags. */
 const char *suggest_flag(const struct verb_row *verb, const struct verb_row *action,
                          const char *name, size_t size);
 
-/* Writes the verbs that take a flag: "list, follow". */
+/* Writes the commands that accept the flag `name` to `text`, for example "list, follow". */
 void suggest_verbs_of_flag(const char *name, size_t size, char *text, size_t capacity);
 
 #endif

@@ -46,8 +46,7 @@ const struct verb_row *verb_next_action(const struct verb_row *row)
     return row->kind == ROW_ACTION ? row : NULL;
 }
 
-/* Compares the words of a name with those that were given. Gives how many there are; 0: they
- * differ. */
+/* Returns the number of words in `name` if `words` begins with them, and 0 otherwise. */
 static uint32_t match_words(const char *name, const char *const *words, uint32_t count)
 {
     uint32_t used = 0;

@@ -1,6 +1,7 @@
-/* verb_table.h - the table of verbs.def: verbs, their actions, and the flags that each takes.
+/* verb_table.h - the table generated from verbs.def: the commands ("verbs"), their actions, and
+ * their flags.
  *
- * What a verb does is in the file of that verb. Values of flags are read in args.h. */
+ * Each command is implemented in its own file. See args.h for how flag values are parsed. */
 #ifndef CMD_CHANGEAGENT_VERB_TABLE_H
 #define CMD_CHANGEAGENT_VERB_TABLE_H
 
@@ -8,12 +9,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Flags are the kinds from ROW_SWITCH on; verbs.def describes them. */
+/* ROW_SWITCH and all later kinds are flags; verbs.def describes them. */
 enum verb_row_kind {
     ROW_VERB,
     ROW_ACTION,
-    ROW_EXAMPLE, /* its sentence is the example */
-    ROW_HEADING, /* its sentence is the title of the flags that follow */
+    ROW_EXAMPLE, /* `sentence` is the example */
+    ROW_HEADING, /* `sentence` is the title of the flags that follow */
     ROW_SWITCH,
     ROW_TEXT,
     ROW_NAME,
@@ -30,46 +31,52 @@ enum verb_row_kind {
 
 struct verb_row {
     enum verb_row_kind kind;
-    const char *name, *short_name; /* "--limit" of a flag; "": it has no short name */
-    size_t offset, has_offset;     /* of a flag: its value in struct args, and its has_… */
-    const char *value;             /* word for the value of a flag; the arguments of a verb */
+    const char *name, *short_name; /* for example "--limit"; `short_name` is "" if there is none */
+    /* For a flag, the offsets of its value and of its has_… member in struct args. */
+    size_t offset, has_offset;
+    /* The placeholder for a flag's value, or a command's arguments. */
+    const char *value;
     const char *sentence;
 };
 
-/* The rows of verbs.def in its order. The first one is a verb without a name, for the flags of
- * every verb; so is the last one, as the end. What belongs to a verb or an action stands behind it,
- * up to the next one: verb_row_belongs is false there. */
+/* The rows of verbs.def, in order. The first row is an unnamed command that holds the global flags,
+ * and the last row is an unnamed command that ends the table. Each command or action is followed by
+ * its flags, examples and headings, for which verb_row_belongs returns true. */
 extern const struct verb_row verb_table[];
-extern const struct verb_row *const verb_table_end; /* the last one */
+extern const struct verb_row *const verb_table_end; /* the last row */
 
 static inline bool verb_row_belongs(const struct verb_row *row)
 {
     return row->kind > ROW_ACTION;
 }
 
-/* The verb of this name; NULL: there is none. */
+/* Returns the command with this name, or NULL. */
 const struct verb_row *verb_find(const char *name);
 
-/* Returns the verb whose action may be typed without it, as in `changeagent restore`, or NULL. */
+/* Returns the command that may be omitted before `action`, or NULL. For example, `changeagent
+ * restore` implies the command node. */
 const struct verb_row *verb_find_implied(const char *action);
 
-/* The next verb; NULL: there is none. */
+/* Returns the next command after `row`, or NULL. */
 const struct verb_row *verb_next(const struct verb_row *row);
 
-/* The first action of a verb, or the one behind an action; NULL: there is none. */
+/* Returns the first action if `row` is a command, or the next action if `row` is an action. Returns
+ * NULL if the command has no more actions. */
 const struct verb_row *verb_next_action(const struct verb_row *row);
 
-/* The action that the words begin with; NULL: the verb has no such action. `used` gets how many of
- * the words are its name. */
+/* Returns the action of `verb` whose name matches the start of `words`, or NULL. Sets `*used` to
+ * the number of words in that name. */
 const struct verb_row *verb_find_action(const struct verb_row *verb, const char *const *words,
                                         uint32_t count, uint32_t *used);
 
-/* A flag by its long or short name, which need not end with NUL; NULL: neither the verb nor its
- * action takes it. `action` may be NULL. */
+/* Finds a flag by its long or short name, which need not be NUL-terminated. Searches the global
+ * flags and the flags of `verb` and of `action`, which may be NULL. Returns NULL if there is no
+ * match. */
 const struct verb_row *verb_find_flag(const struct verb_row *verb, const struct verb_row *action,
                                       const char *name, size_t size);
 
-/* The same for the flags of any verb. Whether a flag has a value is the same in all of them. */
+/* Like verb_find_flag, but searches all commands. A given flag takes a value either in every
+ * command or in none. */
 const struct verb_row *verb_find_any_flag(const char *name, size_t size);
 
 #endif

@@ -1,4 +1,4 @@
-/* version.c - the verb version. */
+/* version.c - the command version. */
 #include "common/version.h"
 
 #include "cmd/changeagent/print.h"

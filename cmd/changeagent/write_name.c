@@ -1,4 +1,4 @@
-/* write_name.c - names of writes; see write_name.h. */
+/* write_name.c - formats and parses write ids; see write_name.h. */
 #include "cmd/changeagent/write_name.h"
 
 #include "client/program/print_text.h"
@@ -23,7 +23,8 @@ bool write_name_parse(const char *text, struct ca_write *write)
            parse_u64(SPAN_TEXT(text + digits + 1), &write->born) && write->born > 0;
 }
 
-/* An outcome that has expired stays unknown, and what was never sent needs no name. */
+/* Prints nothing if the outcome has expired, because it can no longer be looked up, or if the write
+ * was never sent, because a retry then needs no write id. */
 void write_name_explain(const struct ca_result *result)
 {
     const struct ca_error *error = &result->error;
