@@ -12,7 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Syncing the whole file system also waits for the data of other programs. */
+/* Batches of up to this many files use fsync on each file. Only larger batches use syncfs, because
+ * it also waits for the data of other programs. */
 enum { SINGLE_SYNCS_MAX = 16 };
 
 struct batch_file {
@@ -50,7 +51,8 @@ static bool syncs_each(const struct authority_batch *batch)
     return batch->names.count <= SINGLE_SYNCS_MAX;
 }
 
-/* Some file systems cannot sync a directory. */
+/* Syncs the directory, or its whole file system for a large batch. EINVAL is ignored, because some
+ * file systems cannot sync a directory. */
 static bool sync_folder(const struct authority_batch *batch, const char *dir)
 {
     int fd = open(dir, O_RDONLY | O_CLOEXEC);
@@ -74,8 +76,8 @@ static bool stage(const struct batch_file *file, const char *path, bool syncs)
     return (close(fd) == 0 || complain(path)) && is_done;
 }
 
-/* A file may hold the only copy of a secret key, so its successor must be on the disk before it is
- * replaced. */
+/* Writes each file under a temporary name and syncs it. The old file may hold the only copy of a
+ * secret key, so the new file must be on disk before it replaces the old one. */
 static bool stage_all(const struct authority_batch *batch, const struct authority *authority)
 {
     struct paths paths;
@@ -96,7 +98,8 @@ static void remove_staged(const struct authority_batch *batch, const struct auth
     }
 }
 
-/* Copies are not staged, because an interrupted command would leave files that get published. */
+/* Writes the public copy of a file, or removes the copy if the file contains a secret. Copies are
+ * not staged, because an interrupted command would leave staged files that get published. */
 static bool update_copy(const struct batch_file *file, const char *folder, const char *path,
                         bool syncs)
 {
@@ -192,7 +195,7 @@ struct span authority_batch_find_key(const struct authority_batch *batch,
                                        : SPAN("", 0);
 }
 
-/* `issued` comes first: no certificate may exist that cannot be revoked. */
+/* `issued` is saved first, so that every certificate on disk is recorded and can be revoked. */
 bool authority_batch_write(const struct authority_batch *batch, struct authority *authority)
 {
     if (!issued_save(&authority->issued, authority->dir))

@@ -1,21 +1,27 @@
-/* authority_batch.h - the credentials files that one command has signed, until they are written. */
+/* authority_batch.h - holds the credentials files that one command has signed until they are
+ * written to disk. */
 #ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_BATCH_H
 #define CMD_CHANGEAGENT_ADMIN_AUTHORITY_BATCH_H
 
 #include "cmd/changeagent/admin/authority_folder.h"
 
-/* Zeroed is empty. The counts are for the warnings of authority_batch_write. */
+/* A zeroed struct is an empty batch. authority_batch_write prints a warning for each counter that
+ * is not zero. */
 struct authority_batch {
     struct string_table names, keys;
-    struct bytes files;     /* by the number of the name */
-    struct bytes holders;   /* the number of the first name of each key */
-    size_t moved_count;     /* the file with the secret key has left the folder */
-    size_t shortened_count; /* without a secret, and expiring before the former certificate */
-    size_t widened_count;   /* without a secret, and trusting more than the former file */
-    size_t narrowed_count;  /* no longer trusting an authority or a cluster key */
+    struct bytes files; /* array of struct batch_file, indexed like `names` */
+    /* For each key, the index in `names` of the first name that has the key. */
+    struct bytes holders;
+    /* Names whose previous file, with the secret key, is no longer in the directory. */
+    size_t moved_count;
+    /* Files without a secret key that expire before the previous certificate. */
+    size_t shortened_count;
+    /* Files without a secret key that add a trusted authority or cluster key. */
+    size_t widened_count;
+    size_t narrowed_count; /* files that drop a trusted authority or cluster key */
 };
 
-/* Copies the credentials. They replace those of the same name. */
+/* Adds a copy of the credentials to the batch, replacing any with the same name. */
 void authority_batch_add(struct authority_batch *batch, const struct credentials *credentials);
 void authority_batch_close(struct authority_batch *batch);
 

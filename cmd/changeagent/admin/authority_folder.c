@@ -41,7 +41,8 @@ static bool read_file(const char *path, struct bytes *text)
            complain(path, reason, "create the directory with `changeagent authority new DIR`");
 }
 
-/* Beside its place first: a full disk must not leave half a file. */
+/* Creates a file, and fails if it exists. The text goes to a temporary file first, so that a full
+ * disk does not leave a partial file. */
 static bool write_file(const char *path, struct span text)
 {
     if (access(path, F_OK) == 0)
@@ -91,7 +92,7 @@ static bool read_cluster_key(struct authority *authority, const char *path)
     return true;
 }
 
-/* Takes it over from credentials of a server, or from a key file. */
+/* Copies the cluster key from `from`, which is a server's credentials file or a key file. */
 static bool take_cluster_key(struct authority *authority, const char *from)
 {
     SCOPED(credentials) credentials = {0};
@@ -130,7 +131,8 @@ static bool lock(struct authority *authority)
            complain(authority->dir, strerror(errno), "the directory cannot be locked");
 }
 
-/* Where the line does not say, the credentials file was written when the certificate was signed. */
+/* If the line records no lifetime, the modification time of the credentials file is taken as the
+ * time of signing. */
 uint64_t authority_lifetime_s(const struct authority *authority, const struct issued_line *line,
                               uint64_t until)
 {
@@ -155,7 +157,8 @@ static bool is_recorded(const struct authority *authority, struct span name, str
     return line != NULL;
 }
 
-/* This is true of nearly every file, and much cheaper than parsing it. */
+/* Returns true if the file contains the newest certificate that `issued` records for its name.
+ * Nearly every file does, and this check is much cheaper than parsing the file. */
 static bool has_newest_certificate(const struct authority *authority, const char *file_name)
 {
     char path[AUTHORITY_PATH_MAX];
@@ -195,7 +198,8 @@ static void recover_file(struct authority *authority, const char *name)
                authority_lifetime_s(authority, &line, certificate.until));
 }
 
-/* Earlier releases lost lines when they signed in parallel. */
+/* Adds the certificates that are in *.cred files but missing from `issued`. Earlier releases lost
+ * lines when several commands signed in parallel. */
 static void recover_lines(struct authority *authority)
 {
     DIR *dir = opendir(authority->dir);

@@ -1,12 +1,12 @@
 /* authority_folder.h - the folder of an authority, which the operator keeps.
  *
- *   authority.key   the secret key that signs; no server ever reads it
- *   cluster.key     the secret key that all servers of the cluster prove to clients
+ *   authority.key   the secret key that signs certificates; no server ever reads it
+ *   cluster.key     the secret key with which all servers authenticate themselves to clients
  *   issued          a line for each certificate (issued.h)
  *   NAME.cred       the credentials of NAME (common/credentials.h)
- *   public/NAME.cred  a copy of those that contain no secret, to be published
+ *   public/NAME.cred  a copy of NAME.cred for publishing, if the file contains no secret
  *
- * Functions that fail have said on stderr why. */
+ * A function that fails prints the reason on stderr. */
 #ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_FOLDER_H
 #define CMD_CHANGEAGENT_ADMIN_AUTHORITY_FOLDER_H
 
@@ -16,20 +16,21 @@
 enum { AUTHORITY_PATH_MAX = 3072 };
 
 struct authority {
-    const char *dir; /* lent */
+    const char *dir; /* borrowed */
     struct signing_keys keys;
     uint8_t cluster_public[KEY_SIZE], cluster_secret[KEY_SIZE];
     struct issued issued;
     int lock; /* the descriptor of the locked directory, plus 1 */
 };
 
-/* Reads a folder. A certificate of this authority that is in a NAME.cred but not in `issued` is
- * treated as if it were. To change the folder, set `locks`: that waits for other commands that
- * change it, and makes them wait until authority_close. */
+/* Reads the directory of an authority. A certificate of this authority that is in a NAME.cred but
+ * missing from `issued` is added to the list in memory. A caller that modifies the directory must
+ * set `locks`, which waits for an exclusive lock and holds it until authority_close. */
 bool authority_open(struct authority *authority, const char *dir, bool locks);
 
-/* Makes and locks one with new keys. `cluster_key` may name a key file, or credentials of a server,
- * whose cluster key is taken over; NULL: it gets a new one. */
+/* Creates and locks the directory of a new authority. To reuse an existing cluster key, set
+ * `cluster_key` to the path of a key file or of a server's credentials. If it is NULL, a new
+ * cluster key is generated. */
 bool authority_make(struct authority *authority, const char *dir, const char *cluster_key);
 
 void authority_close(struct authority *authority);
@@ -39,11 +40,11 @@ void authority_close(struct authority *authority);
 void authority_forget(struct authority *authority, struct span name);
 
 /* Returns the number of seconds for which the newest certificate of a name was signed, or 0 if that
- * is not known. `until` is its end. */
+ * is not known. `until` is the expiry time of the certificate. */
 uint64_t authority_lifetime_s(const struct authority *authority, const struct issued_line *line,
                               uint64_t until);
 
-/* Prints the path of the credentials of a name. */
+/* Writes the path of the credentials file for `name` to `path`. */
 void authority_path(const struct authority *authority, struct span name,
                     char path[AUTHORITY_PATH_MAX]);
 

@@ -32,8 +32,10 @@ static struct span find_other_holder(const struct signing *signing, struct span 
     return authority_batch_find_key(signing->batch, key);
 }
 
-/* Machines choose their own lines. One that is named like an existing client would get its
- * permissions, and the clones of an image could be revoked only together. */
+/* Rejects a line if its key belongs to another name or, without --new-key, if its name already has
+ * another key. Machines supply these lines themselves: a machine that used the name of an existing
+ * client would get that client's permissions, and clones that share a key could only be revoked
+ * together. */
 static bool check_line(const struct signing *signing, enum certificate_role role, struct span name,
                        struct span key)
 {
@@ -54,7 +56,8 @@ static bool check_line(const struct signing *signing, enum certificate_role role
                        (int)name.size, (const char *)name.data);
 }
 
-/* A name alone is an error: it is what a script leaves when it fails to fetch the key. */
+/* Signs one line. A name without a key is an error, because a script produces such a line when it
+ * fails to fetch the key. */
 static int sign_line(const struct signing *signing, enum certificate_role role, struct span line)
 {
     struct span name = take_word(&line), key = take_word(&line);
@@ -70,7 +73,8 @@ static int sign_line(const struct signing *signing, enum certificate_role role, 
                                                 : EXIT_USAGE;
 }
 
-/* A machine that calls itself `edge` could report for every `edge.HOST`. */
+/* Warns if one name in the batch, followed by a dot, is a prefix of another. A machine that calls
+ * itself `edge` could report for every `edge.HOST`. */
 static void warn_about_owners(const struct signing *signing)
 {
     const struct authority_batch *batch = signing->batch;

@@ -11,11 +11,11 @@
 
 #include <stdlib.h>
 
-/* A key has a line for each renewal, but needs only one revocation, until the last of their ends.
- */
+/* The distinct keys to revoke. A key has a line in `issued` for each renewal, but needs only one
+ * revocation, which lasts until all its certificates have expired. */
 struct revoked_keys {
     struct string_table keys;
-    struct bytes ends; /* uint64_t, by the number of the key */
+    struct bytes ends; /* the latest expiry time (uint64_t) of each key, indexed like `keys` */
 };
 
 static void revoked_keys_open(struct revoked_keys *revoked)
@@ -60,7 +60,8 @@ static int send_all(struct ca *ca, const struct revoked_keys *revoked)
     return EXIT_OK;
 }
 
-/* Nothing says when the certificate of an unrecorded key expires, so the longest period applies. */
+/* Adds a line for the key `text` if `issued` has none. The expiry time of its certificate is
+ * unknown, so the maximum lifetime is assumed. */
 static void add_if_lost(struct authority *authority, struct span name, struct span text)
 {
     uint8_t key[KEY_SIZE];
@@ -75,7 +76,8 @@ static void add_if_lost(struct authority *authority, struct span name, struct sp
                     now_s + AUTHORITY_FOR_MAX_S + AUTHORITY_SAME_END_S);
 }
 
-/* Returns this line or the next older one that has the key `only`, unless that is empty. */
+/* Returns the first line with the key `only`, searching from `line` towards older lines, or NULL.
+ * If `only` is empty, returns `line`. */
 static const struct issued_line *with_key(const struct issued_line *line, struct span only)
 {
     while (line != NULL && only.size > 0 && !span_equal(line->key, only))
@@ -83,7 +85,8 @@ static const struct issued_line *with_key(const struct issued_line *line, struct
     return line;
 }
 
-/* Each certificate that the name got: an older one with another key may still be valid. */
+/* Revokes all keys that were certified for the name, or only the key given by --public-key. Older
+ * certificates are included, because they may have another key and still be valid. */
 static int revoke_name(struct ca *ca, const struct args *args, struct authority *authority,
                        struct span name)
 {
@@ -106,7 +109,8 @@ static int revoke_name(struct ca *ca, const struct args *args, struct authority 
     return code;
 }
 
-/* Removing a machine also removes its name for releases, which is therefore left out. */
+/* Warns about each consumer whose key is revoked. NAME.release consumers are skipped, because
+ * removing the consumer NAME also removes NAME.release. */
 static void warn_of_revoked_consumers(struct ca *ca)
 {
     SCOPED(consumer_list) list = {0};
@@ -124,7 +128,8 @@ static void warn_of_revoked_consumers(struct ca *ca)
     }
 }
 
-/* The names before one that fails are revoked, so they are recorded in any case. */
+/* Revokes the names in order, and stops at the first failure. `issued` is saved even then, because
+ * the preceding names are already revoked. */
 static int revoke_names(struct ca *ca, const struct args *args, struct authority *authority)
 {
     int code = EXIT_OK;

@@ -3,7 +3,8 @@
 #include "client/program/print_text.h"
 #include "common/text.h"
 
-/* A flag that is given replaces the terms. An empty value adds none. */
+/* If the flag (--read or --write) was given, replaces `terms` with its values. Empty values are
+ * skipped. */
 static bool set_terms(const struct args *args, const struct args_list *list, struct terms *terms)
 {
     const char *reason;
@@ -81,7 +82,8 @@ static void warn_of_lost_prefixes(struct span name, const char *flag,
             warn_of_loss(name, flag, former->list.at[i]);
 }
 
-/* A flag is easily taken for an addition. */
+/* Warns about each permission that the new certificate loses. A flag replaces the previous values,
+ * but users can easily assume that it adds to them. */
 static void warn_of_lost_rights(const struct certificate *former, const struct certificate *next)
 {
     warn_of_lost_terms(next->name, "--read", &former->read, &next->read);
@@ -95,8 +97,9 @@ bool authority_rights_has_key_flags(const struct args *args)
     return args->read_keys.count + args->write_keys.count > 0;
 }
 
-/* What no flag names stays as it was. A revoked name is signed again to take permissions away, so
- * it keeps its terms only if none are given. */
+/* Settings without a flag keep their previous values. The exception is a revoked name, which is
+ * signed again in order to reduce its permissions: if any permission flag is given, all its
+ * previous permissions are dropped. */
 bool authority_rights_set(const struct args *args, bool revoked, struct certificate *certificate)
 {
     if (revoked && (args->read_terms.count + args->write_terms.count > 0 ||

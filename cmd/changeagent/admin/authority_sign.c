@@ -14,7 +14,8 @@ static uint64_t now_s(void)
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* False: the file exists but is damaged, which was reported. */
+/* Reads the previous credentials of a name, if there are any. Returns false after reporting an
+ * error if the file exists but is unreadable or corrupt. */
 static bool read_old(const struct signing *signing, struct span name, struct credentials *old,
                      bool *exists)
 {
@@ -42,7 +43,8 @@ static bool set_given_key(const struct signing *signing, struct span name, struc
     return fault == NULL;
 }
 
-/* A name keeps its key, unless that was revoked or another one is asked for. */
+/* Sets the key pair in `to`. An existing name keeps its key, unless the key was revoked or
+ * --new-key is given. */
 static bool set_keys(const struct signing *signing, struct span name,
                      const struct issued_line *former, struct credentials *to)
 {
@@ -102,7 +104,9 @@ static bool read_former(const struct authority *authority, const struct credenti
            memcmp(former->public_key, next->public_key, KEY_SIZE) == 0;
 }
 
-/* While an authority is replaced, the client has the file of either directory. */
+/* Updates the batch's counts of files that add or drop a trusted authority or cluster key. While an
+ * authority is being replaced, a client may have its file from either directory, so both previous
+ * files are checked for additions. */
 static void compare_trust(const struct signing *signing, const struct credentials *next)
 {
     SCOPED(credentials) own = {0}, other = {0};
@@ -115,7 +119,8 @@ static void compare_trust(const struct signing *signing, const struct credential
     signing->batch->narrowed_count += trusts_more(next, &own);
 }
 
-/* `until` is the end of the former certificate, or 0. */
+/* Returns the lifetime of the new certificate in seconds. `until` is the expiry time of the
+ * previous certificate, or 0. */
 static uint64_t lifetime_of(const struct signing *signing, enum certificate_role role,
                             const struct issued_line *former, uint64_t until)
 {
@@ -129,8 +134,9 @@ static uint64_t lifetime_of(const struct signing *signing, enum certificate_role
     return role == CERTIFICATE_SERVER ? AUTHORITY_FOR_MAX_S : FOR_CLIENT_S;
 }
 
-/* Servers order the certificates of a key by their end, so two that are signed in the same second
- * must differ in it. An expired client or operator is renewed only by name. */
+/* Sets the expiry time. Servers order the certificates of a key by expiry time, so two certificates
+ * that are signed in the same second must get different times. --all does not extend an expired
+ * client or operator certificate; it must be renewed by name. */
 static void set_end(const struct signing *signing, uint64_t lifetime_s,
                     struct certificate *certificate)
 {
@@ -144,8 +150,9 @@ static void set_end(const struct signing *signing, uint64_t lifetime_s,
             former >= end && former < end + AUTHORITY_SAME_END_S ? former + 1 : end;
 }
 
-/* `former` has the rights that the name had; NULL: it is new. `key` is NULL unless the key was made
- * elsewhere. */
+/* Signs a certificate and adds it to the batch. `former` is the name's newest line in `issued`,
+ * which supplies its previous permissions, or NULL for a new name. `key` is NULL unless the key was
+ * generated elsewhere. */
 static int sign(const struct signing *signing, enum certificate_role role, struct span name,
                 const struct span *key, const struct issued_line *former)
 {

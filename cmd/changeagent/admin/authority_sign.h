@@ -1,4 +1,5 @@
-/* authority_sign.h - signs names, and decides which key and which end each certificate gets.
+/* authority_sign.h - signs names, and decides which key and which expiry time each certificate
+ * gets.
  *
  * Nothing is written here; the results are added to a batch. Functions return an exit code. */
 #ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_SIGN_H
@@ -10,21 +11,24 @@
 enum {
     AUTHORITY_FOR_MIN_S = 3600,
     AUTHORITY_FOR_MAX_S = 3650 * 86400,
-    AUTHORITY_SAME_END_S = 60, /* a certificate may end this much later than was asked for */
+    AUTHORITY_SAME_END_S = 60, /* a certificate may expire this much later than requested */
 };
 
-/* What is signed, and with what. */
+/* The parameters of one signing command. */
 struct signing {
     const struct args *args;
     struct authority *authority;
-    const struct authority *also; /* trusted beside it; NULL: none */
-    const struct authority *from; /* whose keys and rights are taken over; often `authority` */
-    uint64_t for_s;               /* 0: as usual for the role, or with `is_all` as before */
-    bool is_all;                  /* every name is signed again */
+    const struct authority *also; /* a second authority that the new credentials trust, or NULL */
+    /* The source of the existing keys and permissions; often the same as `authority`. */
+    const struct authority *from;
+    /* The lifetime; 0 selects the role's default or, with `is_all`, the previous lifetime. */
+    uint64_t for_s;
+    bool is_all; /* every name is signed again */
     struct authority_batch *batch;
 };
 
-/* `key` is NULL unless the key was made elsewhere. */
+/* Signs a certificate for one name. `key` is a public key that was generated elsewhere, or NULL to
+ * keep the name's key or generate a new one. */
 int authority_sign_name(const struct signing *signing, enum certificate_role role, struct span name,
                         const struct span *key);
 

@@ -27,7 +27,7 @@
 
 enum { NAME_BYTES = sizeof "20000101T000000Z", HEAD_BYTES = 192 };
 
-/* From the manifest of a backup. */
+/* The cluster and log position of a backup, as read from its manifest. */
 struct origin {
     char cluster[33], history[17], index[21];
 };
@@ -37,7 +37,7 @@ struct series {
     DIR *entries; /* holds the lock */
     char incomplete[PATH_MAX];
     char added[NAME_BYTES]; /* the name of the new backup */
-    struct origin origin;   /* of the new backup */
+    struct origin origin;   /* the origin of the new backup */
 };
 
 static bool failed(const char *path)
@@ -46,7 +46,8 @@ static bool failed(const char *path)
     return false;
 }
 
-/* Without the lock, a backup that another process is writing would be removed as incomplete. */
+/* Creates the directory if needed, and locks it. Without the lock, a backup that another process is
+ * writing would be removed as incomplete. */
 static bool open_locked(struct series *series)
 {
     if (mkdir(series->path, 0700) != 0 && errno != EEXIST)
@@ -81,8 +82,9 @@ static bool ends_later(const struct origin *one, const struct origin *other)
            parse_u64(SPAN_TEXT(other->index), &other_index) && index > other_index;
 }
 
-/* Other programs name their directories after the time too, and clusters may share a volume. A node
- * that lags has less to save than an earlier backup has. */
+/* Returns true if the entry is a backup of the same cluster that is not ahead of the new backup.
+ * The name alone is not enough: other programs also use timestamps as names, clusters may share a
+ * volume, and a new backup of a lagging node may contain less than an earlier backup. */
 static bool is_replaceable(struct series *series, const char *name)
 {
     struct stat info;
@@ -94,7 +96,8 @@ static bool is_replaceable(struct series *series, const char *name)
            !ends_later(&origin, &series->origin);
 }
 
-/* Returns the name of the next earlier backup, or NULL. */
+/* Returns the name of the next replaceable backup in directory order, skipping the new backup.
+ * Returns NULL at the end. */
 static const char *next_name(struct series *series)
 {
     const struct dirent *entry;
@@ -109,7 +112,8 @@ static bool remove_incomplete(const struct series *series)
     return file_remove_tree(series->incomplete) || failed(series->incomplete);
 }
 
-/* Waits for the next second if this one already has a backup. */
+/* Names the new backup after the current time. If that name is taken, waits a second and
+ * retries. */
 static void choose_name(struct series *series, char path[PATH_MAX])
 {
     for (;; sleep(1)) {
@@ -121,7 +125,7 @@ static void choose_name(struct series *series, char path[PATH_MAX])
     }
 }
 
-/* Returns the number of earlier backups. */
+/* Stores the name of the oldest replaceable backup, and returns the number of such backups. */
 static uint64_t find_oldest(struct series *series, char oldest[NAME_BYTES])
 {
     uint64_t count = 0;
@@ -143,7 +147,7 @@ static bool remove_oldest(struct series *series, uint64_t keep)
         return false;
     }
     while (find_oldest(series, oldest) >= keep) {
-        /* An overlay cannot rename a directory of its lower layer. */
+        /* overlayfs cannot rename a lower-layer directory (EXDEV), so remove it in place. */
         if (rename(path_join(path, sizeof path, series->path, oldest), series->incomplete) != 0 &&
             (errno != EXDEV || !file_remove_tree(path)))
             return failed(path);

@@ -1,4 +1,4 @@
-/* consumer.c - the verb consumer. */
+/* consumer.c - the command consumer. */
 #include "client/program/print_text.h"
 #include "cmd/changeagent/admin/print_rows.h"
 #include "cmd/changeagent/grid.h"
@@ -110,7 +110,8 @@ static int list_consumers(struct ca *ca, const struct args *args)
     return show_consumers(ca, args, args->word_count > 1 ? args->words[1] : NULL);
 }
 
-/* A follower reads its position only when it starts. */
+/* Warns if the consumer has stored its position recently. A follower reads its position only when
+ * it starts, so a running follower would overwrite this command's change. */
 static void warn_if_running(struct ca *ca, const char *name)
 {
     enum { RECENT_S = 30 };
@@ -144,12 +145,12 @@ static int set_consumer(struct ca *ca, const struct args *args)
     return show_changed(ca, args);
 }
 
-/* Removes the names NAME.release of the machines that match, or releases would still call them.
- * Returns CA_NOT_FOUND if there is none. */
+/* Removes the consumer NAME.release of each machine that matches the pattern; otherwise, staged
+ * releases would still expect the machine to answer. Returns CA_NOT_FOUND if none was removed. */
 static enum ca_code remove_release_names(struct ca *ca, const char *pattern)
 {
     SCOPED(consumer_list) list = {0};
-    char names[2 * RELEASE_NAME_SIZE - 1]; /* the longest pattern */
+    char names[2 * RELEASE_NAME_SIZE - 1]; /* fits the longest pattern */
     bool has_removed = false;
     if (strlen(pattern) + sizeof RELEASE_CONSUMER_SUFFIX > sizeof names)
         return CA_NOT_FOUND;
@@ -166,13 +167,15 @@ static enum ca_code remove_release_names(struct ca *ca, const char *pattern)
     return has_removed ? CA_OK : CA_NOT_FOUND;
 }
 
-/* A script may remove NAME and then NAME.release, which the first command has already removed. */
+/* Returns true if the pattern ends in .release. It is not an error if such a name is missing: a
+ * script may remove NAME and then NAME.release, which the first command has already removed. */
 static bool is_release_name(const char *pattern)
 {
     return span_ends_with(SPAN_TEXT(pattern), SPAN_TEXT(RELEASE_CONSUMER_SUFFIX));
 }
 
-/* A watcher reports again, but the position of a follower would be lost for good. */
+/* Removes the watchers that match a pattern, but keeps followers. A removed watcher reappears with
+ * its next report, whereas the position of a follower would be lost permanently. */
 static int remove_matching(struct ca *ca, const struct args *args, const char *pattern)
 {
     SCOPED(consumer_list) list = {0};

@@ -5,10 +5,10 @@
 #include "cmd/changeagent/admin/issued.h"
 #include "cmd/changeagent/args.h"
 
-/* True if the path is that of credentials, and not of a key file. */
+/* Returns true if the path names credentials (*.cred or a directory) rather than a key file. */
 bool credentials_text_is_path(const char *path);
 
-/* Returns the exit code. */
+/* Prints the certificate in the credentials at `path`. Returns the exit code. */
 int credentials_text_show(const char *path, enum output output);
 
 /* Prints the newest certificate of each name, sorted by name. */

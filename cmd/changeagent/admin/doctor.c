@@ -1,5 +1,5 @@
-/* doctor.c - the verb doctor: asks every endpoint, and prints what is wrong and what to do. It only
- * reads. */
+/* doctor.c - the command doctor: asks every endpoint, and prints what is wrong and what to do. It
+ * only reads. */
 #include "client/private.h"
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
@@ -13,8 +13,8 @@
 
 enum { TIMEOUT_MS = 3000, APPLY_WAIT_MS = 2000, POLL_MS = 50 };
 
-/* An endpoint of another cluster would not be used by a handle that knows others, so each has a
- * handle of its own. */
+/* The state of one run of doctor. Each endpoint has its own handle, because a shared handle would
+ * not use an endpoint that belongs to a different cluster. */
 struct visit {
     struct ca *handles[ARGS_LIST_MAX];
     struct doctor_node nodes[ARGS_LIST_MAX];
@@ -29,7 +29,7 @@ static bool open_handles(const struct args *args, struct visit *visit)
     struct args one = *args;
     one.default_timeout_ms = TIMEOUT_MS;
     one.endpoints.count = 1;
-    one.awaits_hosts = true; /* an unknown host is a finding */
+    one.awaits_hosts = true; /* an unknown host is reported as a finding, not as a usage error */
     for (uint32_t i = 0; i < args->endpoints.count; i++) {
         one.endpoints.at[0] = visit->nodes[i].endpoint = args->endpoints.at[i];
         if (args_open(&one, NULL, &visit->handles[i]) != CA_OK)
@@ -38,7 +38,8 @@ static bool open_handles(const struct args *args, struct visit *visit)
     return true;
 }
 
-/* A node that applies entries is a finding only if that lasts. */
+/* Fetches the status of a node. If the node is still applying entries, polls for up to
+ * APPLY_WAIT_MS, so that a brief backlog is not reported as a problem. */
 static void ask_status(struct ca *ca, struct doctor_node *node)
 {
     doctor_ask_status(ca, node);
@@ -55,7 +56,7 @@ static void ask_all(struct visit *visit)
     struct doctor_facts *facts = &visit->facts;
     for (uint32_t i = 0; i < facts->count; i++) {
         ask_status(visit->handles[i], &visit->nodes[i]);
-        if (visit->nodes[i].code == CA_OK) /* it may have replied at the other default port */
+        if (visit->nodes[i].code == CA_OK) /* the node may have replied at the other default port */
             visit->nodes[i].endpoint = node_list_endpoint(visit->handles[i], 0);
     }
     facts->common_id = doctor_common_id(visit->nodes, facts->count);
@@ -97,7 +98,8 @@ int verb_doctor(const struct args *args)
     int exit = EXIT_USAGE;
     visit->facts.nodes = visit->nodes;
     visit->facts.count = args->endpoints.count;
-    visit->facts.finds_endpoints = args->has_default_endpoint; /* there is no list to complete */
+    /* If the user gave no endpoints, do not report members as missing from the list. */
+    visit->facts.finds_endpoints = args->has_default_endpoint;
     if (open_handles(args, visit)) {
         ask_all(visit);
         doctor_judge(&visit->facts, &visit->findings);

@@ -111,7 +111,7 @@ static bool reject_size(const char *path)
     return false;
 }
 
-/* file_read would allocate the whole limit. */
+/* Reads up to `size` bytes. file_read is not used, because it would allocate the maximum size. */
 static bool read_text(int fd, size_t size, struct bytes *text)
 {
     uint8_t *to = bytes_reserve(text, size + 1);
@@ -141,7 +141,7 @@ static void write_marks(struct issued *issued)
     issued->has_marks = false;
 }
 
-/* The index is invalid afterwards. */
+/* Applies the marks and the added lines to `text`. This invalidates the index. */
 static void update_text(struct issued *issued)
 {
     if (issued->has_marks)
@@ -242,8 +242,8 @@ void issued_merge(struct issued *issued)
     index_lines(issued);
 }
 
-/* The line comes first, so that it does not replace the newest one of the name. Its certificate is
- * signed with a key that no node trusts. */
+/* The line is inserted at the start of the file, so that it does not supersede the name's newest
+ * line. Its placeholder certificate is signed with a key that no node trusts. */
 void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[KEY_SIZE],
                      uint64_t until)
 {

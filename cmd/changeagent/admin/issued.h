@@ -1,8 +1,8 @@
 /* issued.h - the file in which an authority records its certificates, indexed by name and key.
  *
- * A line is STATE ROLE NAME PUBLICKEY END CERTIFICATE LIFETIME. The lifetime is in seconds, and
- * may be missing. Keys are compared by their first 16 bytes, because a revocation covers all keys
- * that begin with those. A function that fails has reported the reason on stderr. */
+ * A line is STATE ROLE NAME PUBLICKEY END CERTIFICATE LIFETIME. The lifetime is in seconds, and may
+ * be missing. Keys are compared by their first 16 bytes, because a revocation covers all keys that
+ * begin with these bytes. A function that fails has reported the reason on stderr. */
 #ifndef CMD_CHANGEAGENT_ADMIN_ISSUED_H
 #define CMD_CHANGEAGENT_ADMIN_ISSUED_H
 
@@ -11,22 +11,24 @@
 
 enum { ISSUED_END_SIZE = 21 };
 
-/* It borrows from the text of the file. */
+/* A parsed line. Its spans point into the text of the file. */
 struct issued_line {
     bool revoked, is_removed;
     struct span role, name, key, certificate, lifetime;
     const struct issued_line *older; /* the previous line of this name, or NULL */
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct issued {
     struct bytes text;
     struct issued_line *lines;
     size_t line_count;
     struct string_table names, keys;
-    struct bytes by_name, by_key; /* what is known of each, by its number in those tables */
-    struct bytes added;           /* lines that are not yet in `text` */
-    bool has_marks;               /* some lines are revoked or removed, but not yet in `text` */
+    /* The lookup entries for each name and key, indexed like `names` and `keys`. */
+    struct bytes by_name, by_key;
+    struct bytes added; /* lines that are not yet in `text` */
+    /* Lines are marked as revoked or removed, and `text` does not reflect this yet. */
+    bool has_marks;
 };
 
 /* Reads DIR/issued. A file above the limit is rejected without being read. */
@@ -36,18 +38,20 @@ void issued_close(struct issued *issued);
 /* Returns the newest line of a name, or NULL. */
 const struct issued_line *issued_find(const struct issued *issued, struct span name);
 
-/* These two return the first line with this key, or with a key that begins so, or NULL. */
+/* Each returns the first line whose key equals `key` or begins with `start`, respectively, or NULL
+ * if there is none. */
 const struct issued_line *issued_find_key(const struct issued *issued, struct span key);
 const struct issued_line *issued_find_key_start(const struct issued *issued, struct span start);
 
 /* Returns true if any line with this key is revoked. */
 bool issued_is_revoked(const struct issued *issued, const uint8_t key[KEY_SIZE]);
 
-/* Notes a certificate, which the functions above find only after issued_merge. */
+/* Adds a line for a certificate. The lookup functions find it only after issued_merge. */
 void issued_add(struct issued *issued, const struct certificate *certificate, struct span text,
                 uint64_t lifetime_s);
 
-/* Appends the lines that were added. This and the next function invalidate borrowed lines. */
+/* Appends the lines from issued_add to the text, and rebuilds the index. This function and
+ * issued_add_lost invalidate all pointers to lines. */
 void issued_merge(struct issued *issued);
 
 /* Inserts a line for a key whose certificate is lost, so that it can be revoked until `until`. */

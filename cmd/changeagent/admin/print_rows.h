@@ -1,4 +1,5 @@
-/* print_rows.h - what the lists of holders, rules, consumers, validators and clients share. */
+/* print_rows.h - shared helpers for printing lists of holders, rules, consumers, validators and
+ * clients. */
 #ifndef CMD_CHANGEAGENT_ADMIN_PRINT_ROWS_H
 #define CMD_CHANGEAGENT_ADMIN_PRINT_ROWS_H
 
@@ -14,7 +15,7 @@ typedef void print_rows_writer(struct json_out *json, const void *list, uint32_t
 void print_rows(const void *list, uint32_t count, print_rows_writer *write, enum output output,
                 const char *name, const uint64_t *first_id, const uint64_t *last_id);
 
-/* 0 means that the rule, or the client, has no such limit. */
+/* Adds a cell with a limit of a rule or client. 0 means no limit, and is shown as "-". */
 void print_rows_add_limit(struct grid *table, uint64_t value);
 
 /* Adds the prefix of a rule or validator, or its tag if the prefix is empty. */

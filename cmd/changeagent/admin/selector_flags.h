@@ -8,7 +8,7 @@
 bool selector_flags_check_prefix(const struct args *args);
 
 /* Reports the failure of a request with a prefix, and returns the exit code. A server of an earlier
- * release takes such a request for a malformed one, so this adds a hint to upgrade. */
+ * release rejects such a request as malformed, so this adds a hint to upgrade. */
 int selector_flags_fail(struct ca *ca);
 
 #endif

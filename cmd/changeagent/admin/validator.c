@@ -1,4 +1,4 @@
-/* validator.c - the verb validator. */
+/* validator.c - the command validator. */
 #include "client/program/print_text.h"
 #include "cmd/changeagent/admin/print_rows.h"
 #include "cmd/changeagent/admin/selector_flags.h"
@@ -40,7 +40,7 @@ static void write_validator(struct json_out *json, const void *list, uint32_t ro
     json_out_end(json, '}');
 }
 
-/* `leader` has the counters of the validators; NULL: it is not known. */
+/* `leader` is the leader's status, which has the validators' counters, or NULL if unavailable. */
 static void print_validators(const struct ca_validators *validators, const struct ca_status *leader,
                              enum output output)
 {
@@ -62,7 +62,7 @@ static int list_validators(struct ca *ca, const struct args *args)
     struct ca_status status = {0};
     if (ca_validators(ca, &validators) != CA_OK)
         return args_fail(ca_last_error(ca));
-    /* The leader asks, so only its status has the counters. */
+    /* Only the leader calls the validators, so only its status has the counters. */
     bool has_leader = args->output == OUTPUT_TABLE && validators.count > 0 &&
                       ca_status(ca, -1, &status) == CA_OK && strcmp(status.role, "leader") == 0;
     print_validators(&validators, has_leader ? &status : NULL, args->output);
