@@ -25,7 +25,7 @@ static uint64_t tag_count_of(const struct args *args)
     return args->tag_per_put < capacity ? args->tag_per_put : capacity;
 }
 
-/* Enough bodies for each of the distinct tags to be in one of them. */
+/* Returns how many bodies to generate, so that each distinct tag appears in at least one body. */
 static uint32_t body_count_of(const struct args *args)
 {
     uint64_t tags = tag_count_of(args), distinct = value_or(args->distinct_tags, DISTINCT),
@@ -39,7 +39,8 @@ bool bench_puts_fit(const struct args *args)
     return bodies <= BODIES_MAX && bodies * value_or(args->size, DATA_SIZE) <= MiB(256);
 }
 
-/* Spreads the keys, so that neighbours are not written one after the other. */
+/* Returns the key of put `number`, or NULL if it has none. With --keys, the order is scattered, so
+ * that adjacent keys are not written consecutively. */
 static const char *choose_key(struct bench_puts *puts, uint64_t number)
 {
     uint64_t keys = puts->args->keys;
@@ -52,7 +53,8 @@ static const char *choose_key(struct bench_puts *puts, uint64_t number)
     return puts->key;
 }
 
-/* It points into `puts`, until the next call. */
+/* Builds the change of put `number`. The result points into `puts`, and is valid until the next
+ * call. */
 static struct ca_change make_change(struct bench_puts *puts, uint64_t number)
 {
     const struct args *args = puts->args;
