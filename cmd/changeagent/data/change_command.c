@@ -27,7 +27,7 @@ struct launch {
     int input;
     const struct change_command *command;
     pid_t parent;
-    char *mark; /* a variable of the command, which only the child can fill in */
+    char *mark; /* the buffer for ORPHAN_VARIABLE, which only the child process can fill in */
 };
 
 static bool prepare(const void *owner)
@@ -40,7 +40,8 @@ static bool prepare(const void *owner)
     return dup2(launch->input, STDIN_FILENO) >= 0 && fcntl(STDIN_FILENO, F_SETFD, 0) == 0;
 }
 
-/* Appends the pointers to the variables to `list`, with `mark` in place of an inherited one. */
+/* Builds a NULL-terminated environment in `list` from `mark` and `variables`, leaving out any
+ * inherited ORPHAN_VARIABLE. */
 static void list_variables(char **variables, char *mark, struct bytes *list)
 {
     bytes_append(list, (const void *)&mark, sizeof mark);
@@ -50,8 +51,8 @@ static void list_variables(char **variables, char *mark, struct bytes *list)
     bytes_append(list, (const void *)variables, sizeof *variables);
 }
 
-/* Waits for the end of the process and returns its status, or -1 if that is not known. Each signal
- * after the first is passed on to it. */
+/* Waits for the process to exit, and returns its wait status, or -1 if the status is unknown. Each
+ * stop signal after the first sends SIGTERM to the process. */
 static int wait_for_end(struct ca *ca, pid_t pid)
 {
     int status = -1;
@@ -116,8 +117,9 @@ static bool pause_for(struct ca *ca, uint64_t pause_ms)
     return !stop_signal_received();
 }
 
-/* An orphan that finished last would overwrite the effect of newer changes. Returns false if a
- * signal has arrived. */
+/* Waits until the commands that an earlier run of this consumer left behind have exited. An orphan
+ * that finished last would overwrite the effect of newer changes. Returns false if a signal has
+ * arrived. */
 static bool wait_for_orphans(const char *consumer, struct ca *ca)
 {
     for (pid_t pid, announced = 0; (pid = orphan_find(consumer)) != 0; announced = pid) {
@@ -161,7 +163,7 @@ static bool can_run(const char *path)
     return stat(path, &info) == 0 && S_ISREG(info.st_mode) && access(path, X_OK) == 0;
 }
 
-/* As execvp finds it. */
+/* Searches PATH in the same way as execvp. */
 bool change_command_exists(const char *name)
 {
     const char *directories = getenv("PATH");

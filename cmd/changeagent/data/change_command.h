@@ -1,37 +1,39 @@
-/* change_command.h - runs a command of the user for one change after the other, each again until it
- * succeeds.
+/* change_command.h - runs a user's command for each change in turn, and retries it on failure.
  *
- * There is no shell in between. The command reads the data on stdin; the rest is in its
- * environment: CHANGEAGENT_ID, _TIME, _TYPE, _KEY, _TAGS (one a line), _CTYPE, _DELETE (1: the key
- * is deleted), _CURSOR. A variable is missing if its text has a NUL. */
+ * The command is executed without a shell. It reads the data on stdin, and gets the other fields in
+ * its environment: CHANGEAGENT_ID, _TIME, _TYPE, _KEY, _TAGS (one per line), _CTYPE, _DELETE (1 if
+ * the key is deleted), _CURSOR. A variable is omitted if its value contains a NUL. */
 #ifndef CMD_CHANGEAGENT_DATA_CHANGE_COMMAND_H
 #define CMD_CHANGEAGENT_DATA_CHANGE_COMMAND_H
 
 #include "client/changeagent.h"
 
 struct change_command {
-    const char *const *words; /* the command, up to a NULL; lent */
-    const char *consumer;     /* its name, or NULL; lent */
-    uint64_t attempts_max;    /* for one change; 0: no limit */
-    bool ignores_sigint;      /* the command inherits this, as in a background job of a script */
+    const char *const *words; /* the NULL-terminated argv; borrowed */
+    const char *consumer;     /* the consumer name, or NULL; borrowed */
+    uint64_t attempts_max;    /* the maximum number of attempts per change; 0 means no limit */
+    /* SIGINT was ignored at startup, as in a script's background job, so the command ignores it
+     * too. */
+    bool ignores_sigint;
     bool has_run;
 };
 
 enum change_command_result {
     CHANGE_COMMAND_DONE,
-    CHANGE_COMMAND_FAILED,  /* as often as it may */
-    CHANGE_COMMAND_STOPPED, /* it has not succeeded for this change */
+    CHANGE_COMMAND_FAILED,  /* all `attempts_max` attempts failed */
+    CHANGE_COMMAND_STOPPED, /* a stop signal arrived before the command succeeded */
 };
 
-/* False: there is no such command, or it cannot be run. */
+/* Returns true if the command exists and is executable. */
 bool change_command_exists(const char *name);
 
 /* Installs the handlers of stop_signal.h. Returns false if that fails. */
 bool change_command_open(struct change_command *command);
 
-/* Runs it for a change. `input` is its stdin. Meanwhile the handle keeps its connections. After a
- * failure it waits 1 s, then twice as long each time, up to a minute. A signal lets it finish, and
- * a second one ends it. The first run waits for the consumer's orphans (orphan.h). */
+/* Runs the command for one change, with `input` as its stdin, and keeps the connections of `ca`
+ * alive meanwhile. A failure is retried after 1 s, and the delay doubles up to a minute. The first
+ * stop signal lets a running command finish; a second one sends it SIGTERM. The first call waits
+ * until the consumer's orphans (orphan.h) have exited. */
 enum change_command_result change_command_run(struct change_command *command, struct ca *ca,
                                               const struct ca_row *row, const char *cursor,
                                               struct ca_bytes input);

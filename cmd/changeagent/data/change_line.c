@@ -12,7 +12,8 @@ static bool has_nul(struct ca_bytes text)
     return text.size > 0 && memchr(text.data, '\0', text.size) != NULL;
 }
 
-/* Only headers_base64 can hold something else. */
+/* Returns true if the headers are a map of strings. Only headers that were given as headers_base64
+ * can have another form. */
 static bool is_map_of_texts(struct ca_bytes headers)
 {
     struct span rest = SPAN_OF(headers);
@@ -25,7 +26,8 @@ static bool is_map_of_texts(struct ca_bytes headers)
     return true;
 }
 
-/* False: a text has a NUL, which the library takes for its end. */
+/* Copies the headers into `change`. Returns false if a name or value contains a NUL, because the
+ * library takes C strings. */
 static bool fill_headers(struct change_line *line, struct ca_change *change)
 {
     struct ca_bytes rest = line->record.row.headers, text[2];
@@ -72,7 +74,8 @@ static bool has_tag(const struct ca_change *change, const char *tag)
     return false;
 }
 
-/* False: there are too many. */
+/* Adds the extra tags, skipping duplicates. Returns false if the change would have too many
+ * tags. */
 static bool add_tags(struct change_line *line, const struct change_line_extras *more,
                      struct ca_change *change)
 {
@@ -86,7 +89,7 @@ static bool add_tags(struct change_line *line, const struct change_line_extras *
     return true;
 }
 
-/* fill_headers has left room for one more pair. */
+/* Adds or replaces the message header. fill_headers has left room for one more pair. */
 static void set_message(struct change_line *line, const char *message, struct ca_change *change)
 {
     size_t at = 0;
@@ -97,7 +100,7 @@ static void set_message(struct change_line *line, const char *message, struct ca
     change->headers.count += at == change->headers.count;
 }
 
-/* What the cluster would refuse later. */
+/* Validates the tags, so that an invalid tag is reported before the cluster would reject it. */
 static bool check_tags(const struct ca_change *change, char wrong[DUMP_PARSE_WRONG_MAX])
 {
     const char *reason;

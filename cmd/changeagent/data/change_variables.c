@@ -22,7 +22,7 @@ static bool is_ours(const char *variable)
     return false;
 }
 
-/* Adds "NAME=VALUE" and a NUL; with a NUL in the value, nothing. */
+/* Appends "NAME=VALUE" and a terminating NUL. Does nothing if the value contains a NUL. */
 static void add(struct change_variables *variables, size_t name, struct span value)
 {
     if (value.size > 0 && memchr(value.data, '\0', value.size) != NULL)

@@ -1,14 +1,15 @@
-/* change_variables.h - a change as variables of the environment; change_command.h names them. */
+/* change_variables.h - passes a change to a command in environment variables, which are listed in
+ * change_command.h. */
 #ifndef CMD_CHANGEAGENT_DATA_CHANGE_VARIABLES_H
 #define CMD_CHANGEAGENT_DATA_CHANGE_VARIABLES_H
 
 #include "client/changeagent.h"
 #include "common/bytes.h"
 
-/* Our environment and the variables of a change. Zeroed is closed. */
+/* Our environment and the variables of a change. A zeroed struct is safe to close. */
 struct change_variables {
     char **at;         /* ends with NULL */
-    struct bytes text; /* of those of the change */
+    struct bytes text; /* storage for the variables that describe the change */
 };
 
 void change_variables_open(struct change_variables *variables, const struct ca_row *row,

@@ -30,7 +30,7 @@ struct deletion {
     struct ca_change template;
     struct bytes keys; /* each ends with a NUL */
     size_t count, count_per_put, ttl_count;
-    struct string_table locks; /* that are kept */
+    struct string_table locks; /* the keys that are not deleted because they are locks */
     struct prefix_needs needs;
 };
 
@@ -73,7 +73,8 @@ static int write_puts(struct deletion *deletion)
         if (exit != EXIT_OK)
             return exit;
         print_put(&result, output);
-        /* The next put tolerates this one, which may have deleted a key of --if-key. */
+        /* Update the conditions so that the next put does not conflict with this put, which may
+         * also have deleted a key named by --if-key. */
         deletion->terms.prefixes[0].id = result.last_id;
         deletion->terms.options.expect_count = 0;
     }
@@ -106,14 +107,15 @@ static void keep_lock(struct deletion *deletion, const struct ca_row *row)
             (int)row->key.size, (const char *)row->key.data, row_lock_reason(row));
 }
 
-/* The locks that are kept may be renewed or released meanwhile. */
+/* Returns true if a concurrent change to `key` is a conflict. The locks that are kept are exempt,
+ * because they may be renewed or released meanwhile. */
 static bool is_needed(const void *locks, struct span key)
 {
     return string_table_find(locks, key) == STRING_TABLE_NONE;
 }
 
-/* Collects the keys other than locks, and makes the put conditional on the point at which they were
- * read. */
+/* Collects the keys under the prefix, except locks, and makes the put conditional on the prefix
+ * being unchanged since this read. */
 static int read_keys(struct deletion *deletion)
 {
     SCOPED(differences) state = {.ca = deletion->ca, .prefix = deletion->args->prefix};

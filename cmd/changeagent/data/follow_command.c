@@ -25,7 +25,8 @@ int follow_command_check(const struct args *args)
     return EXIT_OK;
 }
 
-/* The data of the change; with --output json, the change as a line. */
+/* Runs the command for one change. Its stdin is the data of the change or, with JSON output, the
+ * whole change as one line. */
 static enum change_command_result run_for(struct change_command *command, struct ca *ca,
                                           const struct ca_row *row, const char *cursor,
                                           enum output output)

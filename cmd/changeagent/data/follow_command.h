@@ -7,7 +7,8 @@
 /* Runs until --count, a signal, or an error. Returns the exit code. */
 int follow_command(struct ca *ca, struct ca_follow *follow, const struct args *args);
 
-/* EXIT_USAGE: there is no such command, which is reported. To be called before anything is sent. */
+/* Checks the arguments, and that the user's command exists. Returns EXIT_USAGE after reporting an
+ * error. Call it before sending any request. */
 int follow_command_check(const struct args *args);
 
 #endif

@@ -7,7 +7,7 @@ int follow_error_report(const struct args *args, const struct ca_error *error)
     struct ca_error shown = *error;
     if (args->word_count > 0 || args->all_tags.count > 0 || args->no_tags.count > 0 ||
         args->key != NULL || args->prefix != NULL)
-        shown.checkpoint = NULL; /* --checkpoint would be rejected */
+        shown.checkpoint = NULL; /* do not suggest --checkpoint, which these arguments rule out */
     int exit = args_fail(&shown);
     if (error->code != CA_TRUNCATED || error->first_id == 0)
         return exit;

@@ -1,4 +1,4 @@
-/* get.c - the verb get: reads one change, by id or by key. */
+/* get.c - the command get: reads one change, by id or by key. */
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/parts_hint.h"
 #include "cmd/changeagent/print.h"
@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Only the data, byte for byte. A terminal gets a newline behind it. */
+/* Prints only the data, byte for byte. On a terminal, adds a final newline if there is none. */
 static void print_raw(const struct ca_row *row)
 {
     const char *data = row->data.data;

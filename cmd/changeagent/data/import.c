@@ -1,4 +1,5 @@
-/* import.c - the verb import: writes each line of a file as a new change, in order and once. */
+/* import.c - the command import: writes each line of a file as a new change, in order and exactly
+ * once. */
 #include "cmd/changeagent/data/change_line.h"
 #include "cmd/changeagent/data/import_input.h"
 #include "cmd/changeagent/data/import_resume.h"
@@ -17,32 +18,32 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* A put of this size is below the limit of the cluster, with room for what surrounds the changes.
- */
+/* The maximum total size of the changes in one put. It leaves room for the put's own overhead below
+ * the cluster's limit. */
 enum { BODY_BYTES = (4 << 20) - 4096 };
 
 struct import {
     const struct args *args;
-    const char *path; /* as messages name the input */
+    const char *path; /* the name of the input in messages */
     struct import_input input;
     struct ca *ca;
     struct line_reader reader;
-    struct span held; /* a line that did not fit into the put before; empty: none */
+    struct span held; /* a line that did not fit into the previous put, or empty */
     struct import_state state;
     struct change_line_extras extras;
     struct ca_change changes[CHANGES_MAX];
     struct change_line lines[CHANGES_MAX];
     uint32_t count;
     size_t bytes;
-    uint64_t line_count; /* up to the last line that is not empty */
+    uint64_t line_count; /* the number of the last non-empty line */
 };
 
 typedef unsigned long long number;
 
 /* ---- lines ----------------------------------------------------------------------------------- */
 
-/* Lends the next line that is not empty, until the next call; an empty one is the end.
- * Returns EXIT_OK, or the exit code of an error that is reported. */
+/* Sets `line` to the next non-empty line, which is valid until the next call, or to an empty span
+ * at the end of the input. Returns EXIT_OK, or an exit code after reporting an error. */
 static int next_line(struct import *import, struct span *line)
 {
     *line = import->held;
@@ -77,7 +78,7 @@ static bool rewind_file(struct import *import)
     return lseek(fd, 0, SEEK_SET) == 0;
 }
 
-/* Parses a line into the next place of the batch. */
+/* Parses a line into the next slot of the batch. */
 static int parse_line(struct import *import, struct span text)
 {
     char wrong[DUMP_PARSE_WRONG_MAX];
@@ -90,8 +91,9 @@ static int parse_line(struct import *import, struct span text)
                       (number)import->reader.number, wrong);
 }
 
-/* Reads the whole file before anything is written. What an earlier import has checked is only
- * compared. */
+/* Reads the whole file before anything is written, and stores its digest in `text`. The lines are
+ * validated only if `parse` is true; for a file that an earlier import has validated, comparing the
+ * digest is enough. */
 static int check_file(struct import *import, bool parse, char text[2 * DIGEST_SIZE + 1])
 {
     struct digest digest;
@@ -127,7 +129,7 @@ static void close_batch(struct import *import)
     import->bytes = 0;
 }
 
-/* Reads the changes of the next put: up to the line `to`, or with 0 as many as fit. */
+/* Reads the changes of the next put, up to line `to`. If `to` is 0, reads as many as fit. */
 static int read_batch(struct import *import, uint64_t to, uint64_t *last)
 {
     struct span line;
@@ -136,7 +138,7 @@ static int read_batch(struct import *import, uint64_t to, uint64_t *last)
         if (code != EXIT_OK || line.size == 0)
             return code;
         if (import->reader.number <= import->state.line)
-            continue; /* written before */
+            continue; /* an earlier run has written this line */
         code = parse_line(import, line);
         if (code != EXIT_OK)
             return code;
@@ -161,16 +163,16 @@ static int save(const struct import *import)
     return EXIT_SYSTEM;
 }
 
-/* The library leaves a named put open after these errors, because an earlier call may have sent it.
- */
+/* Returns true if the error means that this attempt was rejected. For a put with an explicit write
+ * id, the library still reports an unknown outcome, because an earlier call may have sent it. */
 static bool is_rejection(const struct ca_error *error)
 {
     enum err err = err_by_name(error->name, strlen(error->name));
     return err == ERR_REJECTED || err == ERR_DENIED || err == ERR_LIMIT;
 }
 
-/* Reports the lines of the put that failed, and how to continue. `is_new`: no earlier import has
- * sent them. */
+/* Reports the lines of the put that failed, and how to continue. `is_new` is true if no earlier
+ * import has sent these lines. */
 static int explain(const struct import *import, const struct ca_error *error, bool is_new)
 {
     const struct import_state *state = &import->state;
@@ -212,7 +214,8 @@ static int send_batch(struct import *import, uint64_t last)
     }
     puts_waive_order(import->ca);
     if (ca_put_named(import->ca, &state->write, import->changes, import->count, &result) != CA_OK) {
-        /* A new name that was sent once has no other attempt that could still succeed. */
+        /* If a new write id was sent only once, the rejection is final: no other attempt could
+         * still succeed. */
         if (is_new && result.attempts == 1 &&
             strcmp(result.error.name, err_name(ERR_REJECTED)) == 0)
             result.error.code = CA_REFUSED;
@@ -255,7 +258,7 @@ static int dry_run(struct import *import)
     return code;
 }
 
-/* Empty: the progress is not recorded. */
+/* Writes the path of the state file, or an empty string if the progress is not recorded. */
 static void state_path(const struct import *import, char path[PATH_MAX + 8])
 {
     *path = '\0';
@@ -276,7 +279,7 @@ static int run(struct import *import)
         return code;
     if (import->line_count == 0 && import->input.is_stream) {
         print_stderr("import: %s is empty; check the command that writes it", import->path);
-        return EXIT_REFUSED; /* so that a pipeline fails if that command did */
+        return EXIT_REFUSED; /* fail the pipeline, in case the command before us has failed */
     }
     if (import->line_count == 0 && !was_checked) {
         print_stderr("import: warning: %s is empty; 0 changes imported", import->path);
@@ -286,7 +289,8 @@ static int run(struct import *import)
     code = import_resume_open(&resume, import->ca, &import->state);
     if (code != EXIT_OK || import->state.done)
         return code;
-    if (resume.is_new && was_checked) /* but perhaps with other contents, for another cluster */
+    /* The earlier validation may have covered other contents, imported into another cluster. */
+    if (resume.is_new && was_checked)
         code = rewind_file(import) ? check_file(import, true, digest) : EXIT_SYSTEM;
     if (code == EXIT_OK && !rewind_file(import))
         return args_usage(import->args, "%s: %s", import->path, strerror(errno));

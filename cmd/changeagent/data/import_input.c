@@ -16,8 +16,9 @@ enum { BLOCK_BYTES = 1 << 16 };
 
 enum encoding { UTF8, UTF16_LE, UTF16_BE };
 
-/* Without a byte-order mark, UTF-16 shows in the first character, which is ASCII in JSON. UTF-32 is
- * passed on as it is, for the parser to reject. */
+/* Detects the encoding from the first bytes. Without a byte-order mark, UTF-16 is recognized by a
+ * zero byte in the first character, which is always ASCII in JSON. UTF-32 is treated as UTF-8, so
+ * that the parser rejects it. */
 static enum encoding encoding_of(const uint8_t *start, ssize_t size)
 {
     if (size < 4 || (start[0] == 0 && start[1] == 0) || (start[2] == 0 && start[3] == 0))

@@ -7,16 +7,15 @@
 #include "common/temporary_file.h"
 #include "cmd/changeagent/args.h"
 
-/* Zeroed is closed. */
+/* A zeroed struct is safe to close. */
 struct import_input {
-    int fd;         /* at its start: `source` or `copy.fd` */
-    bool is_stream; /* stdin or a pipe: there is no file next to which the progress can be stored */
+    int fd;         /* the descriptor to read, positioned at offset 0: `source` or `copy.fd` */
+    bool is_stream; /* the input is stdin or a pipe, so no state file can be stored next to it */
     int source;
     struct temporary_file copy;
 };
 
-/* Opens `path`, or stdin for "-". Returns EXIT_OK, or the exit code of an error that is reported.
- */
+/* Opens `path`, or stdin for "-". Returns EXIT_OK, or an exit code after reporting an error. */
 int import_input_open(struct import_input *input, const struct args *args, const char *path);
 void import_input_close(struct import_input *input);
 

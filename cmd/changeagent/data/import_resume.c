@@ -45,8 +45,8 @@ static int fail_state(const struct import_resume *resume, const char *path, enum
     return err == ERR_IO ? EXIT_SYSTEM : EXIT_REFUSED;
 }
 
-/* The file of an older version does not name its cluster. Only a log that is too short proves that
- * this is another one. */
+/* Checks a state file from an older version, which does not record its cluster. The file is assumed
+ * to belong to this cluster, unless the log has fewer changes than the file reports as written. */
 static int check_unnamed(const struct import_state *state, const struct target *target)
 {
     if (target->last_id < state->changes) {
@@ -62,7 +62,8 @@ static int check_unnamed(const struct import_state *state, const struct target *
     return EXIT_OK;
 }
 
-/* A restore may have removed some or all of the lines that were written. */
+/* Checks whether the cluster was restored after the import began. A restore may have removed some
+ * or all of the lines that were written. */
 static int check_history(const struct import_state *state, const struct target *target)
 {
     if (strcmp(state->history, target->history) == 0)

@@ -1,17 +1,17 @@
 /* import_resume.h - decides whether an import begins, resumes, or is already complete.
  *
- * Recorded progress counts only for the same input and the same log. The file is in
- * import_state.h. Both functions return EXIT_OK, or the exit code of an error that is reported. */
+ * Recorded progress is valid only for the same input and the same log. The state file is described
+ * in import_state.h. Both functions return EXIT_OK, or an exit code after reporting an error. */
 #ifndef CMD_CHANGEAGENT_DATA_IMPORT_RESUME_H
 #define CMD_CHANGEAGENT_DATA_IMPORT_RESUME_H
 
 #include "cmd/changeagent/data/import_state.h"
 
 struct import_resume {
-    const char *input;  /* its name, for messages */
-    const char *path;   /* of the state file; empty if the progress is not recorded */
-    const char *digest; /* of the input */
-    bool is_new;        /* the result: no import into this cluster has begun */
+    const char *input;  /* the name of the input, for messages */
+    const char *path;   /* the path of the state file; empty if the progress is not recorded */
+    const char *digest; /* the digest of the input */
+    bool is_new;        /* set by import_resume_open if no import into this cluster has begun */
 };
 
 /* Asks the cluster for its identity, and opens the zeroed `state` for it. If `state->done` is true

@@ -21,7 +21,8 @@ static enum err lock(const struct import_state *state)
     return errno == EWOULDBLOCK ? ERR_LOCKED : ERR_IO;
 }
 
-/* Reads "NAME VALUE" and a newline. False: something else is there. */
+/* Reads a line "NAME VALUE" and advances `*at`. Returns false if the line has another name or form,
+ * or if the value does not fit. */
 static bool take(const char **at, const char *name, char *value, size_t capacity)
 {
     size_t name_size = strlen(name), size = strcspn(*at, "\n");
@@ -54,7 +55,8 @@ static bool parse(struct import_state *state, const char *text)
                 take_number(&text, "line", &state->line) &&
                 take_number(&text, "under-way-to", &state->to) &&
                 take(&text, "write", name, sizeof name) &&
-                (write_name_parse(name, &state->write) || state->to == 0) && /* 0: not used yet */
+                /* The write id is not used while `to` is 0, so it need not be valid. */
+                (write_name_parse(name, &state->write) || state->to == 0) &&
                 take(&text, "done", done, sizeof done);
     state->done = fine && strcmp(done, "yes") == 0;
     if (fine && take(&text, "cluster", state->cluster, sizeof state->cluster))
@@ -62,7 +64,8 @@ static bool parse(struct import_state *state, const char *text)
     return fine;
 }
 
-/* Reads without the lock, which an import into that other cluster may hold. */
+/* Returns true if the state file belongs to a different cluster. Reads it without the lock, which
+ * an import into that cluster may hold. */
 static bool is_of_other_cluster(const char *path, const char *cluster)
 {
     char text[RECORD_SIZE + 1] = "";
@@ -96,7 +99,7 @@ enum err import_state_open(struct import_state *state, const char *path, const c
         return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
     TRY(lock(state));
     ssize_t got = pread(state->fd, text, RECORD_SIZE, 0);
-    if (got <= 0) /* an import that was ended before it had written anything */
+    if (got <= 0) /* an empty file means that the import was killed before it wrote anything */
         return got < 0 ? ERR_IO : ERR_NOT_FOUND;
     return parse(state, text) ? ERR_NONE : ERR_CORRUPT;
 }
@@ -123,7 +126,7 @@ enum err import_state_save(const struct import_state *state)
                  FORM "digest %s\nchanges %llu\nline %llu\nunder-way-to %llu\nwrite %s\ndone %s\n",
                  state->digest, (unsigned long long)state->changes, (unsigned long long)state->line,
                  (unsigned long long)state->to, name, state->done ? "yes" : "no");
-    if (*state->cluster != '\0') /* at the end, where older versions ignore it */
+    if (*state->cluster != '\0') /* these fields come last, where older versions ignore them */
         size += snprintf(text + size, sizeof text - (size_t)size, "cluster %s\nhistory %s\n",
                          state->cluster, state->history);
     memset(text + size, '\n', RECORD_SIZE - (size_t)size);

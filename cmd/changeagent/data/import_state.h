@@ -1,8 +1,8 @@
 /* import_state.h - the progress of an import into one cluster, stored in a file.
  *
- * The name of each put is stored before the put is sent, so an import that is killed at any moment
- * resumes with that put, and no line is written twice. The record has the size of a disk sector,
- * which a power cut leaves either old or new. */
+ * The write id of each put is stored before the put is sent, so an import that is killed at any
+ * moment resumes with that put, and no line is written twice. The record has the size of a disk
+ * sector, so a power failure cannot leave it partly written. */
 #ifndef CMD_CHANGEAGENT_DATA_IMPORT_STATE_H
 #define CMD_CHANGEAGENT_DATA_IMPORT_STATE_H
 
@@ -11,29 +11,32 @@
 
 #include <limits.h>
 
-/* Zeroed is closed. */
+/* A zeroed struct is safe to close. */
 struct import_state {
     char path[PATH_MAX];
     int fd;
-    char digest[40];       /* of the file, and of what is added to its lines; at most 39 letters */
-    uint64_t changes;      /* written so far */
-    uint64_t line, to;     /* the last line written; the last one of the put under way, or 0 */
-    struct ca_write write; /* its name */
-    bool done;             /* all is written */
-    char cluster[33], history[17]; /* of the log, in hex; empty in a file of an older version */
+    char digest[40];  /* the digest of the input and the added tags; at most 39 characters */
+    uint64_t changes; /* the number of changes written so far */
+    /* `line` is the last line written; `to` is the last line of the put in flight, or 0. */
+    uint64_t line, to;
+    struct ca_write write; /* the write id of the put in flight */
+    bool done;             /* all lines are written */
+    /* The identity of the target log, in hex; empty in a file from an older version. */
+    char cluster[33], history[17];
 };
 
-/* Opens, locks and reads the file of an earlier import into `cluster`. That file is `path`, or
- * `path`.`cluster` if `path` belongs to another cluster.
- * ERR_NOT_FOUND: there is none. ERR_LOCKED. ERR_CORRUPT: it is something else. ERR_IO: errno has
- * the reason. */
+/* Opens, locks and reads the state file of an earlier import into `cluster`. The file is `path`, or
+ * `path`.`cluster` if `path` belongs to another cluster. Returns ERR_NOT_FOUND if the file is
+ * missing or empty, ERR_LOCKED if another import is using it, ERR_CORRUPT if it is not a state
+ * file, or ERR_IO with errno set. */
 MUST_USE enum err import_state_open(struct import_state *state, const char *path,
                                     const char *cluster);
 
-/* Begins an import: creates the file. ERR_IO, ERR_LOCKED. */
+/* Creates the state file of a new import. Returns ERR_LOCKED if another import has created or
+ * locked it, or ERR_IO on a file error. */
 MUST_USE enum err import_state_create(struct import_state *state);
 
-/* Writes the record durably; does nothing if no file is open. ERR_IO. */
+/* Writes the record durably; does nothing if no file is open. Returns ERR_IO on failure. */
 MUST_USE enum err import_state_save(const struct import_state *state);
 void import_state_close(struct import_state *state);
 

@@ -15,7 +15,7 @@ void line_reader_close(struct line_reader *reader)
     *reader = (struct line_reader){0};
 }
 
-/* Takes `size` bytes and, with `has_end`, the newline behind them. */
+/* Consumes a line of `size` bytes and, if `has_end` is true, the newline after it. */
 static enum line_reader_result take_line(struct line_reader *reader, size_t size, bool has_end,
                                          struct span *line)
 {
@@ -46,7 +46,8 @@ enum line_reader_result line_reader_next(struct line_reader *reader, struct span
     return take_line(reader, buffer->size - reader->from, false, line);
 }
 
-/* Of a line that is too long, only the last byte is kept: it may be the CR before the LF. */
+/* Discards the buffered part of a line that is too long. The last byte is kept, because it may be
+ * the CR of a CR LF. */
 static void drop_excess(struct line_reader *reader)
 {
     size_t size = reader->buffer.size - reader->from;

@@ -1,7 +1,8 @@
-/* line_reader.h - splits what comes from a descriptor into lines, each as soon as it is there.
+/* line_reader.h - splits the input from a descriptor into lines, and returns each line as soon as
+ * it is complete.
  *
- * It waits for nothing: the caller does that, and can serve other descriptors meanwhile. A line
- * over the limit is counted, but not kept. */
+ * The caller waits for the descriptor to become readable, and can serve other descriptors
+ * meanwhile. A line over the size limit is counted, but its content is discarded. */
 #ifndef CMD_CHANGEAGENT_DATA_LINE_READER_H
 #define CMD_CHANGEAGENT_DATA_LINE_READER_H
 
@@ -9,17 +10,18 @@
 
 enum line_reader_result {
     LINE_READER_LINE,     /* the next line */
-    LINE_READER_TOO_LONG, /* it has `size` bytes, more than the limit */
-    LINE_READER_WAIT,     /* no whole line is here yet: wait for the descriptor, then fill */
+    LINE_READER_TOO_LONG, /* the line exceeds `size_max`; its length is in `size` */
+    LINE_READER_WAIT,     /* no complete line yet: wait for input, then call line_reader_fill */
     LINE_READER_END,
 };
 
-/* Members are for reading, except for the first two. Zeroed is closed. */
+/* The caller sets `fd` and `size_max`; the other members are read-only. A zeroed struct is safe to
+ * close. */
 struct line_reader {
-    int fd; /* lent by the caller */
+    int fd; /* owned by the caller */
     size_t size_max;
-    uint64_t number; /* of the line returned last, from 1 on */
-    uint64_t size;   /* of that line */
+    uint64_t number; /* the number of the last line returned, starting at 1 */
+    uint64_t size;   /* the length of the last line returned */
     struct bytes buffer;
     size_t from;      /* where the next line begins */
     size_t searched;  /* no newline was found up to here */
@@ -29,11 +31,11 @@ struct line_reader {
 
 void line_reader_close(struct line_reader *reader);
 
-/* Lends the next line until the next call, without LF or CR LF, and the first one without a
- * byte-order mark. */
+/* Sets `line` to the next line, without its LF or CR LF. It is valid until the next call. A
+ * byte-order mark is removed from the first line. */
 enum line_reader_result line_reader_next(struct line_reader *reader, struct span *line);
 
-/* Reads once. False: the descriptor cannot be read; errno has the reason. */
+/* Calls read() once. Returns false with errno set if the descriptor cannot be read. */
 bool line_reader_fill(struct line_reader *reader);
 
 #endif

@@ -1,19 +1,19 @@
-/* put_changes.h - reads a file of changes that are to be written as one. */
+/* put_changes.h - reads a file of changes that are to be written in a single put. */
 #ifndef CMD_CHANGEAGENT_DATA_PUT_CHANGES_H
 #define CMD_CHANGEAGENT_DATA_PUT_CHANGES_H
 
 #include "cmd/changeagent/args.h"
 
-/* Zeroed is closed. */
+/* A zeroed struct is safe to close. */
 struct put_changes {
     struct ca_change *at;
     uint32_t count;
-    struct change_line *lines; /* what the changes point to */
+    struct change_line *lines; /* owns the memory that the changes point to */
 };
 
-/* Reads the file of --changes, or stdin if that is "-": a change in each line, as dump_parse.h has
- * it. Returns EXIT_OK, or the exit code of an error that it has reported, with the number of the
- * line. The caller closes the changes in either case. */
+/* Reads the file of --changes, or stdin if that is "-". Each line is one change in the format of
+ * dump_parse.h. Returns EXIT_OK, or the exit code of an error that it has reported, with the number
+ * of the line. The caller closes the changes in either case. */
 int put_changes_read(struct ca *ca, const struct args *args, struct put_changes *changes);
 void put_changes_close(struct put_changes *changes);
 

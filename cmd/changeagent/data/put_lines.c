@@ -15,7 +15,7 @@ struct put_lines {
     const struct put_terms *terms;
     enum output output;
     uint64_t failed;
-    int exit_code; /* of the first failure */
+    int exit_code; /* the exit code of the first failure */
 };
 
 static void fail(struct put_lines *put, int exit_code)
@@ -37,7 +37,8 @@ static void fail_result(struct put_lines *put, const struct ca_result *result)
     write_name_explain(result);
 }
 
-/* Does what is due, or waits up to `wait_ms` for something, and prints the results. */
+/* Polls the client, waiting up to `wait_ms` for activity, and prints the results of finished
+ * puts. */
 static void serve(struct put_lines *put, uint32_t wait_ms)
 {
     struct ca_result result;
@@ -50,7 +51,8 @@ static void serve(struct put_lines *put, uint32_t wait_ms)
             fail_result(put, &result);
 }
 
-/* Waits for more lines; meanwhile, those read before are sent, and their results printed. */
+/* Waits until `fd` is readable. Meanwhile, keeps sending pending puts and printing their
+ * results. */
 static void wait_for_input(struct put_lines *put, int fd)
 {
     struct pollfd polls[] = {{.fd = fd, .events = POLLIN}, {.events = POLLIN}};
@@ -76,7 +78,8 @@ static void put_line(struct put_lines *put, struct ca_change *change, uint64_t l
     serve(put, 0);
 }
 
-/* Lines are bytes, so this is no error; but splitting UTF-16 at each byte 10 garbles it. */
+/* Warns if the line starts with a UTF-16 byte-order mark. This is not an error, because a line may
+ * contain any bytes, but splitting UTF-16 at each 0x0A byte garbles it. */
 static void warn_of_utf16(struct span line)
 {
     if (line.size >= 2 &&

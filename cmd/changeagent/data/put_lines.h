@@ -4,9 +4,9 @@
 
 #include "cmd/changeagent/data/put_terms.h"
 
-/* Reads lines from `fd` until it ends. Each is sent as soon as it is there, as the data of
- * `change`, on these terms. A line that fails is reported with its number, and the others are
- * written. Returns the exit code of the first failure. */
+/* Reads lines from `fd` until end of file. Each line is sent as soon as it is complete, as the data
+ * of `change` and with the options in `terms`. A line that fails is reported with its number, and
+ * the other lines are still written. Returns the exit code of the first failure. */
 int put_lines(struct ca *ca, const struct args *args, struct ca_change *change,
               const struct put_terms *terms, int fd);
 

@@ -82,7 +82,7 @@ static int read_ack(const struct args *args, enum ca_ack *ack)
         const char *name;
         enum ca_ack ack;
     } levels[] = {{"quorum", CA_ACK_QUORUM},
-                  {"leader", CA_ACK_QUORUM}, /* which takes no longer */
+                  {"leader", CA_ACK_QUORUM}, /* an alias, because quorum is no slower */
                   {"sent", CA_ACK_SENT},
                   {"all", CA_ACK_ALL}};
     for (size_t i = 0; i < COUNT_OF(levels) && args->ack != NULL; i++)
@@ -145,13 +145,15 @@ void put_terms_close(struct put_terms *terms)
     *terms = (struct put_terms){0};
 }
 
-/* The argument `cursors` of the library. Only the history and the id of a cursor count there. */
+/* Storage for the `cursors` argument of ca_put_cursors, which uses only the history and the id of
+ * each cursor. */
 struct cursor_list {
     const char *at[1 + 3 * ARGS_LIST_MAX];
     char texts[1 + 3 * ARGS_LIST_MAX][CURSOR_TEXT_MAX];
 };
 
-/* `number` counts all conditions, from 0. */
+/* Returns the position that condition `number` expects. Conditions are numbered from 0: first those
+ * on keys and tags, then those on prefixes. */
 static struct cursor cursor_of(const struct put_terms *terms, uint32_t number)
 {
     uint32_t count = terms->options.expect_count;
@@ -180,8 +182,9 @@ enum ca_code put_terms_begin(const struct put_terms *terms, struct ca *ca,
                                 list_cursors(terms, &cursors), changes, count, token, NULL);
 }
 
-/* Returns true if the condition that has failed has a cursor, and the log shows that a restore may
- * be the reason. Otherwise, a key would have another id, and a prefix a later one. */
+/* Returns true if the failed condition has a cursor, and a restore may have caused the failure. In
+ * an ordinary conflict, `error->current` would be a different id for a key, or a later id for a
+ * prefix. */
 static bool is_of_other_history(const struct put_terms *terms, const struct ca_error *error)
 {
     const struct cursor cursor = cursor_of(terms, error->unmet - 1);

@@ -1,4 +1,5 @@
-/* write.c - the verb write: names of writes, and what became of them. */
+/* write.c - the command write: creates a write id, looks up the outcome of a write, or aborts
+ * it. */
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
 #include "cmd/changeagent/write_name.h"
