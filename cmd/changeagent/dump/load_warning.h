@@ -1,4 +1,5 @@
-/* load_warning.h - which changes of a dump a cluster will not keep, and by which of its settings.
+/* load_warning.h - warns if the retention settings of a cluster will remove changes that are loaded
+ * from a dump.
  *
  * The age of a change that is loaded counts from its arrival, so old changes stay for
  * retention.min_age_s at first, and are then removed together. */
@@ -9,15 +10,17 @@
 
 /* What is about to be loaded. */
 struct load_extent {
-    uint64_t first_id, first_ts; /* of the oldest change */
-    uint64_t change_count_max;   /* there are not more; UINT64_MAX: not known */
-    uint64_t bytes;              /* of the files; 0: not known */
+    uint64_t first_id, first_ts; /* the id and the time of the oldest change */
+    /* An upper bound on the number of changes; UINT64_MAX if unknown. */
+    uint64_t change_count_max;
+    uint64_t bytes; /* the total size of the files; 0 if unknown */
 };
 
 enum { LOAD_WARNING_MAX = 640 };
 
-/* Writes a sentence with the settings, and how to keep everything. False: everything is kept, or as
- * long as the settings ask for. */
+/* Writes a warning that names the retention settings and explains how to keep all changes. Returns
+ * false if no warning is needed, because the settings keep all changes, or none is older than
+ * retention.min_age_s yet. */
 bool load_warning(const struct ca_settings *settings, const struct load_extent *extent,
                   uint64_t now_ns, char text[LOAD_WARNING_MAX]);
 
