@@ -39,7 +39,7 @@ static bool set_timer(timer_t timer, uint64_t at_ms)
     return timer_settime(timer, TIMER_ABSTIME, &when, NULL) == 0;
 }
 
-/* Returns at the first deadline. */
+/* Receives updated deadlines from the parent, and returns when the SIGTERM deadline has passed. */
 static void follow_deadlines(timer_t timer, struct lease_deadlines deadlines)
 {
     for (uint64_t now_ms; (now_ms = clock_now_ms()) < deadlines.term_ms;) {
@@ -52,7 +52,8 @@ static void follow_deadlines(timer_t timer, struct lease_deadlines deadlines)
     }
 }
 
-/* The exit code is an errno. Exiting is always safe, because it kills the command. */
+/* The main function of the guard process. The exit code is an errno. Exiting is always safe,
+ * because it kills the command. */
 static _Noreturn void run_guard(int socket, const struct launch *launch,
                                 struct lease_deadlines deadlines)
 {
@@ -109,7 +110,8 @@ static bool prepare_command(const void *owner)
            setenv("CHANGEAGENT_FENCE", launch->fence, 1) == 0;
 }
 
-/* Returns false unless the group `from` was in the foreground. */
+/* Makes `to` the terminal's foreground process group, if `from` is in the foreground now. Returns
+ * true on success. */
 static bool pass_terminal(pid_t from, pid_t to)
 {
     int fd = open("/dev/tty", O_RDWR | O_CLOEXEC);
@@ -120,8 +122,9 @@ static bool pass_terminal(pid_t from, pid_t to)
     return is_passed;
 }
 
-/* The command gets the terminal only when it needs it, since a pager in our own group may. Ctrl-Z
- * is undone, because the shell would not notice it and the terminal would hang. */
+/* Handles a wait status of the command. The command gets the terminal only after it was stopped for
+ * accessing it, because a pager in our own process group may need the terminal. After Ctrl-Z the
+ * command is resumed, because the shell would not notice the stop and the terminal would hang. */
 static void note_status(struct guard *guard, int status)
 {
     if (!WIFSTOPPED(status)) {
@@ -134,8 +137,9 @@ static void note_status(struct guard *guard, int status)
     }
 }
 
-/* As a subreaper we inherit the orphans of the group, so it is empty if none of it is our child.
- * While one is, its id cannot be reused. */
+/* Returns true if the command's process group still has a process. As a subreaper we inherit the
+ * group's orphans, so the group is empty if none of our children is in it. While such a child
+ * exists, the group id cannot be reused. */
 static bool has_members(const struct guard *guard)
 {
     siginfo_t info;

@@ -1,9 +1,9 @@
 /* guard.h - runs a command in its own process group, which cannot outlive a deadline.
  *
  * A second process, the guard, holds the triggers of two tripwires (tripwire.h) that are directed
- * at the group. At the first deadline it releases the one for SIGTERM. The one for SIGKILL is
- * released when the guard dies, and the kernel kills the guard at the second deadline or when its
- * parent dies. So the group is killed in time even if both processes are stopped or killed. */
+ * at the group. At the first deadline it closes the SIGTERM trigger. The SIGKILL trigger is closed
+ * when the guard dies, and the kernel kills the guard at the second deadline or when its parent
+ * dies. So the group is killed in time even if the guard and its parent are stopped or killed. */
 #ifndef CMD_CHANGEAGENT_KEYS_GUARD_H
 #define CMD_CHANGEAGENT_KEYS_GUARD_H
 
@@ -11,12 +11,13 @@
 
 #include <sys/types.h>
 
-/* Zeroed is closed. */
+/* A zeroed struct is safe to close. */
 struct guard {
-    pid_t pid;   /* of the guard; 0: it has exited */
+    pid_t pid;   /* the pid of the guard process, or 0 once it has exited */
     pid_t group; /* the pid of the command */
-    int socket;  /* carries deadlines to the guard, which shuts it down before any signal */
-    int status;  /* of the command, as from waitpid */
+    /* Carries deadlines to the guard, which shuts it down before it signals the group. */
+    int socket;
+    int status; /* the wait status of the command */
     bool has_exited, wants_terminal;
 };
 

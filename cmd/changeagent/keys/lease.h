@@ -16,13 +16,16 @@
 
 struct lease {
     uint64_t trusted_ms;
-    uint64_t id;       /* of the last acknowledged write, which the next expects; 0: not held */
+    /* The change id of the last acknowledged write, which the next write expects; 0 if the lock is
+     * not held. */
+    uint64_t id;
     uint64_t fence;    /* id of the write that acquired the lock */
     uint64_t since_ms; /* when the write with `id` was first sent */
     uint64_t sent_ms;  /* when the current write was first sent */
     uint64_t retry_ms; /* nothing is sent before this time */
     bool is_in_flight;
-    bool is_unknown; /* the current write may have been done, so it is repeated under its name */
+    /* The outcome of the current write is unknown, so it is retried with the same write id. */
+    bool is_unknown;
 };
 
 struct lease_deadlines {
@@ -35,8 +38,9 @@ struct lease lease_new(uint64_t ttl_s);
 uint64_t lease_write_ms(const struct lease *lease);
 void lease_sent(struct lease *lease, uint64_t now_ms);
 
-/* The outcomes of a write: it was done as change `id`; the key belongs to another client or was
- * deleted; it failed, and is tried again. */
+/* These functions record the outcome of a write. Call lease_acknowledged if it was committed as
+ * change `id`, lease_ended if the key was deleted or belongs to another client, and lease_failed if
+ * the write failed and is to be retried. */
 void lease_acknowledged(struct lease *lease, uint64_t id);
 void lease_ended(struct lease *lease);
 void lease_failed(struct lease *lease, bool is_unknown, uint64_t now_ms);

@@ -1,4 +1,4 @@
-/* lock.c - the verb lock: runs a command while it holds a key with a TTL.
+/* lock.c - the command lock: runs a command while it holds a key with a TTL.
  *
  * When to write and when to stop the command is decided in lease.h, and enforced in guard.h. */
 #include "client/private.h"
@@ -24,7 +24,7 @@ enum {
     PATIENCE_MAX_MS = 1500,
     TICK_MS = 1000,
     RECHECK_MS = 30000, /* a waiting client tries again even if it has seen no deletion */
-    GRACE_MS = 2000,    /* for the reply to the last attempt, after --wait has passed */
+    GRACE_MS = 2000,    /* how long to wait for the last reply after --wait has expired */
     EXIT_SIGNAL = 128,  /* plus the number of the signal, as in a shell */
 };
 
@@ -33,24 +33,26 @@ struct lock {
     const char *key;
     char holder[300]; /* the data of the key: HOST:PID */
     uint64_t ttl_s;
-    uint64_t wait_end_ms; /* of --wait; UINT64_MAX: no limit */
+    uint64_t wait_end_ms; /* when --wait expires; UINT64_MAX if there is no limit */
     struct put_headers headers;
     struct ca_change template;
     struct ca *ca;
     struct lease lease;
-    char cursor[192];        /* of lease.id */
-    bool lacks_cursors;      /* the cluster accepts none in a condition */
-    struct ca_result result; /* of the last write */
+    char cursor[192];        /* the cursor of the change lease.id */
+    bool lacks_cursors;      /* the cluster does not support cursors in conditions */
+    struct ca_result result; /* the result of the last write */
     bool removes;            /* the current write releases the lock */
     bool has_finished;       /* the command has exited while the lock seemed to be held */
     int signal_fd;
-    int signal;                /* a stop signal that arrived while no command ran; 0: none */
-    const struct guard *guard; /* of the command that gets the signals; NULL: none runs */
+    int signal; /* a stop signal that arrived while no command ran; 0: none */
+    /* The guard of the running command, to which signals are forwarded; NULL if no command runs. */
+    const struct guard *guard;
 };
 
 /* ---- signals and waiting --------------------------------------------------------------------- */
 
-/* These end `lock` itself while no command runs. The others then have no effect. */
+/* Returns true for the signals that make `lock` exit while no command is running. Other caught
+ * signals have no effect during that time. */
 static bool is_stop_signal(int number)
 {
     return number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGQUIT ||
@@ -83,7 +85,8 @@ static bool catch_signals(struct lock *lock)
     return lock->signal_fd >= 0 && sigprocmask(SIG_BLOCK, &signals, NULL) == 0;
 }
 
-/* Ctrl-Z would stop the renewals but not the command, and a closed stderr must not kill it. */
+/* Blocks SIGTSTP, SIGTTOU and SIGPIPE. Ctrl-Z would suspend the renewals but not the command, and a
+ * closed stderr must not cause the command to be killed. */
 static void block_interruptions(void)
 {
     sigset_t signals;
@@ -94,7 +97,8 @@ static void block_interruptions(void)
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
 }
 
-/* Returns after work of the library, after a signal, or at `until_ms`. */
+/* Waits for activity of the client library, a signal, or `until_ms`, but at most TICK_MS. Signals
+ * are forwarded to the command if it is running. */
 static void wait_until(struct lock *lock, uint64_t until_ms)
 {
     struct signalfd_siginfo info;
@@ -115,8 +119,8 @@ static void wait_until(struct lock *lock, uint64_t until_ms)
 }
 
 /* Returns when the key was deleted after change `id`, or when it is time to try again anyway. A
- * client that may read only some tags may not see the deletion, so it waits long only once it has
- * seen a change of the holder. */
+ * client that may read only some tags may not see the deletion, so the wait is extended to
+ * RECHECK_MS only after a change by the lock holder was seen. */
 static void wait_for_deletion(struct lock *lock, uint64_t id)
 {
     const struct ca_follow_options options = {.since = id - 1};
@@ -130,7 +134,9 @@ static void wait_for_deletion(struct lock *lock, uint64_t id)
             code = ca_follow_next(follow, 0, &row);
         if (code == CA_OK && row->removes)
             break;
-        if (code != CA_AGAIN) /* after an error, the log may be trimmed, or closed to us */
+        /* Retry soon after an error: the log may be trimmed, or we may not be allowed to read
+         * it. */
+        if (code != CA_AGAIN)
             end_ms = start_ms + (code == CA_OK ? RECHECK_MS : TICK_MS);
         if (code != CA_OK)
             wait_until(lock, min_u64(end_ms, lock->wait_end_ms));
@@ -140,13 +146,15 @@ static void wait_for_deletion(struct lock *lock, uint64_t id)
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
-/* After a restore, the change of another holder can have our id. */
+/* Returns true if the write's condition uses a cursor. An id alone is ambiguous, because after a
+ * restore another holder's change can have the same id. */
 static bool uses_cursor(const struct lock *lock)
 {
     return lock->lease.id > 0 && !lock->lacks_cursors;
 }
 
-/* Acquires, renews or releases the lock. Every write expects our own last id, or no key. */
+/* Acquires, renews or releases the lock. Each write is conditional: the key's newest change must be
+ * our last write or, to acquire the lock, the key must not exist. */
 static enum ca_code begin_write(struct lock *lock, bool removes)
 {
     const struct ca_expect expect = {.key = lock->key, .id = lock->lease.id};
@@ -263,9 +271,9 @@ static int hold(struct lock *lock, struct guard *guard)
                                     : EXIT_SIGNAL + WTERMSIG(guard->status);
 }
 
-/* A write with an unknown outcome is finished first, because the deletion needs its id. A signal
- * ends the attempt. Returns false if another client has changed the key: a conflict within the
- * trusted time cannot be an expiry. */
+/* Releases the lock by deleting its key. A write with an unknown outcome is finished first, because
+ * the deletion needs its id. A signal ends the attempt. Returns false if another client has changed
+ * the key: a conflict within the trusted time cannot be an expiry. */
 static bool release(struct lock *lock)
 {
     const struct lease *lease = &lock->lease;
@@ -340,7 +348,7 @@ int verb_lock(const struct args *args)
     if (exit != EXIT_OK)
         return exit;
     lock.lease = lease_new(lock.ttl_s);
-    /* A silent node must leave time to renew the lock at another one. */
+    /* Give up on an unresponsive node early enough to renew the lock at another node. */
     const struct ca_options options = {
         .log = args_log_waits,
         .patience_ms = (uint32_t)min_u64(lock.lease.trusted_ms / 4, PATIENCE_MAX_MS)};

@@ -21,7 +21,7 @@ static void print_side(FILE *file, const char *mark, struct span key, const stru
         fprintf(file, "\tabsent\n");
 }
 
-/* Returns the size of the data, or of the file if the data is its index. */
+/* Returns the size of the row's data or, if the row is the index of a large file, of that file. */
 static uint64_t size_of(struct span key, const struct ca_row *row)
 {
     SCOPED(split_index) index = {0};
@@ -32,7 +32,8 @@ static uint64_t size_of(struct span key, const struct ca_row *row)
                : difference_data(row).size;
 }
 
-/* An index or a part of a large file has no lines that would mean anything to a reader. */
+/* Returns true if the data that differs is the index or a part of a large file. A line diff of such
+ * data would mean nothing to a reader. */
 static bool is_of_large_file(const struct difference *difference)
 {
     struct span name;
@@ -147,7 +148,8 @@ static void end_entry(struct entry *entry, struct bytes *held)
     bytes_free(entry->text);
 }
 
-/* Follows the diff of the same key. */
+/* Prints or buffers the --stat line of a key, and switches to the --stat format if the buffered
+ * diff is too large. Call it after the diff of the same key. */
 static void print_stat(struct difference_printer *printer, const char *action, struct span key)
 {
     struct entry entry = {0};

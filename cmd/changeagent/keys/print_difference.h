@@ -9,8 +9,9 @@
 
 enum { DIFFERENCE_TABLE_BYTES_MAX = 1 << 20 };
 
-/* Set the first three members, and zero the rest. Unless a flag chooses its form, a table is held
- * back until print_difference_totals, and becomes that of --stat if it exceeds the limit. */
+/* Set the first three members, and zero the rest. Without --stat or --full-diff, table output is
+ * buffered until print_difference_totals, and switches to the --stat format if it exceeds
+ * DIFFERENCE_TABLE_BYTES_MAX. */
 struct difference_printer {
     FILE *file;
     enum output output;
@@ -22,18 +23,18 @@ struct difference_printer {
 
 /* OUTPUT_TABLE prints a unified diff with control characters escaped, or only the sizes if a value
  * is not text. The other formats print one line of JSON. The data of a private key is never shown.
- * Without --show-secrets, neither is any other that difference_is_secret, nor data of which the
- * caller says that it `looks_secret`. */
+ * Without --show-secrets, data is also hidden if difference_is_secret() or `looks_secret` is
+ * true. */
 void print_difference(struct difference_printer *printer, const struct difference *difference,
                       bool looks_secret);
 
-/* Prints what was held back, and ends a table of --stat with the totals. */
+/* Prints the buffered output. In the --stat format, also prints the totals. */
 void print_difference_totals(struct difference_printer *printer);
 
-/* Prints a large file of which only parts change, and not the index. */
+/* Reports a large file as repaired: some of its parts change, but its index does not. */
 void print_difference_repair(struct difference_printer *printer, struct span name);
 
-/* Discards what was held back. It is not needed after print_difference_totals. */
+/* Discards the buffered output. This call is not needed after print_difference_totals. */
 void difference_printer_close(struct difference_printer *printer);
 
 #endif

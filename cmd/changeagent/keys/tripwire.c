@@ -9,7 +9,8 @@
 #include <unistd.h>
 
 /* The sensor must still be open when the trigger is closed, whichever processes have died by then.
- * So it is sent to the trigger, whose receive queue keeps it open. */
+ * This function therefore sends the sensor's descriptor to the trigger socket, whose receive queue
+ * keeps it open. */
 static bool anchor_sensor(const struct tripwire *wire)
 {
     _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof wire->sensor)] = {0};

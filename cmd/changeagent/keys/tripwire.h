@@ -1,13 +1,13 @@
 /* tripwire.h - makes the kernel signal a process group when a descriptor is closed.
  *
- * No process has to run for this. It also works when the holder of the descriptor is killed, and
- * it cannot hit another group that has reused the process id. */
+ * The signal does not depend on any process being scheduled. It is also sent when the holder of the
+ * descriptor is killed, and it cannot hit another group that has reused the process id. */
 #ifndef CMD_CHANGEAGENT_KEYS_TRIPWIRE_H
 #define CMD_CHANGEAGENT_KEYS_TRIPWIRE_H
 
 #include <stdbool.h>
 
-/* Both descriptors are closed on exec. Zeroed is closed. */
+/* Both descriptors are closed on exec. A zeroed struct is safe to close. */
 struct tripwire {
     int trigger; /* closing the last copy sends the signal */
     int sensor;  /* needed only for tripwire_arm */

@@ -1,4 +1,4 @@
-/* watch.c - the verb watch: prints the current state of a prefix, and then every change. */
+/* watch.c - the command watch: prints the current state of a prefix, and then every change. */
 #include "client/private.h"
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
@@ -13,7 +13,7 @@ enum { TIMEOUT_DEFAULT_MS = 30000 };
 
 struct watch_output {
     enum output format;
-    bool is_synced, is_stale; /* as of the last line */
+    bool is_synced, is_stale; /* the state after the last event */
 };
 
 static void print_json(const struct ca_watch_event *event)
@@ -41,7 +41,7 @@ static void print_synced(const struct ca_watch_event *event)
     print_table_mark(id, text);
 }
 
-/* A table leaves out the synced events that repeat while the prefix is quiet. */
+/* Prints an event. Table output omits the synced events that repeat while no key changes. */
 static void print_event(struct watch_output *output, const struct ca_watch_event *event)
 {
     if (event->kind == CA_WATCH_CHANGE)
@@ -56,8 +56,9 @@ static void print_event(struct watch_output *output, const struct ca_watch_event
     output->is_stale = event->stale;
 }
 
-/* With --once, each wait for an event is limited. *since_ms is when it began, or 0. Without
- * --timeout, it begins again while a page is arriving. Returns EXIT_OK to continue. */
+/* Waits for the next event, with a timeout if --once is given. `*since_ms` is when the wait began,
+ * or 0. Without --timeout, the timer restarts as long as a page is still arriving. Returns EXIT_OK
+ * to continue. */
 static int wait_for_event(const struct ca *ca, const struct args *args, uint64_t *since_ms)
 {
     uint64_t timeout_ms = args->timeout_ms > 0 ? args->timeout_ms : TIMEOUT_DEFAULT_MS;

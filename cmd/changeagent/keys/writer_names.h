@@ -19,7 +19,8 @@ struct writer_names {
 bool writer_names_read_authority(struct writer_names *names, const char *dir);
 void writer_names_close(struct writer_names *names);
 
-/* Returns the name, which is borrowed until the next call, or else `key_id` itself. */
+/* Returns the writer's name, which is borrowed until the next call, or `key_id` if no name is
+ * known. */
 struct span writer_names_find(struct writer_names *names, struct ca_bytes writer,
                               struct span key_id);
 
