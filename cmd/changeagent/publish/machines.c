@@ -10,7 +10,8 @@
 
 enum {
     MESSAGE_BYTES_SHOWN = 40,
-    TERMINAL_ROWS_MAX = 1000, /* more would push the machines that are not ok out of its history */
+    /* More rows would push the machines that are not ok out of the terminal's scrollback. */
+    TERMINAL_ROWS_MAX = 1000,
 };
 
 static void add_version(struct grid *table, const struct machine *machine)
@@ -35,7 +36,8 @@ static void add_version(struct grid *table, const struct machine *machine)
     grid_span(table, bytes_span(&text));
 }
 
-/* A running watcher is heard every few seconds. */
+/* Adds the SEEN cell. Less than 10 s is shown as "now", because a running watcher makes contact
+ * only every few seconds. */
 static void add_seen(struct grid *table, uint64_t seen_s)
 {
     if (seen_s < 10)
@@ -133,7 +135,7 @@ static void print_notes(const struct machine_list *list, bool is_stale, size_t u
                      "connect to the API addresses that `changeagent member list` shows");
 }
 
-/* Only the machines that are listed count. */
+/* Returns the exit code, considering only the machines that `states` selects. */
 static int exit_code_of(const struct machine_list *list, uint32_t states)
 {
     for (const struct machine *machine = list->at; machine < list->at + list->count; machine++)

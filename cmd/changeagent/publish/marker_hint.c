@@ -57,7 +57,8 @@ void marker_hint_end(void)
     is_catching = false;
 }
 
-/* Before the first change, a conflict withdraws the claim. Another failure may prevent that. */
+/* A conflict before the first change removes the marker that claims the prefix. After any other
+ * failure, that marker may remain. */
 void marker_hint_print(const struct prefix_write *write, const struct prefix_outcome *outcome)
 {
     enum ca_code code = outcome->result.error.code;

@@ -1,4 +1,5 @@
-/* marker_hint.h - says how to finish a large publish that stops behind its marker. */
+/* marker_hint.h - tells the user how to finish a large publish that was interrupted and has left
+ * its prefix marked as incomplete (see prefix_marker.h). */
 #ifndef CMD_CHANGEAGENT_PUBLISH_MARKER_HINT_H
 #define CMD_CHANGEAGENT_PUBLISH_MARKER_HINT_H
 

@@ -113,7 +113,8 @@ static bool check_markers(struct prefix_command *command)
     return true;
 }
 
-/* Below this level, the condition on the prefix could reach its limit halfway through the puts. */
+/* Rejects a --large write of several puts if the cluster's feature level is too low. The condition
+ * on the prefix could then reach its key limit halfway through the puts. */
 static bool check_level(struct prefix_command *command)
 {
     const struct prefix_write write = publication_writer(command->target, NULL);
@@ -260,8 +261,9 @@ void prefix_command_close(struct prefix_command *command)
     *command = (struct prefix_command){0};
 }
 
-/* The index stands for its file in the diff. It follows the parts, but a repair leaves it as it is.
- */
+/* Prints the pending large file as repaired, unless `next_name` is the same file. The diff normally
+ * shows a large file through its index key, which follows the parts, but a repair changes only
+ * parts. */
 static void show_repair(struct prefix_command *command, struct span next_name)
 {
     struct span name = bytes_span(&command->unshown_file);
@@ -359,7 +361,9 @@ int prefix_command_write_large(struct prefix_command *command, const struct pref
     return exit;
 }
 
-/* With --base, the caller has asked to learn of every edit. */
+/* Reports edits that other clients made during the write. Returns EXIT_CONFLICT if an edit kept a
+ * key from being written. With --base, any edit is a conflict, because the user has asked to detect
+ * them all. */
 static int report_edits(const struct prefix_command *command)
 {
     const struct prefix_edit_totals *edits = &command->target->edits;
@@ -378,7 +382,8 @@ static int report_edits(const struct prefix_command *command)
     return edits->kept_count > 0 || (has_base && edits->count > 0) ? EXIT_CONFLICT : EXIT_OK;
 }
 
-/* The id stays the last line of a table on stdout. */
+/* With table output, the rollout is printed on stderr, so that the change id remains the last line
+ * on stdout. */
 int prefix_command_wait(struct prefix_command *command)
 {
     bool is_table = command->args->output == OUTPUT_TABLE;

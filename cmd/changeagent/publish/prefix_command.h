@@ -16,15 +16,19 @@ struct prefix_command {
     const struct args *args;
     const struct plan_args *flags;
     const struct rollout_args *rollout;
-    struct publication *target; /* has only its prefix; the caller closes it */
+    struct publication *target; /* initially, only its `prefix` is set; the caller closes it */
     struct rollout_wait wait;
     struct difference_printer printer; /* writes to `diff`, or with --large to a temporary file */
-    struct bytes unshown_file;         /* has a changed part, and is not yet in the diff */
-    struct prefix_changes split_files; /* the key and the tags of each file that becomes parts */
+    /* The name of a large file that has a changed part, but is not yet in the diff. */
+    struct bytes unshown_file;
+    /* The key and the tags of each file that is split into parts. */
+    struct prefix_changes split_files;
     bool has_diff_file;
     char *diff;
     size_t diff_size;
-    bool takes_over; /* the changes determine every key, so they may follow an unfinished publish */
+    /* The changes determine every key under the prefix, so they may replace an unfinished
+     * publish. */
+    bool takes_over;
 };
 
 /* Checks the shared flags. It needs no cluster. */
@@ -38,18 +42,19 @@ void prefix_command_close(struct prefix_command *command);
 void prefix_command_add(struct prefix_command *command, const struct difference *difference,
                         const struct change *change, bool looks_secret);
 
-/* Checks the markers, the limits and the files that become parts, and then prints the diff. */
+/* Checks the markers, the limits and the files that are split into parts, and then prints the
+ * diff. */
 int prefix_command_show(struct prefix_command *command, FILE *file);
 
-/* Does nothing without --validate. */
+/* With --validate, asks the cluster whether it would accept the changes. Otherwise does nothing. */
 int prefix_command_validate(struct prefix_command *command);
 
-/* Writes one put of the batch, and moves the target to its end. */
+/* Writes one put of the batch, and advances the target's position to the put's last change. */
 int prefix_command_write(struct prefix_command *command, uint32_t part,
                          const struct prefix_needs *needs, struct ca_result *result);
 
-/* For --large: writes all changes, and moves the target to the last put. Several puts are
- * rehearsed first. */
+/* For --large: writes all changes, and advances the target's position to the last put. If several
+ * puts are needed, they are validated in a dry run first. */
 int prefix_command_write_large(struct prefix_command *command, const struct prefix_needs *needs,
                                struct ca_result *result);
 

@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { ROWS_MAX = 5 }; /* for each state */
+enum { ROWS_MAX = 5 }; /* the maximum number of rows shown per state */
 
 void print_consumer_summary(const struct consumer_states *states, FILE *file)
 {

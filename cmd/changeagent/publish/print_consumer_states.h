@@ -11,8 +11,8 @@
 /* Prints one line with the number of consumers in each state. */
 void print_consumer_summary(const struct consumer_states *states, FILE *file);
 
-/* A table has a summary, the first few consumers that have failed or are behind, the other
- * conditions of machines, and at its end the most frequent causes. JSON has all consumers. */
+/* Table output shows a summary, the first few consumers that have failed or are behind, other
+ * problems of machines, and finally the most frequent causes. JSON output lists all consumers. */
 void print_consumer_states(const struct consumer_states *states,
                            const struct presence_map *presence, FILE *file, enum output output);
 

@@ -8,23 +8,25 @@
 
 enum { RELEASE_DURATION_SIZE = 64 };
 
-/* What this publisher has seen of the machines. Zeroed is nothing. */
+/* What this publisher has observed about the machines. A zeroed struct has no findings. */
 struct release_findings {
-    bool has_printed_id;           /* of the release, on stdout */
-    struct release_notes machines; /* that have not passed */
-    struct release_notes reverts;  /* after the abort of its own release */
-    uint64_t tried, untried;       /* known machines, at its promotion */
-    bool has_refusal;              /* a machine has answered that it is not ready */
-    bool has_unhealthy;            /* and the reason is its health command */
+    bool has_printed_id;           /* the release id was already printed on stdout */
+    struct release_notes machines; /* notes on the machines that have not passed */
+    /* How the machines reverted after this publisher's release was aborted. */
+    struct release_notes reverts;
+    /* How many known machines had and had not tried the change when it was promoted. */
+    uint64_t tried, untried;
+    bool has_refusal;   /* a machine has answered that it is not ready */
+    bool has_unhealthy; /* a machine was left out because its health command failed */
 };
 
-/* Prints how the release of `plan` has ended, and returns the exit code. After a promotion, the
- * target is at its last change. With RELEASE_OUTCOME_OTHER, `plan` is the other release. `findings`
- * may be NULL. */
+/* Prints how the release of `plan` has ended, and returns the exit code. After a promotion,
+ * `command->target` must be positioned at the promotion's last change. With RELEASE_OUTCOME_OTHER,
+ * `plan` is the other release. `findings` may be NULL. */
 int print_release_result(const struct prefix_command *command, enum release_outcome outcome,
                          const struct release_plan *plan, const struct release_findings *findings);
 
-/* Writes and returns a duration as a flag takes it, such as 1h5m. */
+/* Formats a duration in the syntax of the flags, such as 1h5m, and returns `text`. */
 const char *print_release_duration(uint64_t seconds, char text[RELEASE_DURATION_SIZE]);
 
 #endif

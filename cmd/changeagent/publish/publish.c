@@ -28,7 +28,7 @@
 
 #include <inttypes.h>
 
-enum { KEYS_SHOWN = 10 }; /* in each kind of message */
+enum { KEYS_SHOWN = 10 }; /* the maximum number of keys listed per kind of message */
 
 struct publish {
     const struct args *args;
@@ -37,30 +37,33 @@ struct publish {
     struct source_options options;
     struct publication target;
     struct prefix_command command;
-    struct rollout_args rollout; /* without the flags that only --stages uses */
+    struct rollout_args rollout; /* the rollout flags, except those that only --stages uses */
     struct release_plan release; /* the flags of --stages, and the fingerprint */
-    struct cursor base;          /* of --base; the history is 0 if that is only an id */
-    uint64_t base_ns;            /* if --base is a time */
-    bool is_base_forgotten;      /* the cluster no longer knows all deletions after it */
-    uint64_t new_count;          /* files without a key */
+    /* The position given by --base; its history is 0 unless a cursor was given. */
+    struct cursor base;
+    uint64_t base_ns;       /* the value of --base if it is a time, or 0 */
+    bool is_base_forgotten; /* the cluster no longer knows all deletions after `base` */
+    uint64_t new_count;     /* the number of files that have no key yet */
     struct source_tree tree;
-    struct differences keys; /* only the side `from` is read */
+    struct differences keys; /* iterates over the existing keys; only `from` is used */
     struct private_history private_history;
     size_t prefetched;                   /* the first file that prefetch_marks() has not seen */
     struct string_table deleted_private; /* the SHA-256 of each private file that is deleted */
-    bool has_looked_ahead;               /* so that table is complete */
+    /* look_ahead() has run, so `deleted_private` is complete. */
+    bool has_looked_ahead;
     struct large_files large;
     struct bytes deletion_headers;
-    struct bytes reported; /* the name of the last key that remains without a file */
-    uint64_t key_count;    /* that have a file, or exist without one */
+    struct bytes reported; /* the last name that report_remaining_key() has handled */
+    uint64_t key_count;    /* the number of files, plus existing keys without a file */
     uint64_t kept_count;   /* keys without a file that are not deleted */
     uint64_t bad_count, unmarked_count;
-    size_t ttl_count; /* of the keys with a TTL that files replace */
+    size_t ttl_count; /* the number of keys with a TTL that files replace */
     struct renewal_check renewals;
     struct progress progress;
 };
 
-/* A change of any other lock does not affect what publish does. */
+/* Returns true if a file or a planned change has this key. Concurrent changes to locks with other
+ * keys do not affect the publish. */
 static bool is_needed(const void *owner, struct span key)
 {
     const struct publish *publish = owner;
@@ -82,7 +85,8 @@ static bool read_base(struct publish *publish)
                        "--base takes a cursor, the id of a change or a time, not '%s'", text);
 }
 
-/* Later changes than publish->target.id are left to the condition of the put. */
+/* Converts a --base time to a change id, capped at publish->target.id. The condition of the put
+ * covers later changes. */
 static int find_base(struct publish *publish)
 {
     struct ca_point point = {.time = publish->base_ns};
@@ -141,8 +145,9 @@ static int check_base(struct publish *publish)
     return EXIT_OK;
 }
 
-/* plan_keys() has found no key that was written after the base. An unknown deletion is undone only
- * if its key is created again. */
+/* Rejects the publish if it creates keys and the deletions after --base are no longer known,
+ * because a new key could undo such a deletion. plan_keys() has already checked that no existing
+ * key was written after the base. */
 static int check_forgotten_deletions(const struct publish *publish)
 {
     if (!publish->is_base_forgotten || publish->new_count == 0)
@@ -168,7 +173,7 @@ static void add_difference(void *owner, const struct difference *difference, boo
 }
 
 /* Returns why a file looks secret, or NULL. If no file is world-readable, the umask may be the
- * cause, so a file that its group can read is then an ordinary one. */
+ * cause, so a file that its group can read does not count as secret. */
 static const char *sign_of_secret(const struct source_tree *tree, const struct source_file *file,
                                   const struct ca_row *row)
 {
@@ -180,7 +185,8 @@ static const char *sign_of_secret(const struct source_tree *tree, const struct s
     return row_is_secret(row) ? "contains a private key" : NULL;
 }
 
-/* Returns true, and warns, if a file that is written looks secret but is not marked. */
+/* Returns true, and warns, if a file that is written looks secret but is marked neither private nor
+ * public. */
 static bool check_unmarked(struct publish *publish, const struct source_file *file,
                            const struct ca_row *row)
 {
@@ -196,7 +202,8 @@ static bool check_unmarked(struct publish *publish, const struct source_file *fi
     return true;
 }
 
-/* The keys of a large file match by its name. */
+/* Returns true if a pattern matches the key. The index and the parts of a large file are matched by
+ * the name of the file. */
 static bool key_matches(const struct publish *publish, const struct source_list *patterns,
                         struct span key)
 {
@@ -219,7 +226,8 @@ static void hash_value(const struct ca_row *row, uint8_t hash[HASH_SIZE])
     sha256_end(&state, hash);
 }
 
-/* With --delete, notes a key if it is private and is deleted. An index stands for its file. */
+/* If --delete deletes this key and it is private, adds the hash of its value to `deleted_private`.
+ * For the index of a large file, adds the hash of the whole file. */
 static void note_private_deletion(struct publish *publish, const struct ca_row *row)
 {
     SCOPED(split_index) index = {0};
@@ -232,7 +240,8 @@ static void note_private_deletion(struct publish *publish, const struct ca_row *
     (void)string_table_add(&publish->deleted_private, SPAN(index.sha256, HASH_SIZE));
 }
 
-/* A new file may come from a key that sorts after it, so the first one reads the remaining keys. */
+/* With --delete, scans the remaining keys once to complete `deleted_private`. A new file may have
+ * been moved from a private key that sorts after it. */
 static enum ca_code look_ahead(struct publish *publish, const char *after)
 {
     SCOPED(differences)
@@ -251,7 +260,8 @@ static enum ca_code look_ahead(struct publish *publish, const char *after)
     return code;
 }
 
-/* Returns true for a new file, and for a link with other bytes, whose target may be a new file. */
+/* Returns true if the content may have been moved from another key: the file is new or, with
+ * --delete, it is a link whose content has changed, so that its target may be a new file. */
 static bool may_be_moved(const struct publish *publish, const struct source_file *file,
                          const struct ca_row *current)
 {
@@ -282,8 +292,8 @@ static enum ca_code find_target_mark(struct publish *publish, const struct sourc
     return private_history_of_target(&publish->private_history, keys, count, is_private);
 }
 
-/* Unless a flag decides, a file keeps the mark of its key, also if it was moved, and a link gets
- * that of its target. */
+/* Decides whether a file is private. Unless --private or --public applies, a file keeps the private
+ * mark of its key, even if the file was moved, and a link inherits the mark of its target. */
 static enum ca_code find_mark(struct publish *publish, const struct source_file *file,
                               const struct ca_row *current, bool *is_private)
 {
@@ -300,7 +310,8 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
     return find_target_mark(publish, file, is_private);
 }
 
-/* Publishing `ca` instead of `ca/public` would let every machine sign certificates. */
+/* Returns true for an authority.key that is next to a cluster.key. Publishing `ca` instead of
+ * `ca/public` would let every machine sign certificates. */
 static bool is_authority_key(const struct publish *publish, const struct source_file *file)
 {
     const struct span key = SPAN_TEXT(file->key), name = SPAN_TEXT("/authority.key");
@@ -327,7 +338,8 @@ static const char *find_hazard(const struct publish *publish, const struct sourc
     return NULL;
 }
 
-/* A key with a TTL whose value is that of the file is no lock, and the write makes it permanent. */
+/* Returns true if the write would overwrite a held lock. A key with a TTL is not treated as a lock
+ * if its value equals the file; the write then makes the key permanent. */
 static bool breaks_lock(const struct ca_row *current, unsigned parts)
 {
     return row_has_lock_holder(current) &&
@@ -343,7 +355,8 @@ static void report_lock(struct publish *publish, const struct source_file *file,
                      file->path, row_lock_reason(current));
 }
 
-/* `lock` 0.5.0 and earlier does not mark its key. */
+/* Warns if a file replaces a key that has a TTL but is not marked as a lock. The key may still be a
+ * lock, because `lock` 0.5.0 and earlier does not mark its key. */
 static void report_ttl(struct publish *publish, const struct source_file *file,
                        const struct ca_row *current)
 {
@@ -417,8 +430,9 @@ static int plan_large_files(struct publish *publish)
                                                                                      : EXIT_REFUSED;
 }
 
-/* A file that is no longer large was planned before its index was read. It has found the mark of
- * the index in the log, unless that part of the log is trimmed. */
+/* Reports an error if a private large file is replaced by a small file that would lose the private
+ * mark. The small file is planned before the old index is read, so it gets the mark from the log,
+ * which fails if that part of the log is trimmed. */
 static void check_lost_mark(struct publish *publish, const struct ca_row *index)
 {
     char key[CHANGE_KEY_MAX + 1];
@@ -440,7 +454,8 @@ static void check_lost_mark(struct publish *publish, const struct ca_row *index)
                      key);
 }
 
-/* A large file is reported once, with its first key. */
+/* Returns true if the previous call had the same name, so that a large file is reported only for
+ * its first key. */
 static bool is_reported(struct publish *publish, struct span name)
 {
     if (span_equal(name, bytes_span(&publish->reported)))
@@ -487,7 +502,8 @@ static void plan_key_without_file(struct publish *publish, const struct ca_row *
     }
 }
 
-/* Asks about the files from `first` on that have no key, as far as the current page shows that. */
+/* Prefetches the earlier private marks of the files, starting at `first`, that have no current key.
+ * It looks no further than the current page of keys. */
 static enum ca_code prefetch_marks(struct publish *publish, size_t first, bool has_keys)
 {
     const struct ca_page *page = publish->keys.from.page;
@@ -568,7 +584,8 @@ static bool check_key_count(const struct publish *publish)
     return false;
 }
 
-/* Otherwise the put could mix the files of two checkouts, or contain half of a file. */
+/* Checks that no file was modified while the directory was read. Otherwise the put could mix the
+ * files of two checkouts, or contain half of a file. */
 static bool check_unmodified(const struct publish *publish)
 {
     const struct source_file *file = source_tree_find_modified(&publish->tree);
@@ -761,7 +778,8 @@ int verb_publish(const struct args *args)
         release_flags_check(args, &publish.rollout) != EXIT_OK ||
         prefix_command_read_flags(&publish.command) != EXIT_OK)
         return EXIT_USAGE;
-    /* Wrong flags are reported before wrong files, and wrong files without a cluster. */
+    /* Report invalid flags before invalid files. Connect first only if the flags depend on the
+     * policy, so that invalid files are otherwise reported without a cluster. */
     int exit = release_flags_need_policy(publish.flags) ? open_target(&publish) : EXIT_OK;
     if (exit != EXIT_OK)
         return exit;

@@ -14,7 +14,7 @@ enum { AFTER_SIZE = CHANGE_KEY_MAX + sizeof "//polic" };
 /* The flags that a policy holds. */
 static const struct {
     const char *flag, *name;
-    size_t offset; /* in struct stages_args */
+    size_t offset; /* the offset of the value in struct stages_args */
 } fields[] = {
     {"--stages", "stages", offsetof(struct stages_args, list)},
     {"--bake", "bake", offsetof(struct stages_args, bake)},
@@ -75,7 +75,8 @@ static bool read_stages(const char *list, char to[RELEASE_STAGES_SIZE])
     return strlen(list) < RELEASE_STAGES_SIZE && release_plan_parse_stages(to, stages) > 0;
 }
 
-/* Returns NULL, or what a flag takes; `*value` is then what it was given. */
+/* Parses the flags into `plan`. Returns NULL on success. Otherwise returns a message that describes
+ * the valid values, and sets `*value` to the invalid one. */
 static const char *read_values(const struct stages_args *flags, struct release_plan *plan,
                                const char **value)
 {
@@ -175,7 +176,7 @@ static int read_policy(const struct publication *target, bool may_be_denied, str
     return is_valid ? EXIT_OK : EXIT_REFUSED;
 }
 
-/* Writes the flags as they are typed. All their values are printable. */
+/* Formats the flags as on a command line. Their values are all printable, and are not escaped. */
 static const char *describe(struct stages_args flags, struct bytes *text)
 {
     for (size_t i = 0; i < COUNT_OF(fields); i++) {
@@ -292,8 +293,9 @@ static bool check_release_key(const struct publication *target, struct span key,
            check_other(target, SPAN(key.data + root_size, key.size - affixes_size), has_stages);
 }
 
-/* The change of an open release can be large, so the rest of it is skipped. Returns the size of
- * `after`. */
+/* Writes the key after which the scan resumes to `after`, and returns its length. The stored
+ * changes of an open release can be large, so the scan skips ahead to just before that prefix's
+ * policy key. */
 static size_t choose_next_page(struct span last_key, char after[AFTER_SIZE])
 {
     memcpy(after, last_key.data, last_key.size);
@@ -361,7 +363,7 @@ static int check_unstaged(const struct args *args)
     return EXIT_OK;
 }
 
-/* A flag that is given replaces its value in the policy. */
+/* Fills in the flags that were not given from the policy of the prefix, if it has one. */
 static int apply_policy(const struct prefix_command *command, struct policy *policy,
                         struct stages_args *flags)
 {

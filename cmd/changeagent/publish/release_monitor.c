@@ -11,14 +11,18 @@
 
 #include <inttypes.h>
 
-enum { EXPLAIN_AFTER_MS = RELEASE_QUIET_MS + 1000 }; /* a call that succeeds has usually ended */
+/* A successful query for ready machines has usually ended within this time. */
+enum { EXPLAIN_AFTER_MS = RELEASE_QUIET_MS + 1000 };
 
 struct monitor {
     struct release_driver driver;
     struct progress step, changes;
     struct release_findings findings;
-    uint64_t tenths_shown; /* of the current stage, by the last line about a round */
-    bool prints_id; /* early, so that the output of a job that fails or is killed ends with it */
+    /* The progress of the current stage, in tenths, that print_round() last reported. */
+    uint64_t tenths_shown;
+    /* Print the release id early, so that stdout ends with it even if the job fails or is
+     * killed. */
+    bool prints_id;
     bool has_explained_call, has_explained_revert;
 };
 
@@ -32,9 +36,11 @@ static void monitor_close(struct monitor *monitor)
 
 /* ---- machines -------------------------------------------------------------------------------- */
 
-/* The reports are not in the order of these names, because their consumers have a suffix. */
+/* Looks up machines and their reports by name. The reports are not sorted by machine name, because
+ * their consumer names have a suffix. */
 struct roster {
-    struct string_table names; /* of the reports, and then of the machines that have none */
+    /* The machines with a report, in report order, followed by the machines without one. */
+    struct string_table names;
     const struct release *answers;
 };
 
@@ -61,7 +67,8 @@ static void roster_close(struct roster *roster)
     string_table_close(&roster->names);
 }
 
-/* The next plan has the publisher's verdict on those that go away or are not affected. */
+/* Returns the standing of a machine in the `previous` plan. For machines that went away or are not
+ * affected, uses the `next` plan, which records the publisher's verdict on them. */
 static enum release_standing standing_of(const struct release_plan *previous,
                                          const struct release_plan *next, const char *name,
                                          const struct release_report *report)
@@ -73,7 +80,8 @@ static enum release_standing standing_of(const struct release_plan *previous,
         is_settled && next->state != RELEASE_STATE_CALLING ? next : previous, name, report);
 }
 
-/* Members that are still baking when a release is cut short are not at fault. */
+/* Returns true if machines that are still trying the change should now be reported as silent. They
+ * are not at fault if the release is aborted for another reason during their bake time. */
 static bool gives_up_on_silent(const struct release_plan *previous, const struct release_plan *next)
 {
     if (next->state == RELEASE_STATE_ABORTED)
@@ -110,7 +118,7 @@ static void note_machines(struct release_findings *findings, const struct releas
         findings->has_refusal |= report != NULL && report->state == ROLLOUT_FAILED;
         findings->has_unhealthy |= kind == RELEASE_NOTE_LEFT_OUT &&
                                    string_starts_with(release_rules_reason(report), "health:");
-        /* Only the call knows why a machine is left out. */
+        /* The reason why a machine is left out is known only in RELEASE_STATE_CALLING. */
         if ((kind == RELEASE_NOTE_LEFT_OUT && previous->state != RELEASE_STATE_CALLING) ||
             (kind == RELEASE_NOTE_SILENT && !gives_up_on_silent(previous, next)))
             continue;
@@ -170,7 +178,8 @@ static void show_reverts(struct monitor *monitor)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* Counts the machines that the current stage has, once all its rounds have begun. */
+/* Counts the machines of the stages from `first_stage` to the current stage, including those that
+ * still wait for their round. */
 static uint64_t count_members(const struct release_plan *plan, uint32_t first_stage)
 {
     uint64_t count = 0;
@@ -202,7 +211,7 @@ static void print_stage(const struct release_plan *plan)
                  count_members(plan, plan->stage) == 0 ? "; this stage adds no machine" : "");
 }
 
-/* A stage has at most ten such lines, however many rounds it has. */
+/* Prints the progress of a stage that runs in rounds, at most ten times per stage. */
 static void print_round(struct monitor *monitor, const struct release_plan *plan)
 {
     uint64_t admitted = release_plan_count(plan, RELEASE_ROLE_ADMITTED);
@@ -266,7 +275,8 @@ static void show_wait(struct monitor *monitor)
     progress_show(&monitor->step, tally.passed, tally.total, what);
 }
 
-/* The release outlives its publisher, so that a CI job can be repeated. */
+/* Reports a new plan, and sets the message for a stop signal. The release stays open if its
+ * publisher is interrupted, so that a CI job can be repeated. */
 static void show_new_plan(struct monitor *monitor)
 {
     const struct release_driver *driver = &monitor->driver;

@@ -6,7 +6,8 @@
 #include "delivery/release/release.h"
 
 /* Calls release_drive for an opened command, and then applies --wait-for. Returns the exit code. If
- * the run `is_empty` and no release remains open, it sets `*is_needless`, and prints no result. */
+ * `run->is_empty` is true and no release remains open, it sets `*is_needless`, and prints no
+ * result. */
 int release_monitor_run(struct prefix_command *command, struct release_run *run, bool *is_needless);
 
 #endif

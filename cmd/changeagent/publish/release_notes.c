@@ -14,7 +14,8 @@ struct note {
     bool is_new;
 };
 
-/* A kind without `one` is only counted. */
+/* The wording for each kind of note. If `one` is NULL, machines of that kind get no line of their
+ * own. */
 static const struct {
     const char *state, *one, *many;
 } words[RELEASE_NOTE_KINDS] = {
@@ -56,7 +57,8 @@ static void print_one(struct release_notes *notes, uint32_t number)
     notes->lines[note->kind]++;
 }
 
-/* Marks the new notes of a kind with this reason, or with any, as printed, and counts them. */
+/* Marks the new notes with this kind and reason as printed, and returns their number. The reason
+ * STRING_TABLE_NONE matches all reasons. */
 static uint64_t take_new(struct release_notes *notes, enum release_note kind, uint32_t reason)
 {
     uint64_t count = 0;

@@ -1,7 +1,8 @@
-/* release_notes.h - what the publisher of a release has to say about individual machines.
+/* release_notes.h - collects and prints notes about the individual machines of a release.
  *
  * The output stays short for a fleet of any size: the first machines of each kind get a line of
- * their own, and the others are counted by reason. JSON has all of them. */
+ * their own, and the others are counted by reason. JSON output lists every machine that has a
+ * note. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_NOTES_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_NOTES_H
 
@@ -16,7 +17,7 @@ enum release_note {
     RELEASE_NOTE_LEFT,
     RELEASE_NOTE_FAILED,
     RELEASE_NOTE_SILENT,
-    /* After an abort. */
+    /* The following kinds describe how a machine reverted after an abort. */
     RELEASE_NOTE_HEALTHY,
     RELEASE_NOTE_UNHEALTHY,
     RELEASE_NOTE_UNCONFIRMED,
@@ -26,19 +27,20 @@ enum release_note {
 /* A zeroed set is empty. */
 struct release_notes {
     struct string_table names, reasons;
-    struct bytes notes;                 /* by the number of the name */
-    uint32_t lines[RELEASE_NOTE_KINDS]; /* that were printed for single machines */
+    struct bytes notes;                 /* array of struct note, indexed like `names` */
+    uint32_t lines[RELEASE_NOTE_KINDS]; /* how many single-machine lines were printed per kind */
 };
 
 /* Replaces the note on a machine. `reason` may be NULL, and is copied. */
 void release_notes_set(struct release_notes *notes, const char *name, enum release_note kind,
                        const char *reason);
 
-/* Prints the new notes on stderr. Those that get no line of their own are kept for a call with
- * `summarizes`. */
+/* Prints the new notes on stderr. Notes that do not get their own line stay pending until a call
+ * with `summarizes` set prints their counts. */
 void release_notes_print(struct release_notes *notes, bool summarizes);
 
-/* Prints the names of the machines of a kind after a text, unless there are none. */
+/* Prints `text`, followed by the names of the machines with this kind of note. Prints nothing if
+ * there are no such machines. */
 void release_notes_print_names(const struct release_notes *notes, enum release_note kind,
                                const char *text);
 

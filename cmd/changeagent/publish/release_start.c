@@ -40,7 +40,8 @@ int release_start_remove_claim(struct publication *target)
     return EXIT_OK;
 }
 
-/* The plan is written before the body, so the changes are encoded twice. */
+/* Encodes the changes only to describe the resulting body in the plan. The plan is written before
+ * the body, so the changes are encoded again later. */
 static bool describe_body(const struct prefix_changes *changes, struct release_plan *plan)
 {
     SCOPED(prefix_changes_walk) walk = {0};
@@ -104,7 +105,8 @@ static void sign_plan(const struct prefix_command *command, struct release_plan 
             "the release, and reverts are not confirmed");
 }
 
-/* Behind a marker, a release can only be continued. */
+/* If the prefix is marked as incomplete, no new release can start. This function then allows only
+ * an open release to continue, or a promoted release of the same tree to resume. */
 static int choose_intent(const struct publication *target, const struct release *stored,
                          struct release_run *run)
 {
@@ -122,8 +124,8 @@ static int choose_intent(const struct publication *target, const struct release 
     return EXIT_CONFLICT;
 }
 
-/* A release whose prefix has changed cannot be promoted. Without a publisher that notices this, it
- * would keep the next one from starting until it expires. */
+/* Aborts the open release if its prefix has changed, because it can no longer be promoted. If no
+ * publisher is running to notice this, it would otherwise block new releases until it expires. */
 static int abort_outdated(const struct publication *target, const struct release_plan *draft,
                           struct release *stored)
 {

@@ -1,7 +1,7 @@
-/* release_start.h - what publish and rollback do about staged releases: begin one, or abort the one
- * that is open.
+/* release_start.h - starts a staged release, or aborts the open release, on behalf of publish and
+ * rollback.
  *
- * Functions that return int return EXIT_OK, or the exit code of what they have reported. */
+ * Functions that return int return EXIT_OK, or an exit code after reporting an error. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_START_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_START_H
 
@@ -9,8 +9,9 @@
 #include "delivery/source/source_tree.h"
 #include "delivery/format/release_plan.h"
 
-/* Deletes a claim that no open release needs, because it would keep machines from becoming ready.
- * Call it before the prefix is read: it moves the id of `target`. */
+/* Deletes a leftover claim marker (see prefix_marker.h) if no release is open, because it would
+ * keep machines from becoming ready. Call it before reading the prefix, because it may advance
+ * `target->id`. */
 int release_start_remove_claim(struct publication *target);
 
 /* Releases the changes of the target in stages, or resumes the release of the same tree, and prints
@@ -22,8 +23,8 @@ int release_start_run(struct prefix_command *command, const struct source_tree *
 /* Aborts an open release of the prefix, unless the client lacks the permission. */
 int release_start_supersede(const struct publication *target, const char *command);
 
-/* Stores the prefix of the target's releases, which ends in a slash even if that of a rollback does
- * not. Returns false if it is too long to have any. */
+/* Copies the target's prefix to `prefix`, and appends a slash if it has none, as is possible for a
+ * rollback. Returns false if the prefix is too long to have releases. */
 bool release_start_prefix(const struct publication *target, char prefix[RELEASE_PREFIX_MAX + 2]);
 
 #endif

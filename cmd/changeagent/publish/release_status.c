@@ -14,12 +14,13 @@ enum { LIST_DEFAULT = 20, MESSAGE_SHOWN = 60 };
 
 struct status {
     const struct prefix_command *command;
-    struct release release; /* the current one */
+    struct release release; /* the current release of the prefix */
     struct release_record record;
     bool is_current;
-    uint64_t age_s; /* of the last plan */
+    uint64_t age_s; /* the time since the plan was last written */
     struct difference_printer printer;
-    bool deletes_private, has_shown_added; /* of the differences so far */
+    /* Whether the diff so far has deleted a private key, and has shown an added key before that. */
+    bool deletes_private, has_shown_added;
     char *diff;
     size_t diff_size;
 };
@@ -48,12 +49,14 @@ static uint64_t expiry_left_s(const struct status *status)
     return sub_or_zero(release_plan_ttl_s(&status->record.plan), status->age_s);
 }
 
-/* Of the machines that have tried the change. */
+/* How many of the machines that have tried the change are gone or have failed, and how many
+ * remain. */
 struct losses {
     uint64_t lost, remaining;
 };
 
-/* While a release waits for a person, no publisher notices that its machines go away. */
+/* Counts the losses of a release that waits for a manual approval or promotion. No publisher is
+ * running then to notice that machines go away. */
 static struct losses count_losses(const struct status *status)
 {
     const struct release *release = &status->release;
@@ -193,7 +196,8 @@ static void add_difference(void *owner, const struct difference *difference)
     print_difference(&status->printer, &shown, false);
 }
 
-/* An added file may be a private one that was moved. If the deletion follows it, start again. */
+/* Prints the diff into memory. An added file may be a private file that was moved, so if a private
+ * key is deleted after an added file was shown, prints the diff again with added data hidden. */
 static enum ca_code print_diff(struct status *status, bool *is_available)
 {
     const struct publication *target = status->command->target;
@@ -227,7 +231,8 @@ static int read_diff(struct status *status)
     return is_available ? EXIT_OK : EXIT_NOT_FOUND;
 }
 
-/* Scripts use --id to test whether a release is the current one, so only --diff looks further. */
+/* Reads the release to show. Earlier releases are searched only with --diff, because scripts use
+ * --id to test whether a release is the current one. */
 static int read_status(struct status *status)
 {
     const struct release_args *flags = &status->command->args->release;

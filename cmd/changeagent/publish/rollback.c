@@ -30,15 +30,17 @@ struct rollback {
     struct publication target;
     struct prefix_command command;
     uint64_t skipped_count;
-    struct bytes secrets; /* the names of the private keys that return, one on each line */
-    struct prefix_marker
-        unfinished;    /* of a subdirectory at the earlier point, with the lowest base */
-    bool leaves_a_key; /* that is no lock */
+    struct bytes secrets; /* the names of the private keys that are restored, one per line */
+    /* Among the subdirectories that were incomplete at the earlier point, the marker with the
+     * lowest base. */
+    struct prefix_marker unfinished;
+    bool leaves_a_key; /* at least one key other than a lock remains after the rollback */
 };
 
 /* ---- the previous version -------------------------------------------------------------------- */
 
-/* A release that began after the last put is the last publish, although it has changed no key. */
+/* Checks for an unpromoted release that began after the last put. Such a release counts as the last
+ * publish, although it has changed no key, so the rollback leaves the keys as they are. */
 static int check_release(struct rollback *rollback, const struct put_summary *last)
 {
     const struct publication *target = &rollback->target;
@@ -80,8 +82,9 @@ static void imply_large(struct rollback *rollback)
         rollback->flags.is_large = rollback->target.batch.is_large = true;
 }
 
-/* The id before the first one of a publish may be in the same put, and would then stand for its
- * end. */
+/* Sets the rollback point to just before a publish. The point is a time, because the id before the
+ * publish's first change may belong to the same put, and would then refer to the end of that
+ * put. */
 static void go_before(struct rollback *rollback, uint64_t last_id, uint64_t first_ts)
 {
     char name[VERSION_NOTE_SIZE];
@@ -117,7 +120,8 @@ static int find_before_last_put(struct rollback *rollback)
     return EXIT_OK;
 }
 
-/* An unfinished large publish is the last one, even if it has not changed a key yet. */
+/* Finds the point for --to previous. An unfinished large publish counts as the last publish, even
+ * if it has not changed a key yet. */
 static int find_previous(struct rollback *rollback)
 {
     uint64_t inside = 0;
@@ -146,7 +150,8 @@ static int find_undone(struct rollback *rollback)
 
 /* ---- planning -------------------------------------------------------------------------------- */
 
-/* The index of a large file stands for its parts. */
+/* Adds the key to `secrets` if an earlier private or secret value is restored. A large file is
+ * listed once, for its index. */
 static void note_secret(struct rollback *rollback, const struct difference *difference)
 {
     struct span name = difference->key;
@@ -292,7 +297,8 @@ static int write_parts(struct rollback *rollback)
     return EXIT_OK;
 }
 
-/* For --undo, if no key has to change. */
+/* Finishes an --undo that changes no key: aborts the release if it is open, and applies
+ * --wait-for. */
 static int abort_or_wait(struct rollback *rollback)
 {
     const struct rollback_args *flags = &rollback->args->rollback;

@@ -32,7 +32,7 @@ static int find_last_change(struct ca *ca, const char *prefix, uint64_t *change)
     struct put_summary put;
     if (put_history_next(&history, &put) != CA_OK)
         return args_fail(ca_last_error(ca));
-    /* The keys still know the ids of changes that were trimmed. */
+    /* If the changes were trimmed from the log, get the newest id from the current keys. */
     const struct key_filter keys = {SPAN_TEXT(prefix), true};
     struct newest_change newest;
     if (put.count == 0 && newest_change_find(ca, &keys, NULL, &newest) == CA_OK)

@@ -6,8 +6,8 @@
 
 #include <stdio.h>
 
-/* Prints a line for each of the few most frequent causes, and the most frequent one last. Causes
- * that differ only in their numbers, such as a time or a process id, are the same. */
+/* Prints a line for each of the most frequent causes, ending with the most frequent. Causes that
+ * differ only in numbers, such as a time or a process id, are grouped together. */
 void rollout_causes_print(const struct consumer_states *states, FILE *file);
 
 #endif

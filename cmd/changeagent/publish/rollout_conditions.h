@@ -7,13 +7,14 @@
 
 #include <stdio.h>
 
-/* Returns the state of a machine if its state in the rollout does not already tell it. Otherwise,
- * and for other consumers, it returns MACHINE_OK. */
+/* Returns the state of a machine if it adds information to the machine's rollout state. Returns
+ * MACHINE_OK otherwise, and for consumers that are not machines. */
 enum machine_state rollout_conditions_of(const struct consumer_states *states,
                                          const struct presence_map *presence,
                                          const struct ca_consumer_info *info);
 
-/* Prints a line for each such state, with the first machine that has it. */
+/* Prints a line for each problem state that rollout_conditions_of returns, naming the first machine
+ * in that state. */
 void rollout_conditions_print(const struct consumer_states *states,
                               const struct presence_map *presence, FILE *file);
 

@@ -43,7 +43,8 @@ static bool is_included(const void *owner, const struct ca_consumer_info *info)
     return true;
 }
 
-/* A consumer of another prefix "has" every change that does not concern it. */
+/* Warns if the change is outside the prefix of some counted consumers. They count as having the
+ * change, although it does not affect them. */
 static void warn_of_other_prefixes(const struct consumer_states *states, struct ca *ca)
 {
     struct ca_page *page = NULL;
@@ -150,7 +151,8 @@ static int report(const struct rollout_wait *wait, const struct consumer_states 
     return exit_codes[result];
 }
 
-/* A change that does not exist must not look like a consumer that has failed. */
+/* Reports an error and returns the exit code. A change that does not exist yields EXIT_USAGE, so
+ * that it cannot be mistaken for a failed consumer. */
 static int report_error(const struct rollout_wait *wait, const struct ca_error *error)
 {
     print_unconfirmed(wait);
@@ -158,7 +160,7 @@ static int report_error(const struct rollout_wait *wait, const struct ca_error *
     return strcmp(error->name, err_name(ERR_AHEAD)) == 0 ? EXIT_USAGE : exit;
 }
 
-/* A long wait without any output looks as if the command hung. */
+/* Prints what the command is waiting for, so that a long wait does not look like a hang. */
 static void explain_wait(const struct rollout_wait *wait, const struct consumer_states *states)
 {
     fprintf(stderr, "waiting up to %" PRIu64 " s for the consumers; so far, ", wait->wait_s);

@@ -10,20 +10,23 @@ struct rollout_wait {
     const char *writer; /* the command that has written the change; may be NULL */
     uint64_t change;
     const char *pattern; /* NULL: all consumers */
-    const char *prefix;  /* only consumers that follow it count; NULL: all, with a warning */
-    const char *ignored_clients; /* a pattern for those whose rejections do not count, or NULL */
-    uint64_t wait_s;             /* 0: ask once */
+    /* Count only the consumers of this prefix; if NULL, count all, and warn about unaffected
+     * ones. */
+    const char *prefix;
+    /* Patterns for the clients whose rejected reports are ignored, or NULL. */
+    const char *ignored_clients;
+    uint64_t wait_s; /* how long to wait; 0 checks only once */
     uint64_t expected, seen_within_s;
-    uint64_t undone_ns; /* with rollback --undo: the log time of that publish */
+    uint64_t undone_ns; /* with rollback --undo: the log time of the publish that is undone */
 };
 
 /* Sets the members for which flags are given. Returns false after reporting an invalid flag. */
 bool rollout_wait_read_flags(struct rollout_wait *wait, const struct args *args,
                              const struct rollout_args *flags);
 
-/* Asks until the result is final or the time is over, and prints the last result on `file`, and
- * then the next step on stderr. Returns the exit code of that result, or of an error that is
- * reported. */
+/* Polls the consumers until the result is final or `wait_s` has passed. Prints the last result on
+ * `file`, and advice on stderr if the rollout is not complete. Returns the exit code for that
+ * result, or for an error that it has reported. */
 int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
                      enum output output);
 

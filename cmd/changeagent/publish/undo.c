@@ -70,21 +70,23 @@ static int report_later_write(const struct publication *target, const char *id, 
 
 /* ---- a publish of another client ------------------------------------------------------------- */
 
-/* Writers are compared by name, because a job may get another key with each certificate. */
+/* The client that runs this command. Writers are compared by name, because a job may get a new key
+ * with each certificate. */
 struct caller {
     struct writer_names names;
     char name[CA_WRITER_FULL_NAME_SIZE];
-    char key_id[WRITER_KEY_ID_SIZE]; /* of the writer that was looked up last */
+    char key_id[WRITER_KEY_ID_SIZE]; /* the key id of the writer that was looked up last */
 };
 
-/* Returns what `history` shows for a writer. It is borrowed until the next call. */
+/* Returns the writer's name as the command history shows it. It is borrowed until the next call. */
 static struct span name_of_writer(struct caller *caller, struct ca_bytes writer)
 {
     writer_key_id(writer, caller->key_id);
     return writer_names_find(&caller->names, writer, SPAN_TEXT(caller->key_id));
 }
 
-/* Returns false for an operator, and for a caller without a key, who may do as much. */
+/* Stores the client's name in `caller`. Returns false for an operator, and for a client without a
+ * key, which has the same permissions. */
 static bool identify(const struct args *args, struct ca *ca, struct caller *caller)
 {
     const char *key_file = args->key_file != NULL ? args->key_file : getenv("CHANGEAGENT_KEY_FILE");
@@ -130,8 +132,9 @@ static enum ca_code writes_other_keys(const struct publication *target, struct c
     return code;
 }
 
-/* A publish that writes nothing prints the head of the log, which may stand for the publish of
- * another client that shares the prefix. */
+/* Rejects the undo if the caller has written keys under the prefix, but none that `put` changed. A
+ * publish that writes nothing prints the id of the head of the log, and that id may refer to a
+ * publish by another client that shares the prefix. */
 static int check_writer(const struct args *args, const struct publication *target,
                         const struct put_summary *put)
 {
@@ -155,7 +158,8 @@ static int check_writer(const struct args *args, const struct publication *targe
 
 /* ---- a publish in parts ---------------------------------------------------------------------- */
 
-/* --in-parts writes keys in ascending order, and begins another put when one is full. */
+/* Returns true if the put that begins with `next` could continue the `earlier` put, which ends with
+ * `last`. --in-parts writes keys in ascending order, and begins another put when one is full. */
 static bool may_continue(const struct publication *target, const struct put_summary *earlier,
                          const struct ca_row *last, const struct ca_row *next)
 {
@@ -167,8 +171,9 @@ static bool may_continue(const struct publication *target, const struct put_summ
            span_compare(SPAN_OF(last->key), SPAN_OF(next->key)) < 0;
 }
 
-/* The log does not record which puts belong to one run of --in-parts, so the user has to choose the
- * point whenever `put` could be a later one of them. `history` has just returned it. */
+/* Rejects the undo if `put` could be a later put of a publish with --in-parts. The log does not
+ * record which puts belong to one run, so the user has to choose the point. `put` must be the last
+ * result of `history`. */
 static int check_parts(const struct publication *target, struct put_history *history,
                        const struct put_summary *put)
 {
@@ -193,8 +198,9 @@ static int check_parts(const struct publication *target, struct put_history *his
 
 /* ---- what an id stands for ------------------------------------------------------------------- */
 
-/* Only earlier runs of the same undo may have followed the publish at or before `change`. `args` is
- * NULL for a release, whose id leaves no doubt about what is meant. */
+/* Finds the publish at or before `change`. Fails if any write other than an earlier run of the same
+ * undo has followed it. `args` is NULL for a release, whose id is unambiguous; the checks of the
+ * writer and for --in-parts are then skipped. */
 static int find_publish(const struct args *args, const struct publication *target, const char *id,
                         uint64_t change, struct undo *undo)
 {

@@ -1,7 +1,7 @@
-/* undo.h - finds out what `rollback --undo ID` has to do. It is safe to repeat, because its
- * rollback or its abort records which publish it has undone.
+/* undo.h - finds out what `rollback --undo ID` has to do. The command is safe to repeat, because
+ * the rollback or abort that it writes records which publish was undone.
  *
- * Both functions return EXIT_OK, or the exit code of what they have reported. */
+ * undo_find and undo_abort return EXIT_OK, or an exit code after reporting an error. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_UNDO_H
 #define CMD_CHANGEAGENT_PUBLISH_UNDO_H
 
@@ -10,18 +10,18 @@
 
 struct undo {
     enum {
-        UNDO_RESTORE,  /* the state before the publish */
-        UNDO_CONTINUE, /* the same, but an earlier run has already aborted any release */
-        UNDO_ABORT,    /* the release, which is still open */
-        UNDO_NOTHING,  /* an earlier run has finished */
+        UNDO_RESTORE,  /* restore the state before the publish */
+        UNDO_CONTINUE, /* like UNDO_RESTORE, but an earlier run has already aborted any release */
+        UNDO_ABORT,    /* abort the release, which is still open */
+        UNDO_NOTHING,  /* an earlier run has completed the undo */
     } action;
-    uint64_t first_id, last_id, first_ts; /* of the publish */
+    uint64_t first_id, last_id, first_ts; /* the id range and start time of the publish to undo */
 };
 
-/* Returns true for the id of a change or of a release. */
+/* Returns true if `id` has the syntax of a change id or a release id. */
 bool undo_is_id(const char *id);
 
-/* Examines the id of --undo. The target must be open. */
+/* Looks up the id given with --undo, and stores what to do in `undo`. The target must be open. */
 int undo_find(const struct args *args, const struct publication *target, struct undo *undo);
 
 /* Performs UNDO_ABORT. */
