@@ -6,11 +6,14 @@
 
 enum { CONSUMER_NAME_SIZE = 121 }; /* leaves room for ".release" */
 
-/* A certificate owns only the names that begin with its own. If it does not own `given`, which is
- * SERVICE.HOST or SERVICE.HOST.DOMAIN, but is named after that host, writes a name that it owns and
- * returns true: GROUP.HOST.SERVICE for a certificate GROUP.HOST, and HOST.SERVICE for HOST. If
- * `given` is the default of the unit, any other certificate gives CERTIFICATE.HOST.SERVICE. A name
- * that would be too long ends in a checksum instead. */
+/* Adapts a consumer name to a certificate, which may only use names that begin with the
+ * certificate's name. `given` is SERVICE.HOST or SERVICE.HOST.DOMAIN.
+ *
+ * If the certificate may not use `given` but is named after the same host, writes a permitted name
+ * and returns true: GROUP.HOST.SERVICE for the certificate GROUP.HOST, or HOST.SERVICE for the
+ * certificate HOST. If the certificate is not named after the host, and `given` is the systemd
+ * unit's default, the name is CERTIFICATE.HOST.SERVICE. A name that is too long is truncated and
+ * ends in a checksum. */
 bool consumer_name_adapt(const char *given, bool is_default, const char *certificate,
                          char name[CONSUMER_NAME_SIZE]);
 

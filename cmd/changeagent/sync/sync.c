@@ -148,7 +148,8 @@ static int read_settings(const struct args *args, struct settings *settings)
     return read_health_settings(args, settings);
 }
 
-/* SQLite creates its journal with the mode of the database, but only root can give it the group. */
+/* Returns true if SQLite's journal will belong to the group for private files. SQLite creates the
+ * journal with the mode of the database, but copies the group only when it runs as root. */
 static bool can_share_journal(const struct state_dir *state)
 {
     struct stat info;
@@ -157,7 +158,8 @@ static bool can_share_journal(const struct state_dir *state)
     return geteuid() == 0 || private_group_owns(&info);
 }
 
-/* A directory of the user is rejected before anything is created next to it. */
+/* Checks the target and opens its state directory. An existing directory that sync does not manage
+ * is rejected before anything is created next to it. */
 static enum err open_target(const struct args *args, struct state_dir *state,
                             struct directory *directory, struct failure *failure)
 {
@@ -198,7 +200,8 @@ static const char *consumer_name(const struct args *args, const char *certificat
     return name;
 }
 
-/* Shows what has arrived through the quoting of shells and of systemd. */
+/* Logs each hook command as received, so that users can see the effect of shell and systemd
+ * quoting. */
 static void log_commands(const struct args *args)
 {
     for (size_t i = 0; i < args->given.count; i++) {
@@ -269,8 +272,9 @@ static int run(const struct args *args, const struct settings *settings, struct 
     return sync_loop_run(&options);
 }
 
-/* The trial of an earlier process must end, even if this one cannot start. Any setting may be
- * wrong, so only those of the reload are used. It needs a handle, which sends no request. */
+/* Reverts a staged release that an earlier process was trying, even though this process cannot
+ * start, and returns `exit`. Any setting may be invalid, so only the reload settings are used. The
+ * reload needs a client handle, so it gets a dummy that sends no request. */
 static int revert_and_fail(const struct args *args, const struct settings *settings, int exit)
 {
     static const char *const nowhere[] = {"ipc:///dev/null"};
@@ -339,7 +343,8 @@ static int check_and_run(const struct args *args)
     return exit;
 }
 
-/* A unit may start before the machine has its name, or before DNS knows those of the servers. */
+/* Expands %H in --consumer here and, as a systemd unit, waits for unknown hosts to resolve. A unit
+ * may start before the machine has its host name, or before DNS knows the servers. */
 int verb_sync(const struct args *args)
 {
     struct args own = *args;
