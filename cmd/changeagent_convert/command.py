@@ -45,7 +45,7 @@ def convert(name: str, path: str, options: dict[str, str]) -> list[bytes] | None
 
 
 def restrict_output(lines: list[bytes]) -> None:
-    """Makes a file that gets private values readable only by its owner."""
+    """If stdout is a regular file and the output has private values, makes the file readable only by its owner."""
     mode = os.fstat(1).st_mode
     if stat.S_ISREG(mode) and any(b'"changeagent-private": "true"' in line for line in lines):
         try:

@@ -40,7 +40,7 @@ def check_limits(change: Change) -> None:
         if not isinstance(tag, str) or not 0 < len(tag.encode()) <= TAG_BYTES_MAX or CONTROL.search(tag):
             raise Invalid("a tag must be a string of 1 to 256 bytes without control characters; rename it")
     headers = change.get("headers", {})
-    size = sum(len(text.encode()) + 3 for pair in headers.items() for text in pair) + 3  # with msgpack's lengths
+    size = sum(len(text.encode()) + 3 for pair in headers.items() for text in pair) + 3  # 3: msgpack length prefix
     if len(headers) > HEADERS_MAX or size > HEADERS_BYTES_MAX:
         raise Invalid("a change has at most 64 headers, and 16 KiB of them; remove some")
 
@@ -49,14 +49,14 @@ class Format:
     """Converts one export. A subclass describes the records of a source system."""
     array_name = ""  # the member of a page that holds its records
     required: tuple[str, ...] = ()  # the members of every record
-    known: tuple[str, ...] = ()  # its other members: converted, or without meaning outside the source system
+    known: tuple[str, ...] = ()  # optional members, which are converted or have no meaning outside the source system
 
     def __init__(self, text: str, options: dict[str, str]) -> None:
         self.text, self.options = text, options
         self.lines: list[bytes] = []
-        self.messages: dict[str, tuple[Row | None, int]] = {}  # each with its first row, and how often it applies
+        self.messages: dict[str, tuple[Row | None, int]] = {}  # message -> (first row, number of occurrences)
         self.failed = False
-        self.missing = ""  # how the export says that it is incomplete
+        self.missing = ""  # why the export is known to be incomplete, or ""
         self.key_origins: dict[str, str] = {}
         self.positions: dict[str, int] = {}
 
@@ -90,7 +90,8 @@ class Format:
             self.failed = True
 
     def key(self, row: Row, value: bytes, origin: str = "") -> str:
-        """Returns the key of a change. Equal keys of different origins are different keys in the source system."""
+        """Returns the key of a change. Warns if the same key occurs in two origins, such as partitions or buckets,
+        because the source system treats those as different keys."""
         text = value.decode(errors="surrogateescape")
         row.label = row.label or "key " + repr(value[:60])[1:]
         if "--escape-keys" in self.options:

@@ -15,7 +15,7 @@ def check_size(size: int) -> None:
 
 def read_url(url: str) -> bytearray:
     """Fetches all changes of the earlier Go program, page by page."""
-    import http.client  # these take longer to load than a small file takes to convert
+    import http.client  # imported late, because loading these modules takes longer than converting a small file
     import urllib.request
     since, data = 0, bytearray()
     while True:
@@ -47,7 +47,8 @@ def read_file(path: str) -> bytearray:
 
 
 def decode(data: bytearray, has_raw_bytes: bool) -> tuple[str, str]:
-    """Returns the text and its encoding. kcat writes the bytes of keys and values into JSON strings as they are."""
+    """Returns the text and its encoding. `has_raw_bytes` preserves invalid bytes, which occur because kcat writes the
+    raw bytes of keys and values into JSON strings."""
     if data.startswith((b"\x1f\x8b", b"PK\3\4", b"\x28\xb5\x2f\xfd", b"\xfd7zXZ", b"BZh")):
         raise Unusable("the export is compressed; decompress it first")
     encoding = json.detect_encoding(bytes(data[:4])).removesuffix("-sig")

@@ -11,7 +11,7 @@ class Etcd(Format):
 
     def __init__(self, text: str, options: dict[str, str]) -> None:
         super().__init__(text, options)
-        self.revisions: list[int] = []  # of each line
+        self.revisions: list[int] = []  # the mod_revision of each output line
         self.keys: set[bytes] = set()
         self.count, self.more, self.has_values = 0, False, False
 
@@ -43,13 +43,14 @@ class Etcd(Format):
 
 
 class Consul(Format):
-    """Like `consul kv import`, it ignores the case of names, so a reply of /v1/kv/?recurse works too."""
+    """Converts a Consul export. Member names are case-insensitive, as in `consul kv import`, so a reply of
+    /v1/kv/?recurse works too."""
     required = ("key", "value")
     known = ("flags", "namespace", "partition", "session", "lockindex", "createindex", "modifyindex")
 
     def __init__(self, text: str, options: dict[str, str]) -> None:
         super().__init__(text, options)
-        self.prefix_parts = 0  # of the partition and the namespace, how many become part of each key
+        self.prefix_parts = 0  # what is prepended to each key: 0 nothing, 1 NAMESPACE/, 2 PARTITION/NAMESPACE/
 
     @staticmethod
     def scope(row: Row) -> tuple[str, ...]:
@@ -129,7 +130,8 @@ class Kafka(Format):
              "key_schema_id", "value_schema_id")
 
     def is_avro(self, row: Row, name: str, schema: str) -> bool:
-        """With -s avro, kcat writes JSON values where it otherwise writes strings of bytes."""
+        """Returns True, and warns, if the member was decoded from Avro. With -s avro, kcat writes JSON values
+        where it otherwise writes strings of bytes."""
         value = row.values.get(name)
         found = not isinstance(value, str) and (value is not None or schema in row.values)
         if found:
@@ -205,7 +207,7 @@ class Nats(Format):
 
 
 class ChangeagentGo(Format):
-    """The gateway serves the same route, with more members in a change."""
+    """Converts /changes of the earlier Go program. The gateway serves the same route, with more members per change."""
     array_name, required = "changes", ("_id",)
     known = ("_ts", "tags", "tenant", "collection", "key", "data", "data_text", "data_base64", "delete", "type",
              "ctype", "headers", "writer", "unchecked")

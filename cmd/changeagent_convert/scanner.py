@@ -23,7 +23,7 @@ class Invalid(Exception):
 class Row:
     """An object of the export: a record, or a page that holds an array of records."""
     at: int
-    number: int = 0  # among the records, from 1; 0 for a page
+    number: int = 0  # the record's number, starting at 1; 0 for a page
     in_array: bool = False
     label: str = ""  # identifies the record in its source system
     values: dict[str, Any] = dataclasses.field(default_factory=dict)
@@ -82,7 +82,7 @@ class Scanner:
         return value, self.text[start:self.at]
 
     def items(self, opening: str, closing: str) -> Iterator[None]:
-        """Stops in front of each item of an array or object, which the caller then reads."""
+        """Yields once before each item of an array or object. The caller must then read the item."""
         self.take(opening)
         if self.peek() == closing:
             self.take(closing)
@@ -116,6 +116,7 @@ class Scanner:
         yield row
 
     def rows(self, array_name: str = "") -> Iterator[Row]:
-        """Yields records that stand alone, in an array, or in the member `array_name` of a page, and then that page."""
+        """Yields each record, whether it is at the top level, in an array, or in the member `array_name` of a page.
+        A page is yielded after its records."""
         while self.peek():
             yield from self.array() if self.peek() == "[" else self.object(array_name, False)
