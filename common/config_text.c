@@ -11,7 +11,7 @@ struct cleaner {
     struct bytes *out;
     struct config_text_fault *fault;
     unsigned line;
-    size_t indentation; /* of the options of this section; 0: none was seen yet */
+    size_t indentation; /* the indentation of this section's options; 0 before the first option */
     struct {
         struct span name;
         unsigned line;
@@ -73,7 +73,8 @@ static bool take_section(struct cleaner *cleaner, struct span line)
     return true;
 }
 
-/* Any indentation will do, as long as the options of a section have the same. */
+/* Copies an option line with normalized indentation. Any width is accepted, as long as all options
+ * of a section use the same width. */
 static bool take_option(struct cleaner *cleaner, struct span line, size_t indentation)
 {
     if (cleaner->section_count == 0)
