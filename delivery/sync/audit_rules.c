@@ -73,7 +73,8 @@ static void schedule_health(struct audit_rules *rules, uint64_t now_ms)
     }
 }
 
-/* This result is reported with the acknowledgment, so it is never held back. */
+/* Records the health after a start or a change. This result is reported with the acknowledgment, so
+ * it is never held back. */
 static void finish_verifying(struct audit_rules *rules, const char *failure, uint64_t now_ms)
 {
     note_result(&rules->health, failure, true);
@@ -185,7 +186,8 @@ void audit_rules_note_delay(struct audit_rules *rules, uint64_t now_ms)
         postpone(rules, now_ms);
 }
 
-/* One expensive comparison, which has read the files that were touched, does not count. */
+/* The pause depends on the cheaper of the last two comparisons, so that a single expensive
+ * comparison, which had to read touched files, does not lengthen the pause. */
 void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint64_t now_ms)
 {
     uint64_t pause_ms = min_u64(cost_us, rules->files_cost_us) * AUDIT_COST_FACTOR / 1000;

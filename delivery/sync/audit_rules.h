@@ -9,13 +9,17 @@
 #include "delivery/sync/edits.h"
 
 enum {
-    AUDIT_SETTLE_MAX_MS = 5000, /* from a reload to the first health run */
+    AUDIT_SETTLE_MAX_MS = 5000, /* longest delay from a reload to the first health run */
     AUDIT_RETRY_MS = 1000,
-    AUDIT_RECOVERY_MS = 15000, /* between the health runs of an unhealthy machine without audits */
-    AUDIT_REPORT_MS = 60000,   /* between the reports of a result that keeps changing */
-    AUDIT_EDIT_BURST = 4,      /* this many reports of edits may come earlier */
-    AUDIT_COST_FACTOR = 200,   /* the comparison takes at most 0.5 % of the time */
-    /* If changes have put off the health run this often and this long, they wait for it. */
+    /* The interval between the health runs of an unhealthy machine when audits are off. */
+    AUDIT_RECOVERY_MS = 15000,
+    /* The minimum interval between reports of a result that keeps changing. */
+    AUDIT_REPORT_MS = 60000,
+    /* This many reports of edits may be sent without waiting for AUDIT_REPORT_MS. */
+    AUDIT_EDIT_BURST = 4,
+    AUDIT_COST_FACTOR = 200, /* comparing the files takes at most 0.5 % of the time */
+    /* Once changes have postponed the health run more than AUDIT_STARVED_COUNT times and for
+     * AUDIT_STARVED_MS, further changes wait up to AUDIT_HOLD_MS for the health run. */
     AUDIT_STARVED_COUNT = 3,
     AUDIT_STARVED_MS = 30000,
     AUDIT_HOLD_MS = 15000,
@@ -25,14 +29,14 @@ enum {
 enum health_state {
     HEALTH_UNKNOWN,
     HEALTH_PASSED,
-    HEALTH_CHANGED, /* it has passed, but not since the last change */
+    HEALTH_CHANGED, /* the health command has passed, but not since the last change */
     HEALTH_FAILED,
-    HEALTH_REGRESSED, /* it has passed before a change, and failed ever since */
+    HEALTH_REGRESSED, /* the command passed before a change, and has failed ever since */
 };
 
 struct health {
     enum health_state state;
-    char reason[204]; /* of the first failure since the last change or pass */
+    char reason[204]; /* describes the first failure since the last change or pass */
 };
 
 struct audit_options {
@@ -44,8 +48,8 @@ struct audit_options {
 struct audit_facts {
     uint64_t now_ms;
     uint64_t version; /* identifies the live version; 0: there is none */
-    bool is_loaded;   /* it needs no reload */
-    bool is_in_trial; /* the trial runs the health command */
+    bool is_loaded;   /* the live version needs no reload */
+    bool is_in_trial; /* a trial is in progress, and runs the health command itself */
     struct edits edits;
 };
 
@@ -55,7 +59,7 @@ struct audit_rules {
     struct audit_options options;
     struct audit_facts facts;
     struct health health;
-    /* What may be reported, and the times from which it may change again. */
+    /* The results that may be reported, and the times that limit how soon they change again. */
     struct health shown_health;
     struct edits shown_edits;
     uint64_t health_report_ms, edits_report_ms;
@@ -65,7 +69,7 @@ struct audit_rules {
     uint64_t waiting_since_ms, postponed, hold_end_ms;
 };
 
-/* `stored` is the health of an earlier process. */
+/* `stored` is the health that an earlier process saved on disk. */
 void audit_rules_open(struct audit_rules *rules, const struct audit_options *options,
                       const struct health *stored, const struct audit_facts *facts);
 
@@ -73,7 +77,7 @@ void audit_rules_see(struct audit_rules *rules, const struct audit_facts *facts)
 
 enum audit_step audit_rules_next(const struct audit_rules *rules);
 
-/* Returns when audit_rules_next has a step, or UINT64_MAX. */
+/* Returns the time at which audit_rules_next will have a step, or UINT64_MAX for never. */
 uint64_t audit_rules_due_ms(const struct audit_rules *rules);
 
 /* `failure` is NULL if the command has passed. */
@@ -81,11 +85,11 @@ void audit_rules_finish_health(struct audit_rules *rules, const char *failure, u
 void audit_rules_cancel_health(struct audit_rules *rules, uint64_t now_ms);
 void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint64_t now_ms);
 
-/* Call this after an update that has taken the turn of the health command without a switch. */
+/* Call this after an update that has delayed the health command but has not switched versions. */
 void audit_rules_note_delay(struct audit_rules *rules, uint64_t now_ms);
 
-/* The result of a health run of a trial, or of the call that has led to one. A failure is not
- * reported, because the machine reverts. */
+/* Records the result of a health run during a trial, or during the readiness check before the
+ * trial. A failure is not reported, because the machine reverts. */
 void audit_rules_note_trial(struct audit_rules *rules, bool has_passed, uint64_t now_ms);
 
 /* Returns true if updates should wait for the health command, because they keep putting it off. */

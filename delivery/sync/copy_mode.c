@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-/* An application may own the file. That is an error only if the mode must keep readers out. */
+/* Sets the mode of the file, if it exists. chmod fails if an application owns the file; that counts
+ * as an error only if `mode` is meant to keep other users from reading. */
 static bool set_mode(const char *path, mode_t mode)
 {
     struct stat info;
@@ -27,7 +28,8 @@ static bool set_private_mode(const char *path, mode_t mode)
     return set_mode(path, mode & S_IRWXU) && (private_group_share(path) || errno == ENOENT);
 }
 
-/* The database comes first, because SQLite creates the other files with its mode. */
+/* Applies `set` to the database and its auxiliary files. The database comes first, because SQLite
+ * creates the other files with its mode. */
 static enum err set_modes(struct sqlite_file *database, bool (*set)(const char *path, mode_t mode),
                           mode_t mode)
 {

@@ -1,5 +1,5 @@
 /* copy_mode.h - the permissions of an SQLite file that other programs read. While the file or its
- * journal may contain a private value, only the owner and the private group have any. */
+ * journal may contain a private value, only the owner and the private group have access. */
 #ifndef DELIVERY_SYNC_COPY_MODE_H
 #define DELIVERY_SYNC_COPY_MODE_H
 
@@ -7,10 +7,11 @@
 
 #include <sys/types.h>
 
-/* For a file that no other program reads. Returns ERR_IO. */
+/* Sets the mode of a database that no other program reads. Returns ERR_IO on failure. */
 MUST_USE enum err copy_mode_set(struct sqlite_file *database, mode_t mode);
 
-/* Call this before a private value is written. Returns ERR_IO. */
+/* Restricts access to the owner and the private group. Call this before a private value is written.
+ * Returns ERR_IO on failure. */
 MUST_USE enum err copy_mode_restrict(struct sqlite_file *database, mode_t mode);
 
 /* Gives the file `mode` if nothing private is left in it, and restricts it otherwise. No

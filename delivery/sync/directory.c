@@ -21,17 +21,17 @@ struct update {
     struct local_copy *copy;
     struct failure *failure;
     struct file_modes modes;
-    uint64_t keys;                     /* those that become files */
-    struct state_digest source_digest; /* of the copy with its overlay */
+    uint64_t keys;                     /* the number of keys that become files */
+    struct state_digest source_digest; /* digest of the copy with its overlay */
     struct version candidate;
     bool is_unchanged; /* the live version was built from these keys */
-    bool differs;      /* from the candidate */
+    bool differs;      /* the live version differs from the candidate */
     bool is_trial;
-    bool has_manifest; /* of the live version */
+    bool has_manifest; /* the live version has a manifest */
     uint64_t built_ns;
-    struct touched_names touched; /* of the candidate */
-    /* For the render command. Both are in the temporary directory, which no other user can enter,
-     * so a file is safe until the command has set its mode. */
+    struct touched_names touched; /* the entries that the build has touched */
+    /* The input and output directories of the render command. Both are in the temporary directory,
+     * which no other user can enter, so a file is safe until the command has set its mode. */
     char source[PATH_MAX], output[PATH_MAX];
 };
 
@@ -43,7 +43,8 @@ static struct hook_call call_for(const struct directory *directory, const char *
 
 /* ---- edits ----------------------------------------------------------------------------------- */
 
-/* `live` must have its records, unless it is the live version already. */
+/* The caller must have filled in the records of `live` (see version_set_read_records), unless it is
+ * the live version already. */
 static void set_live(struct directory *directory, const struct version *live)
 {
     if (strcmp(live->path, directory->live.path) == 0)
@@ -58,7 +59,8 @@ static void log_edits(const struct directory *directory, const struct version *r
     (void)version_manifest_compare(replaced->path, &directory->ignored, true, &edits);
 }
 
-/* A version must go live even if there is no room for its manifest. */
+/* Writes the manifest of a version. A failure is only a warning, because a version must go live
+ * even if there is no room for its manifest. */
 static void record(const struct directory *directory, const struct version *version,
                    const struct touched_names *touched)
 {
@@ -82,13 +84,15 @@ static bool has_foreign_entries(const struct version *live)
            size.empty_directories > 0;
 }
 
-/* An earlier release neither writes nor renews the source of a version, so an equal one only says
- * that the ignored files need no comparison. */
+/* Sets `differs` by comparing the keys with the live files. Older releases of `sync` neither write
+ * nor update the source digest of a version, so a matching digest is trusted only to skip the
+ * comparison of the ignored files. */
 static enum err compare_keys(struct update *update)
 {
     struct directory *directory = update->directory;
     const struct version *live = &directory->live;
-    /* A manifest shows all of them but an empty directory, which may hold ignored files later. */
+    /* A manifest reveals every foreign entry except an empty directory, which may hold ignored
+     * files later. */
     bool looks_for_entries =
         !update->has_manifest || (!directory->is_compared && directory->ignored.count == 0);
     update->candidate.files = update->keys;
@@ -104,8 +108,9 @@ static enum err compare_keys(struct update *update)
                                 skips_ignored ? &directory->ignored : NULL, &update->differs);
 }
 
-/* Takes away both paths that the render command was given. A link that depends on one of them, by
- * whatever route, then loses its target. */
+/* Rejects output whose symbolic links depend on the temporary paths that the render command was
+ * given. To find such links, however indirect, it removes the source and renames the output, and
+ * then checks that each link still has a target. */
 static enum err detach_output(struct update *update)
 {
     SCOPED(bytes) links = {0};
@@ -131,7 +136,8 @@ static enum err detach_output(struct update *update)
     return ERR_NONE;
 }
 
-/* Edits stay as long as the output is what it was, except at the start. */
+/* Returns true if the rendered output must replace the live version. Edits to the live files are
+ * kept as long as the output does not change, except in the first update after a start. */
 static bool is_output_new(const struct update *update)
 {
     const struct directory *directory = update->directory;
@@ -343,7 +349,7 @@ static enum err prepare(struct directory *directory, struct local_copy *copy, ui
         return failure_set(failure, ERR_IO, "another program has removed %s",
                            directory->state->target);
     update.is_trial = true;
-    touched_names_close(&update.touched); /* a trial replaces its links by copies */
+    touched_names_close(&update.touched); /* a trial replaces the hard links with copies */
     if (update.differs)
         TRY(build_and_check(&update));
     directory->prepared = update.candidate;
@@ -464,7 +470,8 @@ void directory_find_edits(struct directory *directory)
     keepalive_set(directory->keepalive, false);
 }
 
-/* Without audits, nobody has had a reason to list the files that the service adds. */
+/* Without a check command, added files are tolerated when audits are off, because the user then had
+ * no reason to list the files of the service in --audit-ignore. */
 enum err directory_check_edits(struct directory *directory, struct failure *failure)
 {
     const struct edits *edits = &directory->edits;

@@ -18,28 +18,29 @@ struct directory {
     bool looks_for_edits;        /* audits are on */
     uint64_t keep_s;             /* how long a replaced version stays */
     struct source_list ignored;  /* changes to these files are not edits */
-    struct hook_poll poll;       /* for the commands */
-    struct keepalive *keepalive; /* is active during the work on the disk */
-    struct version live;         /* as of the last call */
-    bool is_compared;        /* an update has succeeded since the start, or since DIR was lost */
-    struct edits edits;      /* of `live`, as of the last update or comparison */
-    uint64_t verified_ns;    /* wall time at which all its files were known to equal their keys */
-    struct version prepared; /* for a trial; no path if the live version has the same files */
+    struct hook_poll poll;       /* called while a command runs */
+    struct keepalive *keepalive; /* activated during disk work */
+    struct version live;         /* the live version, as of the last call */
+    bool is_compared;   /* an update has succeeded since the start, or since DIR was lost */
+    struct edits edits; /* the edits in `live`, as of the last update or comparison */
+    /* wall time at which all files of `live` were known to equal their keys */
+    uint64_t verified_ns;
+    /* The candidate of a trial. Its path is empty if the live version has the same files. */
+    struct version prepared;
     struct version before_trial; /* the good version of the last trial that this process began */
 };
 
-/* Returns true if the keys are not known to be those that the live version was built from. Edits
- * play no part in this. */
+/* Returns true unless the live version is known to have been built from the current keys of the
+ * copy. Edits to the files are not considered. */
 bool directory_is_changed(const struct directory *directory, const struct local_copy *copy);
 
 /* Returns a number that identifies the live version, or 0 if there is none. */
 uint64_t directory_version(const struct directory *directory);
 
-/* If the copy, which is at change `id`, is changed, switches to a new version, unless that would
- * equal the live one. The first update of a process also undoes edits.
+/* Switches to a new version if the keys of the copy, which is at change `id`, have changed, unless
+ * the new version would equal the live one. The first update of a process also undoes edits.
  * Returns ERR_CONFIG if the keys cannot go live, so that a retry is pointless; ERR_REJECTED if a
- * command has failed; ERR_ABORTED
- * after a stop signal; or another error, which may be temporary. */
+ * command has failed; ERR_ABORTED after a stop signal; or another error, which may be temporary. */
 MUST_USE enum err directory_update(struct directory *directory, struct local_copy *copy,
                                    uint64_t id, struct failure *failure);
 
@@ -48,11 +49,13 @@ MUST_USE enum err directory_update(struct directory *directory, struct local_cop
 MUST_USE enum err directory_prepare(struct directory *directory, struct local_copy *copy,
                                     uint64_t id, struct failure *failure);
 
-/* Switches to the prepared version, and keeps the live one as the good one. It must be followed by
- * directory_keep or directory_revert, also after an error. */
+/* Switches to the prepared version, and keeps the previous one as the good version, to which a
+ * revert returns. It must be followed by directory_keep or directory_revert, also after an
+ * error. */
 MUST_USE enum err directory_try(struct directory *directory, struct failure *failure);
 
-/* Gives up the way back to the good version. Returns ERR_IO. */
+/* Ends a trial by dropping the link to the good version, so that a revert is no longer possible.
+ * Returns ERR_IO on failure. */
 MUST_USE enum err directory_keep(struct directory *directory, struct failure *failure);
 
 /* Switches back to the good version, if there is one. Returns ERR_IO. */
@@ -61,20 +64,21 @@ MUST_USE enum err directory_revert(struct directory *directory, struct failure *
 /* Returns false if another program has removed or replaced the link or the live version. */
 bool directory_is_intact(const struct directory *directory);
 
-/* Returns true if the live version is empty, although that was not allowed for. */
+/* Returns true if the live version has no files and `allow_empty` is not set. */
 bool directory_lacks_files(const struct directory *directory);
 
-/* Sets `edits`. */
+/* Compares the live version with its manifest, and stores the result in `edits`. */
 void directory_find_edits(struct directory *directory);
 
-/* A revert loads the live files with their edits, so these must pass the check before a trial.
- * Returns ERR_REJECTED if they do not, or if there is no check; or the errors of hook_run. */
+/* Before a trial, runs the check command on the live files if they were edited, because a revert
+ * would load the edits. Returns ERR_REJECTED if the edited files fail the check or need a check
+ * command and there is none, or the errors of hook_run. */
 MUST_USE enum err directory_check_edits(struct directory *directory, struct failure *failure);
 
 /* Returns true if there is a reload command, and it has not succeeded for the live version. */
 bool directory_needs_reload(const struct directory *directory);
 
-/* Both return the errors of hook_run. */
+/* Run the reload and the health command, respectively. Both return the errors of hook_run. */
 MUST_USE enum err directory_reload(struct directory *directory, int ignored_stops,
                                    struct failure *failure);
 MUST_USE enum err directory_check_health(struct directory *directory, struct hook_poll poll,

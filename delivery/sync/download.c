@@ -9,9 +9,13 @@
 
 enum {
     UNSAVED_BYTES_MIN = KiB(256),
-    UNSAVED_SHARE = 16, /* of the saved bytes, so that a fast download seldom waits for the disk */
-    ROW_BYTES = 64,     /* besides the key and the data */
-    SPARE_FACTOR = 4,   /* the copy, its journal and the new version need room too */
+    /* A save is due only when the unsaved bytes reach 1/16 of the saved bytes, so that a fast
+     * download seldom waits for the disk. */
+    UNSAVED_SHARE = 16,
+    ROW_BYTES = 64, /* overhead of a row, besides its key and data */
+    /* Saving requires this many times the size of the download in free space, because the copy, its
+     * journal and the new version need room too. */
+    SPARE_FACTOR = 4,
 };
 
 static const char begin_save_sql[] =
@@ -29,7 +33,8 @@ static const char load_sql[] = "INSERT INTO staged SELECT * FROM download.events
                                "INSERT INTO markers SELECT key, data FROM staged"
                                " WHERE key GLOB '*" PREFIX_MARKER_NAME "' AND NOT removes;";
 
-/* The errors of the saved file are not those of the copy, so sqlite_file.h is not used for it. */
+/* A statement on download.db. It bypasses sqlite_file.h, because an error in download.db must not
+ * count as a failure of the local copy. */
 struct query {
     sqlite3_stmt *statement;
 };
@@ -78,7 +83,8 @@ static bool has_room(const struct download *download, const struct state_dir *st
            (uint64_t)disk.f_bavail * disk.f_frsize / SPARE_FACTOR > download->bytes;
 }
 
-/* A row that replaces another one gets a new rowid. */
+/* Saves the rows staged since the last save. Comparing rowids finds them all, because a row that
+ * replaces another one gets a new rowid. */
 static bool write_events(const struct download *download, const struct local_copy *copy)
 {
     SCOPED(query) query = {0};
@@ -109,7 +115,7 @@ static bool save(const struct download *download, const struct local_copy *copy,
                  const struct watch_place *place)
 {
     char path[PATH_MAX];
-    /* A file that another program has removed would lack the earlier events. */
+    /* Fail if another program has removed the file: a new one would lack the earlier events. */
     bool is_new = mknod(file_path(copy->options.state, path), S_IFREG | 0600, 0) == 0;
     if (is_new != (download->saved_rowid == 0) || !attach(copy, path))
         return false;

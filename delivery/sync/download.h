@@ -9,9 +9,9 @@
 #include "client/private.h"
 #include "delivery/sync/local_copy.h"
 
-/* Zeroed has nothing saved. */
+/* A zeroed struct means that nothing is saved. */
 struct download {
-    uint64_t bytes, saved_bytes; /* of the staged events */
+    uint64_t bytes, saved_bytes; /* size of all staged events, and of the saved ones */
     uint64_t saved_rowid;
 };
 
@@ -22,13 +22,14 @@ void download_note(struct download *download, const struct local_copy *copy,
 /* Returns true if enough has arrived to be worth the delay of download_save. */
 bool download_is_due(const struct download *download);
 
-/* `place` must follow the last staged event. Returns the errors of local_copy.h, but none for the
- * saved file. */
+/* Saves the staged events and `place`, the position of the watch after the last of them. Returns
+ * the errors of local_copy.h; a failure to write download.db is not returned. */
 MUST_USE enum err download_save(struct download *download, struct local_copy *copy,
                                 const struct watch_place *place);
 
-/* Stages the saved events in a copy that was just opened, and sets `place`, if there are any for
- * its state. After false, the file is removed, and the caller must open the copy again. */
+/* If events were saved for the state of the newly opened copy, stages them and sets `place`.
+ * Returns false if the file is unusable; it is then removed, and the caller must reopen the
+ * copy. */
 MUST_USE bool download_load(struct download *download, struct local_copy *copy,
                             struct watch_place *place);
 

@@ -5,11 +5,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Zeroed: they do not differ. */
+/* A zeroed struct means that there are no edits. */
 struct edits {
     uint64_t count;
-    char first[160]; /* the name of one of them, as a line of UTF-8 */
-    bool has_own;    /* one of them was written by `sync`, and so was `first` */
+    char first[160]; /* the name of one edited file, as a line of UTF-8 */
+    bool has_own;    /* a file that `sync` wrote was edited, and `first` names such a file */
 };
 
 #endif

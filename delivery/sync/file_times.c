@@ -16,7 +16,7 @@ enum { SECOND_NS = 1000000000, FILE_PATH_MAX = 2 * PATH_MAX, LEAD_MAX_S = 86400 
 
 struct pass {
     const char *next, *live;
-    struct timespec time; /* for what has changed */
+    struct timespec time; /* the time to give to changed entries */
     bool has_links;
     int error; /* the last errno */
 };
@@ -48,7 +48,8 @@ static void set_time(struct pass *pass, const char *path, struct timespec time)
         pass->error = errno;
 }
 
-/* With a journal, this sync also makes the times before it durable. */
+/* Stores the new time in STATE/times. On a journaling file system, syncing that file also makes the
+ * times that were set earlier durable. */
 static void write_last(struct pass *pass, const struct state_dir *state)
 {
     char path[PATH_MAX];
@@ -59,7 +60,7 @@ static void write_last(struct pass *pass, const struct state_dir *state)
 
 /* ---- the entries ----------------------------------------------------------------------------- */
 
-/* One name in both trees. `live_info` is zeroed if the live one does not have it. */
+/* The entries with the same name in both trees. `live_info` is zeroed if the live tree has none. */
 struct pair {
     char next[FILE_PATH_MAX], live[FILE_PATH_MAX];
     struct stat next_info, live_info;
@@ -87,8 +88,8 @@ static bool is_equal_file(const struct pair *pair)
            next->st_size == live->st_size && tree_walk_equal_files(pair->next, pair->live);
 }
 
-/* Only files that the live version does not share are modified. A replaced version may share them,
- * and then shows the same bytes with another time. */
+/* Sets the time of one entry, unless it is a hard link to the live file. An older, replaced version
+ * may share the file, and then shows the same bytes with another time. */
 static void visit_name(struct pass *pass, const char *name)
 {
     struct pair pair;
@@ -110,7 +111,8 @@ static void visit_entry(struct pass *pass, const struct sorted_walk *walk)
     visit_name(pass, walk->name);
 }
 
-/* A rendered link shows the time of its target, which may be an unchanged file. */
+/* If a rendered symbolic link now leads to different content, makes sure that its target has a
+ * newer time. Readers see the time of the target, which may be an unchanged file. */
 static void visit_link(struct pass *pass, const struct sorted_walk *walk)
 {
     struct pair pair;

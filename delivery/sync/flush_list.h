@@ -1,7 +1,7 @@
 /* flush_list.h - makes new files and directories durable.
  *
- * A few are synced one by one, which does not wait for the writes of other programs. For many, one
- * sync of the whole file system is faster. */
+ * A few files are synced one by one, which does not wait for the writes of other programs. For
+ * many, one sync of the whole file system is faster. */
 #ifndef DELIVERY_SYNC_FLUSH_LIST_H
 #define DELIVERY_SYNC_FLUSH_LIST_H
 

@@ -33,11 +33,12 @@ struct process {
     char id[U64_DIGITS_MAX + 1];
     pid_t parent, pid;
     int read_fd, write_fd;
-    bool is_in_line;  /* its output so far does not end in a newline */
-    bool is_canceled; /* by its poll */
+    bool is_in_line;  /* the output so far does not end in a newline */
+    bool is_canceled; /* the poll callback has returned false */
     struct output_summary output;
-    const char *roots[4];        /* whose private files it may quote; some are NULL */
-    struct private_text secrets; /* read at its first output */
+    /* Directories whose private files the command may quote in its output. Some are NULL. */
+    const char *roots[4];
+    struct private_text secrets; /* loaded when the command first writes output */
 };
 
 static void close_fd(int *fd)
@@ -56,7 +57,8 @@ static int open_empty_input(void)
     return fd >= 0 ? fd : memfd_create("empty", MFD_CLOEXEC);
 }
 
-/* The shell dies with `sync`, because the next `sync` runs the command again. */
+/* Sets up the child process. The shell is killed when `sync` exits, because the next `sync` runs
+ * the command again. */
 static bool prepare_shell(const void *owner)
 {
     const struct process *process = owner;
@@ -82,7 +84,7 @@ static bool prepare_cat(const void *owner)
 
 /* ---- the process ----------------------------------------------------------------------------- */
 
-/* Returns an errno. */
+/* Starts the shell. Returns 0 or an errno. */
 static int process_open(struct process *process)
 {
     const char *const argv[] = {"/bin/sh", "-c", process->hook->command, NULL};
@@ -106,7 +108,8 @@ static void process_close(struct process *process)
     private_text_close(&process->secrets);
 }
 
-/* One read takes all that a pipe can hold. The pipe is closed when it has no writer left. */
+/* Copies pending output to stderr, with secrets masked. One read takes all that a pipe can hold.
+ * The pipe is closed when it has no writer left. */
 static void copy_output(struct process *process)
 {
     uint8_t buffer[KiB(64)];
@@ -129,8 +132,8 @@ static bool is_interrupted(const struct process *process)
     return process->is_canceled || stop_signal_count() > process->call->ignored_stops;
 }
 
-/* The command may be waiting for an orphan to disappear. It stays a zombie itself, so that its id
- * is not reused. */
+/* Reaps exited children other than the command, which may be waiting for an orphan to disappear.
+ * The command itself is left a zombie, so that its process id is not reused. */
 static void reap_others(const struct process *process)
 {
     for (;;) {
@@ -166,8 +169,9 @@ static void terminate(struct process *process)
     kill(-process->pid, SIGKILL);
 }
 
-/* A service that the command has started may still have the pipe, and would be killed by SIGPIPE
- * without a reader. cat(1) reads it for as long as necessary, even after `sync` has exited. */
+/* Copies the remaining output. A service that the command has started may still have the pipe, and
+ * would be killed by SIGPIPE without a reader. cat(1) reads it for as long as necessary, even after
+ * `sync` has exited. */
 static void finish_output(struct process *process)
 {
     const char *const argv[] = {"cat", NULL};
@@ -182,7 +186,8 @@ static void finish_output(struct process *process)
 
 /* ---- the result ------------------------------------------------------------------------------ */
 
-/* The report is stored in the cluster, and `publish` prints it. */
+/* Returns the summary of the output with secrets masked, because the report is stored in the
+ * cluster, and `publish` prints it. */
 static const char *mask_output(struct process *process, struct secret_mask *mask)
 {
     secret_mask_begin(mask, output_summary_finish(&process->output));

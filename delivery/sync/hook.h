@@ -1,8 +1,8 @@
 /* hook.h - runs the command of --render, --check, --reload or --health.
  *
  * The command runs through `sh -c` in its own process group, with /dev/null as its input. Its
- * output is copied to stderr. Nothing from the cluster becomes part of the command's text.
- * A URL in its place is requested by hook_url.h. */
+ * output is copied to stderr. Nothing from the cluster becomes part of the command's text. If a URL
+ * is given instead of a command, hook_url.h sends a request to it. */
 #ifndef DELIVERY_SYNC_HOOK_H
 #define DELIVERY_SYNC_HOOK_H
 
@@ -17,12 +17,12 @@ struct hook {
     const char *command; /* NULL if none was given */
     uint64_t timeout_s;
     mode_t umask;
-    struct ca *ca; /* its connections are kept alive while the command runs */
+    struct ca *ca; /* client handle, kept alive while the command runs */
     bool posts;    /* if the command is a URL: the method is POST, not GET */
 };
 
 /* What the caller does while a command runs. `call` is called at least ten times a second, may use
- * the handle, and returns false to end the command. */
+ * the client handle, and returns false to terminate the command. */
 struct hook_poll {
     bool (*call)(void *owner);
     void *owner;
@@ -30,11 +30,11 @@ struct hook_poll {
 
 struct hook_call {
     struct hook_poll poll;
-    struct keepalive *keepalive;     /* may be active */
+    struct keepalive *keepalive;     /* if active, it is paused while the command runs */
     const char *directory;           /* CHANGEAGENT_DIR */
     const char *source;              /* CHANGEAGENT_SOURCE, or NULL */
     uint64_t id;                     /* CHANGEAGENT_ID */
-    const struct private_view *view; /* the command runs in it, unless it is NULL */
+    const struct private_view *view; /* the view in which the command runs, or NULL */
     const char *live;                /* a directory that the command must not read, or NULL */
     int ignored_stops;               /* this many stop signals do not interrupt the command */
 };

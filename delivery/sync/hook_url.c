@@ -57,12 +57,13 @@ static void request_close(struct request *request)
 
 static enum err fail(const struct request *request, const char *reason)
 {
-    const struct span authority = request->url.authority; /* the path may contain a token */
+    const struct span authority = request->url.authority; /* omit the path: it may have a token */
     return failure_set(request->failure, ERR_REJECTED, "%s: %.*s: %s", request->hook->name,
                        (int)authority.size, (const char *)authority.data, reason);
 }
 
-/* Does the caller's work between two waits. */
+/* Between two waits, polls the client handle and the caller's callback, and checks for a stop
+ * signal and for the timeout. */
 static enum err take_turn(const struct request *request)
 {
     const struct hook_call *call = request->call;
@@ -122,7 +123,7 @@ static enum err connect_to_any(struct request *request)
     return error == 0 ? ERR_NONE : fail(request, strerror(error));
 }
 
-/* It fits into the buffer of a new socket. */
+/* A single send() is enough, because the request fits into the buffer of a new socket. */
 static enum err send_request(const struct request *request)
 {
     const struct url *url = &request->url;
@@ -156,7 +157,8 @@ static enum err read_status(const struct request *request, uint64_t *status)
     return ERR_NONE;
 }
 
-/* A server logs an error if the connection is closed before its response has been read. */
+/* Reads and discards the rest of the response, for a short time. A server logs an error if the
+ * connection is closed before its response has been read. */
 static void drain(const struct request *request)
 {
     char buffer[KiB(16)];

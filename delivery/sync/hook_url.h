@@ -7,7 +7,7 @@
 
 #include "delivery/sync/hook.h"
 
-/* Returns true if the text begins with http:// or https://. It may be NULL. */
+/* Returns true if `command`, which may be NULL, begins with http:// or https://. */
 bool hook_url_is_meant(const char *command);
 
 /* Returns true for http://HOST[:PORT][/PATH] with at most 2048 printable ASCII characters. */

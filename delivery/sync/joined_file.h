@@ -13,7 +13,7 @@
 MUST_USE enum err joined_file_write(struct sqlite_file *database, struct span name,
                                     const struct split_index *index, int fd);
 
-/* Returns true if the rest of the file can be read, and has the SHA-256 of the index. */
+/* Reads `fd` to its end, and returns true if the data has the SHA-256 recorded in the index. */
 bool joined_file_equals(const struct split_index *index, int fd);
 
 #endif

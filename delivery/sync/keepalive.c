@@ -32,7 +32,7 @@ int keepalive_open(struct keepalive *keepalive, struct ca *ca)
     pthread_cond_init(&keepalive->closing, &attributes);
     pthread_condattr_destroy(&attributes);
     pthread_mutex_lock(&keepalive->mutex);
-    /* Signals must interrupt the waits of the main thread. */
+    /* Block all signals in the new thread, so that they interrupt the waits of the main thread. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     int error = pthread_create(&keepalive->thread, NULL, run, keepalive);

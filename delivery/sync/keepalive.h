@@ -1,4 +1,4 @@
-/* keepalive.h - polls the handle from a second thread while the main one works on the disk.
+/* keepalive.h - polls the client handle from a second thread while the main one works on the disk.
  *
  * A build, or a single fsync, can take so long that the cluster would count the machine as silent.
  * Only one thread uses the handle at a time. */
@@ -22,8 +22,8 @@ struct keepalive {
 int keepalive_open(struct keepalive *keepalive, struct ca *ca);
 void keepalive_close(struct keepalive *keepalive);
 
-/* While it is active, the caller must neither use the handle or its watches, nor fork. Returns the
- * previous setting, for the caller to restore. */
+/* Turns polling by the thread on or off. While it is on, the caller must neither use the handle or
+ * its watches, nor fork. Returns the previous setting, for the caller to restore. */
 bool keepalive_set(struct keepalive *keepalive, bool is_active);
 
 #endif

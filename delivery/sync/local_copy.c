@@ -17,8 +17,9 @@
 
 enum { FORMAT_VERSION = 1 };
 
-/* The journal mode stays as it is. A reader of a WAL database needs write permission whenever no
- * writer is running, so that is the application's choice. */
+/* The journal mode of a file that applications read is left unchanged. A reader of a WAL database
+ * needs write permission whenever no writer is running, so using WAL is the application's
+ * choice. */
 static const char shared_sql[] = "PRAGMA main.synchronous = EXTRA;";
 
 static const char private_sql[] = "PRAGMA main.journal_mode = WAL;"
@@ -211,8 +212,8 @@ static enum err apply_staged_row(struct local_copy *copy)
     return sqlite_file_execute(database, copy->insert);
 }
 
-/* Adds or removes the stored rows of the staged keys. An edit thus remains a difference between the
- * checksum and the rows, even if its row is replaced. */
+/* Adds the stored rows of the staged keys to the checksum, or subtracts them. Because the update is
+ * incremental, an edit by another program still shows as a mismatch after its row is replaced. */
 static enum err update_checksum(struct local_copy *copy, int sign)
 {
     static const char sql[] = DATABASE_CHECKSUM " WHERE key IN (SELECT key FROM staged)";
@@ -223,7 +224,8 @@ static enum err update_checksum(struct local_copy *copy, int sign)
     return ERR_NONE;
 }
 
-/* A new private value counts too, because it may replace a secret that lacked the mark. */
+/* Clears `is_erased` if the commit replaces or removes a private value. A new private value counts
+ * too, because it may replace a secret that was not marked as private. */
 static enum err note_old_values(struct local_copy *copy)
 {
     static const char sql[] =
@@ -237,7 +239,8 @@ static enum err note_old_values(struct local_copy *copy)
     return ERR_NONE;
 }
 
-/* Row by row, because a single DELETE may keep the ids of all its rows in memory. */
+/* Applies the staged events row by row, because a single DELETE may keep the ids of all its rows in
+ * memory. */
 static enum err apply_staged(struct local_copy *copy)
 {
     struct sqlite_file *database = &copy->database;
@@ -255,7 +258,7 @@ static enum err apply_staged(struct local_copy *copy)
         TRY(has_row ? apply_staged_row(copy) : ERR_NONE);
     }
     TRY(update_checksum(copy, 1));
-    if (!copy->is_draft) /* a draft is opened again */
+    if (!copy->is_draft) /* a draft gets its digests when it is reopened */
         TRY(local_copy_digest(copy, copy->has_reset ? copy->all_rows : copy->staged_rows, 1,
                               &copy->digests));
     if (copy->options.is_private && !copy->all_changed)
@@ -281,7 +284,8 @@ static enum err put_about(struct local_copy *copy, const char *text)
     return sqlite_file_execute(&copy->database, put);
 }
 
-/* The application may have the file open, so it must not be replaced. */
+/* Copies the draft into an existing database without tables. The application may have that file
+ * open, so it must not be replaced. */
 static enum err fill_empty_file(struct local_copy *copy)
 {
     const struct local_copy_options *options = &copy->options;
@@ -385,7 +389,8 @@ enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *
     }
     struct ca_row row = *event->row;
     if (prefix_marker_is_key(SPAN_OF(row.key))) {
-        /* A claim guards nothing, and a release on trial must not take it for a change. */
+        /* Treat a claim (a marker without a base) as a removal. It does not make the state
+         * incomplete, and a release on trial must not mistake it for a change. */
         row.removes = row.removes || !prefix_marker_decode(SPAN_OF(row.data)).has_base;
         TRY(note_marker(copy, &row));
     }
@@ -460,7 +465,7 @@ enum err local_copy_forget_changed(struct local_copy *copy)
     return sqlite_file_run(&copy->database, "DELETE FROM changed");
 }
 
-/* SQLite would apply a journal that is left over to the next database of that name. */
+/* The journal is removed too, or SQLite would apply it to the next database of that name. */
 void local_copy_remove(const char *path)
 {
     static const char *const suffixes[] = {"", "-journal", "-wal", "-shm"};

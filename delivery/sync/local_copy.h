@@ -1,9 +1,9 @@
 /* local_copy.h - the keys under a prefix, in an SQLite file with the tables of a checkpoint.
  *
  * The file always holds a complete state and its cursor. Events of a watch are collected in a
- * temporary table, which locks nothing and spills to disk, and become visible in one transaction.
- * A new file gets its name only with its first state. A database without tables, as an application
- * creates by opening the path, is filled in place.
+ * temporary table, which locks nothing and spills to disk, and become visible in one transaction. A
+ * new file is renamed into place only when it holds its first state. A database without tables, as
+ * an application creates by opening the path, is filled in place.
  *
  * Errors are those of sqlite_file.h. After an error, the caller must close the copy. */
 #ifndef DELIVERY_SYNC_LOCAL_COPY_H
@@ -21,8 +21,8 @@ struct local_copy_options {
     const char *path, *prefix;
     const struct state_dir *state;
     mode_t mode;
-    /* The copy is the source of a directory: no other process reads it, and it tracks which keys
-     * have changed. */
+    /* True if the copy is the source of a synced directory: no other process reads it, and it
+     * tracks which keys have changed. */
     bool is_private;
 };
 
@@ -37,18 +37,23 @@ struct local_copy {
     sqlite3_stmt *each_marker, *put_marker, *drop_marker;
     sqlite3_stmt *find_value;
     struct bytes tags, headers, value;
-    char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
+    /* The cursor of the stored state; empty if there is none for this prefix. */
+    char cursor[CURSOR_TEXT_MAX];
     uint64_t rows;
-    uint64_t checksum;            /* of the rows that `sync` has written, unless it is private */
-    bool has_checksum;            /* an earlier release has stored none */
-    struct state_digests digests; /* of the stored state, with `options.is_private` */
-    bool is_draft;                /* the file is still in the temporary directory */
-    bool has_staged;              /* events that are not committed */
-    bool has_reset;               /* one of them is a reset */
-    bool has_private;             /* one of them is a private value */
-    bool is_erased;               /* no old private value is left; see old_values.h */
-    bool is_restricted;           /* see copy_mode.h */
-    /* Every key counts as changed. Otherwise the changed keys are in the table temp.changed. */
+    /* The checksum of the rows that `sync` has written. Not maintained with
+     * `options.is_private`. */
+    uint64_t checksum;
+    bool has_checksum; /* false if an older release stored no checksum */
+    /* The digests of the stored state. Maintained only with `options.is_private`. */
+    struct state_digests digests;
+    bool is_draft;      /* the file is still in the temporary directory */
+    bool has_staged;    /* there are staged, uncommitted events */
+    bool has_reset;     /* the staged events include a reset */
+    bool has_private;   /* the staged events include a private value */
+    bool is_erased;     /* no old private value is left; see old_values.h */
+    bool is_restricted; /* see copy_mode.h */
+    /* If true, every key counts as changed. Otherwise the changed keys are in the table
+     * temp.changed. */
     bool all_changed;
 };
 
@@ -63,10 +68,10 @@ void local_copy_close(struct local_copy *copy);
 /* Returns ERR_IO if the file or the state directory was removed or replaced. */
 MUST_USE enum err local_copy_check_files(struct local_copy *copy);
 
-/* Collects a reset or a change. */
+/* Stages a reset or a change for the next commit. */
 MUST_USE enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *event);
 
-/* Stores the collected events and the cursor atomically and durably. After ERR_BUSY, the caller may
+/* Stores the staged events and the cursor atomically and durably. After ERR_BUSY, the caller may
  * call it again. */
 MUST_USE enum err local_copy_commit(struct local_copy *copy, const char *cursor);
 
@@ -74,18 +79,19 @@ MUST_USE enum err local_copy_commit(struct local_copy *copy, const char *cursor)
  * database has failed. */
 MUST_USE enum err local_copy_erase(struct local_copy *copy);
 
-/* Adds or removes the rows of a query for an id and LOCAL_COPY_DIGEST_COLUMNS. */
+/* Adds the rows of a query to `digests`, or subtracts them if `sign` is negative. The query must
+ * select an id followed by LOCAL_COPY_DIGEST_COLUMNS. */
 MUST_USE enum err local_copy_digest(struct local_copy *copy, sqlite3_stmt *rows, int sign,
                                     struct state_digests *digests);
 
-/* From here on, no key counts as changed. */
+/* Clears the set of changed keys. */
 MUST_USE enum err local_copy_forget_changed(struct local_copy *copy);
 
 /* Removes the file of a copy that is closed, and its journal. */
 void local_copy_remove(const char *path);
 
-/* A watch_value_of (client/private.h) for a copy, which may be closed. It includes staged events.
- */
+/* Looks up the value of a key, taking staged events into account. This is a watch_value_of callback
+ * (client/private.h); `owner` is the copy, which may be closed. */
 struct ca_bytes local_copy_value_of(void *owner, struct ca_bytes key, uint64_t *id);
 
 #endif

@@ -11,7 +11,8 @@
 
 enum { OVERDUE_MS = 60000 };
 
-/* Finds the marker with the oldest base. A claim guards nothing, and is ignored. */
+/* Finds the marker with the oldest base. Claims (markers without a base) hold nothing back, and are
+ * ignored. */
 static enum err find_marker(struct local_copy *copy, struct prefix_marker *oldest)
 {
     size_t own_size = strlen(copy->options.prefix) + strlen(PREFIX_MARKER_NAME);
@@ -53,7 +54,8 @@ static enum err stage_base(struct local_copy *copy, struct differences *scan)
     return ERR_ABORTED;
 }
 
-/* The staged events are kept if not even the first page can be read, as after a trim. */
+/* Replaces the staged events with the state at `base`, and commits it. The staged events are kept
+ * if not even the first page can be read, as after a trim. */
 static enum err rewind_to(struct marker_hold *hold, struct local_copy *copy, struct ca *ca,
                           const struct cursor *base, bool *has_rewound)
 {
@@ -105,6 +107,6 @@ enum err marker_hold_check(struct marker_hold *hold, struct local_copy *copy, st
     if (has_version || cursor_parse(SPAN_TEXT(event->cursor), &base) != ERR_NONE)
         return ERR_NONE;
     base.id = marker.base;
-    memset(base.hash, 0, sizeof base.hash); /* nodes do not compare such a hash */
+    memset(base.hash, 0, sizeof base.hash); /* nodes do not verify a hash of all zeros */
     return has_reached(copy, &base) ? ERR_NONE : rewind_to(hold, copy, ca, &base, has_rewound);
 }

@@ -8,11 +8,11 @@
 #include "delivery/sync/hook.h"
 
 struct new_connection {
-    /* Opens a handle as a start of `sync` does, and reports its errors on stderr. */
+    /* Opens a client handle the way `sync` does at startup, and reports errors on stderr. */
     enum ca_code (*open)(const void *owner, const struct ca_options *options, struct ca **ca);
     const void *owner;
-    const char *prefix; /* that the credentials must be allowed to read */
-    struct ca *in_use;  /* is kept alive meanwhile */
+    const char *prefix; /* the credentials must be allowed to read this prefix */
+    struct ca *in_use;  /* the existing handle, which is kept alive during the check */
 };
 
 /* Tries for `wait_ms` to get a reply from any node through a new handle. Returns ERR_UNREACHABLE

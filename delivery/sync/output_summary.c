@@ -26,7 +26,7 @@ static bool is_one_of(struct span word, const char *const words[])
     return false;
 }
 
-/* The first known word decides, as in "warning: the lookup failed". */
+/* The first known word decides, so "warning: the lookup failed" is not an error. */
 static bool looks_like_error(struct span line)
 {
     for (size_t begin = 0, end = 0; end <= line.size; end++) {

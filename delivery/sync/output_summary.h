@@ -8,8 +8,8 @@
 /* Zeroed is closed. The caller sets the first two fields, which end with a slash or are empty. */
 struct output_summary {
     struct span hidden[2]; /* directories that are removed from paths */
-    struct span watched;   /* another directory */
-    bool names_watched;    /* a line has contained it */
+    struct span watched;   /* a directory to look for in the output */
+    bool names_watched;    /* a line of output has contained `watched` */
     struct bytes line;     /* the line that has not ended yet */
     struct bytes kept;     /* earlier lines, each with its newline */
     size_t error_at;       /* the first line in `kept` that looks like an error */
@@ -18,8 +18,9 @@ struct output_summary {
 
 void output_summary_add(struct output_summary *summary, struct span output);
 
-/* Returns one line, which is borrowed until the summary is closed. Short output is complete. Longer
- * output begins at the first line that looks like an error, or else has only the last lines. */
+/* Returns one line, which is borrowed until the summary is closed. Short output is returned in
+ * full. Longer output begins at the first line that looks like an error, or else has only the last
+ * lines. */
 const char *output_summary_finish(struct output_summary *summary);
 
 void output_summary_close(struct output_summary *summary);

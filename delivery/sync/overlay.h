@@ -14,7 +14,7 @@
     " AND key NOT IN (SELECT key FROM overlay) UNION ALL SELECT " columns " FROM overlay WHERE " \
     "NOT removes AND " condition
 
-/* Copies the key, the headers and the data of a row, or that it removes its key. Also returns
+/* Adds a row to the overlay: its key, headers and data, or the removal of its key. Also returns
  * ERR_CONFIG if the key is outside the prefix; the copy then stays usable. */
 MUST_USE enum err overlay_add(struct local_copy *copy, const struct ca_row *row);
 

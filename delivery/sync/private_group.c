@@ -16,9 +16,10 @@
 static gid_t group = NO_GROUP;
 static const char *group_name;
 static bool needs_acl;
-static bool is_unknown; /* a group was named, but not found, so it may be that of any file */
+/* A private group was named but not found, so the group of any file may be the private one. */
+static bool is_unknown;
 
-/* The static program cannot load the modules of getgrnam. */
+/* The static build reads /etc/group itself, because it cannot load the modules of getgrnam. */
 static gid_t find_group(const char *name)
 {
 #ifdef STATIC_BUILD
@@ -88,8 +89,8 @@ mode_t private_group_public_mode(const struct stat *info)
     return is_only_group ? info->st_mode & ~(mode_t)S_IRWXG : info->st_mode;
 }
 
-/* The permissions of the group would also turn on the entries of an inherited ACL. The file is not
- * opened, because closing it would release the locks of SQLite. */
+/* An inherited ACL is removed, because granting group permissions would also enable its entries.
+ * The file is not opened, because closing it would release the locks of SQLite. */
 bool private_group_share(const char *path)
 {
     struct stat info;

@@ -46,7 +46,7 @@ static int compare_runs(const void *a, const void *b)
     return (one > other) - (one < other);
 }
 
-/* Returns NULL unless a private file has the run. */
+/* Returns the `is_public` flag of the run, or NULL if no private file contains the run. */
 static bool *find_is_public(const struct private_text *search, uint64_t run)
 {
     if (!search->filter[run % FILTER_SIZE])

@@ -7,27 +7,28 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The runs of six bytes in private files. Zeroed is closed. */
+/* The set of all runs (sequences of six bytes) that occur in private files. Zeroed is closed. */
 struct private_text {
     mode_t readers; /* a file without these permissions is private */
-    uint64_t *runs; /* sorted; NULL until it is open */
+    uint64_t *runs; /* sorted; NULL before private_text_open */
     bool *is_public;
     size_t count;
-    bool *filter;    /* by hash, for `runs` */
+    bool *filter;    /* indexed by hash; false if no element of `runs` has that hash */
     uint64_t window; /* the last bytes that private_text_mask has seen */
 };
 
-/* Reads the private files in the directories, of which some may be NULL. Only the first 64 KiB of
- * each count, and 1 MiB in all. */
+/* Collects the runs of the private files under `roots`, whose elements may be NULL. Only the first
+ * 64 KiB of each file are used, and 1 MiB in total. */
 void private_text_open(struct private_text *search, mode_t readers, const char *const *roots,
                        size_t count);
 void private_text_close(struct private_text *search);
 
-/* Replaces the runs in the next part of a stream by asterisks, except for their newlines. */
+/* Masks the next part of a stream: every run that occurs in a private file is replaced with
+ * asterisks, except for newlines. */
 void private_text_mask(struct private_text *search, uint8_t *data, size_t size);
 
-/* Warns of each file in `output` that others can read as they could a file with `plain_mode`, and
- * that has six bytes in a row which occur in `source` only in private files. */
+/* Warns of each file in `output` that leaks private text. Such a file is as readable to other users
+ * as `plain_mode` allows, and contains a run that, in `source`, only private files have. */
 void private_text_warn(const char *source, const char *output, mode_t plain_mode);
 
 #endif

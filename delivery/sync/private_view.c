@@ -32,7 +32,8 @@ static bool unshare_mounts(void)
 }
 
 /* DIR is a symbolic link, on which nothing can be mounted, so the view replaces the directory of
- * versions. The candidate is first mounted elsewhere, because that hides it. */
+ * versions. The candidate is first mounted elsewhere, because mounting over the directory of
+ * versions hides the candidate. */
 bool private_view_enter(const struct private_view *view)
 {
     char versions[PATH_MAX];

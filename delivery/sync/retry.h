@@ -14,12 +14,12 @@ enum retry_state {
     RETRY_DEFERRED, /* an attempt is scheduled, but no report waits for it */
 };
 
-/* Zeroed is not scheduled, and has not failed. */
+/* A zeroed retry is not scheduled, and has not failed. */
 struct retry {
     enum retry_state state;
     uint64_t due_ms, pause_ms;
-    bool is_rejected;       /* the state or a command is the cause, and not the system */
-    struct failure failure; /* of the last attempt */
+    bool is_rejected;       /* the state or a command caused the failure, not the system */
+    struct failure failure; /* why the last attempt failed */
 };
 
 /* Logs the failure for the state `id`, and schedules the next attempt. `is_last` says that the

@@ -5,8 +5,8 @@
 
 #include <stdbool.h>
 
-/* The copies keep their modes and times, and are synced to disk. Large files stay shared, and so
- * do those beyond a budget. The umask must be 0. Returns false with errno set. */
+/* The copies keep their modes and times, and are synced to disk. Large files stay shared, and so do
+ * files that exceed the disk space budget. The umask must be 0. Returns false with errno set. */
 bool shared_files_separate(const char *version);
 
 #endif

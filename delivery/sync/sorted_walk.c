@@ -39,7 +39,7 @@ static void pop_name(struct sorted_walk *walk)
     stack->size = rest;
 }
 
-/* The entries of a directory come before its next sibling. */
+/* Ranks '/' below other characters, so that a directory's entries precede its next sibling. */
 static int rank(char character)
 {
     return character == '\0' ? 0 : character == '/' ? 1 : 1 + (uint8_t)character;

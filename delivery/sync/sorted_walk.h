@@ -12,11 +12,12 @@
 /* Zeroed is closed. */
 struct sorted_walk {
     int root_fd;
-    struct bytes stack; /* the names that are still to come, each after a NUL; the next is last */
+    /* The names still to be visited, each preceded by a NUL. The next one is at the end. */
+    struct bytes stack;
     /* The current entry. The root is ".", and the other names begin with "./". */
     char name[PATH_MAX];
     struct stat info;
-    bool enters; /* it is a directory; the caller may clear this to skip its entries */
+    bool enters; /* the entry is a directory; the caller may clear this to skip its contents */
 };
 
 /* Returns false with errno set. */

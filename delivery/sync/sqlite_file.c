@@ -2,7 +2,8 @@
 
 #include "common/hash.h"
 
-/* A writer that waits for one slow reader keeps all new readers out, so it does not wait long. */
+/* The busy timeout is short, because a writer that waits for one slow reader blocks all new
+ * readers. */
 enum { BUSY_WAIT_MS = 500 };
 
 static void packed_header(sqlite3_context *context, int count, sqlite3_value **values)

@@ -1,4 +1,4 @@
-/* sqlite_file.h - an SQLite connection whose errors become a failure.
+/* sqlite_file.h - an SQLite connection whose errors are described in a struct failure.
  *
  * Every function returns ERR_BUSY if another connection holds a lock, ERR_CORRUPT if the file is
  * not a valid database, or ERR_IO. */
@@ -38,7 +38,7 @@ MUST_USE enum err sqlite_file_open(struct sqlite_file *database, const char *pat
 /* Finalizes all statements, and rolls back an open transaction. */
 void sqlite_file_close(struct sqlite_file *database);
 
-/* Converts the result code of a call. */
+/* Converts an SQLite result code to an error, and describes an error in `failure`. */
 MUST_USE enum err sqlite_file_check(struct sqlite_file *database, int result);
 
 MUST_USE enum err sqlite_file_run(struct sqlite_file *database, const char *sql);

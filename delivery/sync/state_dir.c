@@ -53,8 +53,9 @@ static enum err lock(struct state_dir *state, struct failure *failure)
                        state->target);
 }
 
-/* The set-group-ID bit stays, because it gives the files the group of their readers. The ACL of a
- * former private group goes; the directory is closed first, or its mask would become its mode. */
+/* Sets the mode, but keeps the set-group-ID bit, which gives new files the group of their readers.
+ * The ACL of a former private group is removed. The directory is first restricted to its owner,
+ * because otherwise the mask of the ACL would become its group permissions. */
 static bool set_mode(const char *path, mode_t mode)
 {
     struct stat info;
@@ -70,7 +71,8 @@ static bool set_mode(const char *path, mode_t mode)
     return chmod(path, mode | (info.st_mode & S_ISGID)) == 0;
 }
 
-/* Existing versions may rely on the state directory to keep the group out, so they come first. */
+/* Admits the private group to the state directory. Existing versions are handled first, because
+ * they may rely on the state directory to keep the group out. */
 static bool admit_private_group(const struct state_dir *state, mode_t mode)
 {
     SCOPED(sorted_walk) walk = {0};
@@ -87,7 +89,8 @@ static bool admit_private_group(const struct state_dir *state, mode_t mode)
     return private_group_admit(state->path, replaces, mode);
 }
 
-/* A default ACL takes the place of the umask. Only a new file shows its effect. */
+/* Sets `allowed` by creating a probe file. A default ACL takes the place of the umask, and only a
+ * new file shows its effect. */
 static bool find_allowed_modes(struct state_dir *state)
 {
     char path[PATH_MAX];

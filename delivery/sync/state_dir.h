@@ -14,11 +14,11 @@
 struct state_dir {
     char parent[PATH_MAX], target[PATH_MAX], path[PATH_MAX], temporary[PATH_MAX];
     const char *name; /* the last component of `path` */
-    mode_t mode;      /* 0: the directory exists, and keeps its permissions */
+    mode_t mode;      /* 0 if the directory exists and should keep its permissions */
     mode_t allowed;   /* the permissions that a default ACL leaves to new files */
     int lock_fd;
     bool is_locked;
-    bool has_versions; /* which the private group must be able to reach */
+    bool has_versions; /* the directory holds versions, which the private group must reach */
 };
 
 /* Fills in the paths, and writes nothing. Returns ERR_CONFIG or ERR_IO. */
@@ -31,7 +31,7 @@ MUST_USE enum err state_dir_locate(struct state_dir *state, const char *target,
 MUST_USE enum err state_dir_open(struct state_dir *state, struct failure *failure);
 void state_dir_close(struct state_dir *state);
 
-/* Returns false if it is not open, or if it or its lock was removed. */
+/* Returns false if the directory is not open, or if it or its lock file was removed. */
 bool state_dir_is_intact(const struct state_dir *state);
 
 #endif

@@ -8,12 +8,12 @@
 #include <unistd.h>
 
 enum {
-    CURSOR_SAVE_MS = 60000, /* while no key changes */
+    CURSOR_SAVE_MS = 60000, /* how often the cursor is saved while no key changes */
     STALE_QUIET_MS = 10000, /* a stale node that stands still for this long is not catching up */
-    HOLD_MAX_MS = 60000,    /* nor is one that stays stale for this long */
-    COMPARE_SHARE = 50,     /* looking for edits takes at most this fraction of the time */
-    ERASE_SHARE = 10,       /* and erasing old values about this one */
-    ERASE_DELAY_MS = 1000,  /* so that the new values go live first */
+    HOLD_MAX_MS = 60000,    /* a node that stays stale for this long is not catching up */
+    COMPARE_SHARE = 50,     /* looking for edits takes at most 1/50 of the time */
+    ERASE_SHARE = 10,       /* erasing old values takes at most about 1/10 of the time */
+    ERASE_DELAY_MS = 1000,  /* erasing is delayed so that the new values go live first */
 };
 
 /* ---- the local copy -------------------------------------------------------------------------- */
@@ -50,8 +50,9 @@ static void open_again(struct state_feed *feed)
     feed->open.due_ms = clock_now_ms();
 }
 
-/* The data version changes only if another program writes to the file. An earlier release has
- * stored no checksum, so its rows are fetched again, but not reported as edited. */
+/* Checks whether the --sqlite file was edited. SQLite's data version changes only if another
+ * program writes to the file. A file from an older release has no checksum, so its rows are fetched
+ * again, but not reported as edited. */
 static enum err find_edits(struct state_feed *feed)
 {
     struct local_copy *copy = &feed->copy;
@@ -102,7 +103,7 @@ static enum err commit(struct state_feed *feed, const char *cursor)
                          feed->options->copy.path);
         stop_signal_wait(-1, RETRY_MIN_MS);
         ca_poll(feed->options->ca, 0);
-        (void)ca_watch_flush(feed->watch, 0); /* or the name may expire */
+        (void)ca_watch_flush(feed->watch, 0); /* keeps the consumer name from expiring */
     }
 }
 
@@ -133,8 +134,9 @@ static enum err store_state(struct state_feed *feed, const struct ca_watch_event
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* A node that is catching up passes through states that the cluster has already replaced, such as
- * a bad value before its rollback. Their changes stay staged, and become part of a later state. */
+/* Returns true if the state of a stale node must not be stored yet. A node that is catching up
+ * passes through states that the cluster has already replaced, such as a bad value before its
+ * rollback. Their changes stay staged, and become part of a later state. */
 static bool holds_back(struct state_feed *feed, const struct ca_watch_event *event)
 {
     uint64_t now_ms = clock_now_ms();
@@ -167,7 +169,8 @@ static bool is_behind_marker(struct state_feed *feed, const struct ca_watch_even
     return true;
 }
 
-/* Without an explanation, a restore looks like a step backwards. `text` may be empty. */
+/* Records the history of the cursor `text`, which may be empty. A change of history is logged,
+ * because a restore would otherwise look like an unexplained step backwards. */
 static void note_history(struct state_feed *feed, const char *text)
 {
     struct cursor cursor;
@@ -178,8 +181,8 @@ static void note_history(struct state_feed *feed, const char *text)
     feed->history = cursor.history;
 }
 
-/* Servers that have lost all their data create a new cluster, which only a machine with a stored
- * state can tell from the old one. */
+/* Warns if the cluster has no changes. Servers that have lost all their data create a new cluster,
+ * which only a machine with a stored state can tell from the old one. */
 static void warn_of_empty_cluster(const struct state_feed *feed, const struct ca_watch_event *event)
 {
     if (event->id == 0 && !event->stale && !feed->is_synced)
@@ -187,8 +190,9 @@ static void warn_of_empty_cluster(const struct state_feed *feed, const struct ca
                      "if the cluster should have data, run `changeagent doctor`");
 }
 
-/* Only a watch without a cursor returns all keys. The event shows that the node is current, and
- * belongs to the cluster of the stored cursor. */
+/* If all keys must be fetched again, schedules a new watch without a cursor, and returns true. Only
+ * such a watch returns all keys. This waits for a synced event, which shows that the node is
+ * current and belongs to the cluster of the stored cursor. */
 static bool begins_refetch(struct state_feed *feed, const struct ca_watch_event *event)
 {
     feed->must_refetch |= feed->edits.count > 0 && feed->copy.has_staged;
@@ -235,7 +239,7 @@ static void on_change(struct state_feed *feed, const struct ca_watch_event *even
 static void on_error(struct state_feed *feed)
 {
     const struct ca_error *error = ca_last_error(feed->options->ca);
-    if (feed->is_continued) { /* the saved position may be of another cluster */
+    if (feed->is_continued) { /* the saved position may belong to another cluster */
         download_remove(&feed->download, feed->options->state);
         open_again(feed);
         return;
@@ -325,7 +329,7 @@ void state_feed_drop_copy(struct state_feed *feed, enum err err)
 {
     const struct local_copy_options *options = &feed->options->copy;
     bool is_invalid = err == ERR_CORRUPT || err == ERR_DENIED || err == ERR_VERSION;
-    if (state_feed_has_copy(feed) && err == ERR_IO) /* the next attempt may need its space */
+    if (state_feed_has_copy(feed) && err == ERR_IO) /* free disk space for the next attempt */
         download_remove(&feed->download, feed->options->state);
     local_copy_close(&feed->copy);
     feed->marker = (struct marker_hold){0};

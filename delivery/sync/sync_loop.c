@@ -16,13 +16,14 @@
 #include <inttypes.h>
 
 enum {
-    OFFLINE_RENDER_MS = 3000, /* without a state by then, a start renders the stored one */
+    /* If no state arrives this long after a start, the stored state is rendered. */
+    OFFLINE_RENDER_MS = 3000,
     ANNOUNCE_WAIT_MS = 1000,
     EXPIRY_WARNING_MS = 86400000,
     REPORT_WAIT_MS = 5000,
     STOP_REPORT_WAIT_MS = 1500,
     WAIT_MAX_MS = 1000,
-    FLUSH_MS = 500, /* while a command runs */
+    FLUSH_MS = 500, /* how often reports are sent while a command runs */
     LEAD_MAX_S = 3600,
     SYSTEMD_WAIT_S = 5,
 };
@@ -37,16 +38,18 @@ struct sync_loop {
     struct retry update, reload;
     enum sync_step last_step;
     uint64_t prune_ms, warn_ms, flush_ms;
-    uint64_t rest_end_ms;       /* until then, the directory is neither updated nor reloaded */
-    uint64_t busy_ms;           /* spent on updates and reloads since the last wait */
+    uint64_t rest_end_ms;       /* no update or reload happens before this time */
+    uint64_t busy_ms;           /* time spent on updates and reloads since the last wait */
     struct state_digest wanted; /* the keys for which `update` was last scheduled */
-    bool has_wanted;            /* since the copy was opened */
+    bool has_wanted;            /* `wanted` was set since the copy was opened */
     uint64_t linked_id;         /* the newest state that the directory was brought to, or 0 */
-    uint64_t version;           /* the live one, as of the last step */
-    bool is_stopped, signs_off; /* it has seen a stop signal; and removes its name at the exit */
-    bool has_more_events;       /* the last read may have left some */
-    bool has_trial_ended;       /* and no reload was attempted since */
-    bool has_reverted;          /* and the reload or the health run after that is not over */
+    uint64_t version;           /* the live version, as of the last step */
+    /* Whether a stop signal was seen, and whether the consumer name is removed on exit. */
+    bool is_stopped, signs_off;
+    bool has_more_events; /* the last read may have left events unread */
+    bool has_trial_ended; /* a trial has ended, and no reload was attempted since */
+    /* A trial was reverted, and the reload or the health run after the revert has not finished. */
+    bool has_reverted;
 };
 
 /* ---- facts ----------------------------------------------------------------------------------- */
@@ -108,7 +111,7 @@ static uint64_t due_ms(const struct retry *retry)
     return retry->state != RETRY_IDLE ? retry->due_ms : SYNC_NEVER;
 }
 
-/* Everything but `trial_step`. */
+/* Returns all facts except `trial_step`. */
 static struct sync_facts facts_of(const struct sync_loop *loop)
 {
     const struct trial_facts trial = trial_facts_of(loop);
@@ -173,7 +176,8 @@ static void report(const struct sync_loop *loop)
         watch_ack_earlier(feed->watch, loop->linked_id);
 }
 
-/* A rollout must know of this machine before its first version takes a long time. */
+/* Flushes the first report of a watch. A rollout must learn of this machine before the first
+ * update, which may take a long time. */
 static void finish_announcement(struct sync_loop *loop)
 {
     if (loop->feed.is_announced || !loop->feed.is_synced)
@@ -197,8 +201,8 @@ static void flush_report(struct sync_loop *loop)
 
 /* ---- states ---------------------------------------------------------------------------------- */
 
-/* A state that has waited for a slow command may be followed by newer ones, which belong in the
- * same version. */
+/* Schedules an update. After a slow command the update is delayed briefly, because newer states may
+ * be waiting, and they belong in the same version. */
 static void want_update(struct sync_loop *loop)
 {
     if (loop->update.state != RETRY_WANTED)
@@ -270,7 +274,8 @@ static bool poll_audit(void *owner)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* Each switch takes a new second for its files, so their times could run away from the clock. */
+/* Starts the pause before the next update or reload. Each switch advances the file times to a new
+ * second, so if they are far ahead of the clock, the pause lasts at least a second. */
 static void begin_rest(struct sync_loop *loop)
 {
     bool is_ahead = file_times_lead_s(loop->options->state) > LEAD_MAX_S;
@@ -284,12 +289,13 @@ static bool note_switch(struct sync_loop *loop)
     loop->version = directory_version(loop->directory);
     if (loop->version == before)
         return false;
-    credentials_read_again(loop->options->ca); /* the version may contain them */
+    credentials_read_again(loop->options->ca); /* the version may contain new credentials */
     loop->reload = (struct retry){0};
     return true;
 }
 
-/* The other inputs of the render command may have changed, even if the cluster is unreachable. */
+/* Opens the feed, and schedules a render of the stored state. Even if the cluster is unreachable,
+ * the other inputs of the render command may have changed. */
 static void open_feed(struct sync_loop *loop)
 {
     state_feed_open(&loop->feed);
@@ -332,7 +338,7 @@ static void update(struct sync_loop *loop)
     }
 }
 
-/* The command is interrupted by more than `ignored_stops` stop signals. */
+/* Runs the reload command. The first `ignored_stops` stop signals do not interrupt it. */
 static void reload(struct sync_loop *loop, int ignored_stops)
 {
     struct failure failure;
@@ -446,7 +452,8 @@ static void warn_of_expiry(struct sync_loop *loop)
     loop->warn_ms = clock_now_ms() + EXPIRY_WARNING_MS;
 }
 
-/* A unit that is only stopped, as for an upgrade, leaves a machine that still serves its files. */
+/* Records a stop signal, and decides whether to sign off. A systemd unit signs off only at system
+ * shutdown: if just the unit is stopped, as for an upgrade, the machine still serves its files. */
 static void note_stop(struct sync_loop *loop)
 {
     const struct hook question = {.name = "systemctl",

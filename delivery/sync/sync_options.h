@@ -1,4 +1,5 @@
-/* sync_options.h - what one `sync` follows, and where it keeps it. Everything is borrowed. */
+/* sync_options.h - the options of `sync`: which keys it follows, and where it stores them.
+ * Everything is borrowed. */
 #ifndef DELIVERY_SYNC_SYNC_OPTIONS_H
 #define DELIVERY_SYNC_SYNC_OPTIONS_H
 
@@ -7,7 +8,7 @@
 
 struct sync_options {
     struct ca *ca;
-    struct state_dir *state;       /* open; it is opened again if it is removed */
+    struct state_dir *state;       /* already open; reopened if the directory is removed */
     struct ca_watch_options watch; /* without a cursor */
     struct local_copy_options copy;
     struct directory *directory; /* NULL with --sqlite */
@@ -16,10 +17,12 @@ struct sync_options {
     uint64_t audit_interval_ms;      /* 0: no audits between changes */
     struct source_list audit_ignore; /* see path_pattern.h */
     bool once;
-    bool is_unit;        /* of systemd; it signs off only if the system is shutting down */
-    int exit;            /* unless it is 0, `sync` only reverts a trial, and exits with this code */
+    /* `sync` runs as a systemd unit, and signs off only if the system is shutting down. */
+    bool is_unit;
+    int exit;            /* if nonzero, `sync` only reverts a trial, and exits with this code */
     uint64_t timeout_ms; /* with `once`: how long to wait for a state; 0: without limit */
-    int (*report_error)(const struct ca_error *error); /* of the cluster; returns the exit code */
+    /* Reports an error from the cluster, and returns the exit code. */
+    int (*report_error)(const struct ca_error *error);
 };
 
 #endif

@@ -1,12 +1,13 @@
 #include "delivery/sync/sync_rules.h"
 
-/* Returns when work that changes what the service runs may begin. */
+/* Returns the earliest time at which an update or a reload that is due at `due_ms` may begin. */
 static uint64_t permitted_ms(const struct sync_facts *facts, uint64_t due_ms)
 {
     return facts->trial_allows_update ? max_u64(due_ms, facts->rest_end_ms) : SYNC_NEVER;
 }
 
-/* Without a change, an update only looks whether the directory is still there. */
+/* Returns the time at which the update may begin. If the keys are unchanged, --min-interval does
+ * not apply, because the update only checks that the directory still exists. */
 static uint64_t update_ms(const struct sync_facts *facts)
 {
     if (!facts->is_changed)

@@ -1,7 +1,7 @@
 /* sync_rules.h - PURE: decides the next step of `sync`.
  *
- * Events only update the facts. The first row of the table in docs/internals/delivery.md that holds
- * is the next step, which sync_loop.h performs. */
+ * Events only update the facts. The next step is given by the first matching row of the table in
+ * docs/internals/delivery.md. sync_loop.h performs the step. */
 #ifndef DELIVERY_SYNC_SYNC_RULES_H
 #define DELIVERY_SYNC_SYNC_RULES_H
 
@@ -22,20 +22,21 @@ enum sync_step {
     SYNC_STEP_PRUNE,  /* remove old versions */
     SYNC_STEP_UPDATE, /* build, check and switch, if the keys have changed */
     SYNC_STEP_AUDIT,  /* run the health command, or look for edits */
-    SYNC_STEP_WAIT,   /* for an event, or until sync_rules_wake_ms */
+    SYNC_STEP_WAIT,   /* wait for an event, or until sync_rules_wake_ms */
 };
 
-/* A time says when that work is due, and is SYNC_NEVER if there is none. */
+/* The times from `open_ms` to `trial_ms` say when each kind of work is due, and are SYNC_NEVER if
+ * it is not scheduled. */
 struct sync_facts {
     uint64_t now_ms;
     enum sync_step last_step;
     bool is_stopping;
     uint64_t open_ms, update_ms, reload_ms, audit_ms, prune_ms, trial_ms;
-    uint64_t rest_end_ms;   /* of --min-interval */
+    uint64_t rest_end_ms;   /* when the pause of --min-interval ends */
     bool is_changed;        /* the keys differ from those that the live version was built from */
-    bool has_update_failed; /* for these keys */
-    bool has_reload_failed; /* for the live version */
-    bool has_trial_ended;   /* and no reload was attempted since */
+    bool has_update_failed; /* an update has failed for the current keys */
+    bool has_reload_failed; /* a reload has failed for the live version */
+    bool has_trial_ended;   /* a trial has ended, and no reload was attempted since */
     bool is_health_starved; /* see audit_rules_holds_states */
     bool trial_allows_update, has_new_plan;
     enum trial_step trial_step;
@@ -43,11 +44,11 @@ struct sync_facts {
 
 enum sync_step sync_rules_next(const struct sync_facts *facts);
 
-/* Returns when SYNC_STEP_WAIT must end, or SYNC_NEVER. */
+/* Returns the time at which SYNC_STEP_WAIT must end, or SYNC_NEVER. */
 uint64_t sync_rules_wake_ms(const struct sync_facts *facts);
 
-/* Returns true if the health command of SYNC_STEP_AUDIT must give way, so that neither a rollback
- * nor a release waits for a service that hangs. */
+/* Returns true if the health command of SYNC_STEP_AUDIT must be interrupted, so that neither a
+ * rollback nor a release waits for a service that hangs. */
 bool sync_rules_interrupts(const struct sync_facts *facts);
 
 #endif

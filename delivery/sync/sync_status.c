@@ -51,14 +51,16 @@ static const char *failure_of(const struct sync_observation *seen)
     return failed != NULL ? failed->failure.text : seen->certificate;
 }
 
-/* During a trial, the health run that is awaited is that of the candidate, not of the state. */
+/* During a trial, a pending health run does not delay the acknowledgment, because it tests the
+ * candidate, not the state being acknowledged. */
 static bool can_acknowledge(const struct sync_observation *seen)
 {
     return !sync_progress_is_pending(&seen->progress) && !seen->progress.is_behind_marker &&
            (!seen->is_verifying || seen->release == SYNC_RELEASE_OPEN);
 }
 
-/* If states keep arriving, the last one is always pending. */
+/* Returns true if the earlier state `linked_id` can be acknowledged. This is needed because the
+ * newest state is always pending while states keep arriving. */
 static bool can_acknowledge_earlier(const struct sync_observation *seen)
 {
     return seen->linked_id != 0 && !seen->progress.owes_reload && !seen->is_verifying &&

@@ -1,4 +1,4 @@
-/* sync_status.h - PURE: the one status of `sync`, computed from what it observes. */
+/* sync_status.h - PURE: computes the status that `sync` reports from what it observes. */
 #ifndef DELIVERY_SYNC_SYNC_STATUS_H
 #define DELIVERY_SYNC_SYNC_STATUS_H
 
@@ -9,11 +9,12 @@ enum sync_release {
     SYNC_RELEASE_NONE,
     SYNC_RELEASE_OPEN,     /* the candidate of an open release is live, or about to be */
     SYNC_RELEASE_PROMOTED, /* the live candidate will stay */
-    SYNC_RELEASE_ENDED,    /* the live candidate must go */
-    SYNC_RELEASE_REVERTED, /* it is gone, but the reload or the health run after that is not over */
+    SYNC_RELEASE_ENDED,    /* the live candidate must be reverted */
+    /* The candidate was reverted, but the following reload or health run has not finished. */
+    SYNC_RELEASE_REVERTED,
 };
 
-/* Everything is borrowed. A text is NULL if there is no such problem. */
+/* Everything is borrowed. A string that describes a problem is NULL if the problem is absent. */
 struct sync_observation {
     bool is_once;
     bool is_empty; /* the directory has never had a file, and --allow-empty was not given */
@@ -31,10 +32,10 @@ struct sync_observation {
 enum sync_answer { SYNC_NO_ANSWER, SYNC_ACKNOWLEDGE, SYNC_ACKNOWLEDGE_EARLIER, SYNC_FAIL };
 
 struct sync_status {
-    enum sync_answer answer; /* for the last state */
-    const char *failure;     /* with SYNC_FAIL; one of the observed texts */
-    uint64_t flags;          /* of enum ca_report_flag */
-    char detail[256];        /* about the most serious flag; the library shortens it */
+    enum sync_answer answer; /* what to report for the last state */
+    const char *failure;     /* with SYNC_FAIL: the reason, borrowed from the observation */
+    uint64_t flags;          /* bits of enum ca_report_flag */
+    char detail[256];        /* explains the most serious flag; the library truncates it */
 };
 
 struct sync_status sync_status_of(const struct sync_observation *seen);

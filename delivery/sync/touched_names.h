@@ -7,7 +7,7 @@
 
 #include "common/string_table.h"
 
-/* Zeroed is closed, and then every entry counts as touched. */
+/* A zeroed list is closed. While the list is closed, every entry counts as touched. */
 struct touched_names {
     const char *base;          /* borrowed */
     struct string_table names; /* relative to the version, whose root is "." */
@@ -17,15 +17,15 @@ struct touched_names {
 void touched_names_open(struct touched_names *touched, const char *base);
 void touched_names_close(struct touched_names *touched);
 
-/* To limit the memory, too many names close the list. */
+/* Adds a name. To limit memory use, the list is closed when it grows too large. */
 void touched_names_add(struct touched_names *touched, const char *name);
 bool touched_names_has(const struct touched_names *touched, const char *name);
 
 /* Returns true if the list, which may be NULL, has all differences from the version `base`. */
 bool touched_names_cover(const struct touched_names *touched, const char *base);
 
-/* Returns true if a file of `base` may have been replaced since the list was opened. That changes
- * its directory, and all directories are in the list. */
+/* Returns true if a file of `base` may have been replaced since the list was opened. Replacing a
+ * file changes its directory, and all directories are in the list. */
 bool touched_names_has_base_changed(const struct touched_names *touched);
 
 #endif

@@ -14,10 +14,10 @@
 
 /* Zeroed is closed. */
 struct walk {
-    /* Is called for each entry, and for a directory before it is read. Names begin with a dot. */
+    /* Called for each entry, and for a directory before it is read. Names begin with a dot. */
     bool (*visit)(struct walk *walk, const char *name, const struct stat *info);
     int root_fd, other_fd;
-    struct bytes directories; /* their names, each with a NUL */
+    struct bytes directories; /* names of the directories found, each ending with a NUL */
     struct tree_size size;
     struct flush_list flush;
     struct secret_mask *mask;

@@ -11,7 +11,7 @@
 
 struct tree_size {
     uint64_t files;       /* everything that is not a directory */
-    uint64_t directories; /* without the root */
+    uint64_t directories; /* not counting the root */
     uint64_t empty_directories;
 };
 

@@ -44,8 +44,8 @@ static void set_flags(const struct trial *trial, const char *release, uint64_t f
     ca_watch_set_status(trial->watch, flags, flags != 0 ? detail : NULL);
 }
 
-/* The publisher is waiting, so the report does not wait for the library's next turn. The library
- * sends flags only after a first answer. */
+/* Sends the current answer and flags. The report is flushed immediately, because the publisher is
+ * waiting for it. The library sends flags only after a first answer. */
 static void report(struct trial *trial)
 {
     enum trial_answer answer = trial_rules_answer(&trial->rules);
@@ -63,7 +63,8 @@ static void report(struct trial *trial)
     (void)ca_watch_flush(trial->watch, 0);
 }
 
-/* The rules see a call only after the command that is running, which may take long. */
+/* If a new release asks whether this machine is ready, reports that it is still checking. The rules
+ * see the question only after the running command, which may take a long time. */
 static void report_busy(const struct trial *trial)
 {
     const struct trial_plan *plan = &trial->last.plan;
@@ -110,8 +111,8 @@ static void on_synced(struct trial *trial, const struct ca_watch_event *event)
     trial->has_warned = false;
 }
 
-/* A report always answers the last event that was received, so this must come before it. Returns
- * false if the rules have already seen that event. */
+/* Passes the last received event to the rules. Call this before report(), which always answers that
+ * event. Returns false if the rules have already seen that event. */
 static bool see_last(struct trial *trial)
 {
     const struct trial_event *last = &trial->last;
@@ -122,7 +123,8 @@ static bool see_last(struct trial *trial)
     return true;
 }
 
-/* A renewed certificate may have the permission, so the watch is opened again. */
+/* Closes the watch after an error, and schedules another attempt, because a renewed certificate may
+ * have the missing permission. */
 static void drop_watch(struct trial *trial)
 {
     const struct ca_error *error = ca_last_error(trial->options.ca);
@@ -173,7 +175,8 @@ static bool receive(struct trial *trial)
 
 /* ---- reading from the cluster ---------------------------------------------------------------- */
 
-/* What the handle has seen may be from before a restore, and these reads do not depend on it. */
+/* Switches to linearizable reads, and makes the handle forget the position it has seen. That
+ * position may be from before a restore, and linearizable reads do not depend on it. */
 static void begin_reads(struct ca *ca)
 {
     seen_forget(ca);
@@ -224,7 +227,8 @@ static enum err confirm(struct trial *trial, struct trial_plan *plan, struct fai
     return ERR_NONE;
 }
 
-/* If the row may not be read, there is no evidence, and the publisher assumes the worst. */
+/* Reads the flags that this machine has already reported for the release. If the stored report may
+ * not be read, there is no evidence, and the publisher assumes the worst. */
 static enum err recall(const struct trial *trial, uint64_t *answers, struct failure *failure)
 {
     struct ca *ca = trial->options.ca;
@@ -275,7 +279,8 @@ static enum err read_body_with(const struct trial *trial, release_slice_reader *
     return ERR_NONE;
 }
 
-/* The node of the first attempt may lag, so only the second one can fail the trial. */
+/* Reads the changes of the release into the overlay. The first attempt may reach a lagging node, so
+ * only the second attempt can fail the trial. */
 static enum err read_body(const struct trial *trial, struct failure *failure)
 {
     if (read_body_with(trial, release_watch_slice, &(struct failure){0}) == ERR_NONE)
@@ -286,7 +291,8 @@ static enum err read_body(const struct trial *trial, struct failure *failure)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* The copy describes its errors in a failure of its own, so that one is used throughout. */
+/* Builds and checks the candidate. The copy writes its errors to its own struct failure, so all
+ * calls use that struct, and it is then copied to `failure`. */
 static enum err build(const struct trial *trial, struct failure *failure)
 {
     struct local_copy *copy = trial->options.copy;
@@ -315,7 +321,8 @@ static enum err follow(const struct trial *trial, uint64_t id, struct failure *f
     struct local_copy *copy = trial->options.copy;
     if (copy->cursor[0] == '\0')
         return failure_set(failure, ERR_IO, "the copy of the keys cannot be read");
-    /* A revert leads to the same keys, and keeps any edits. */
+    /* If the keys are as before the trial, fail: a revert leads to the same keys, and keeps any
+     * edits. */
     if (state_digest_equal(&trial->options.directory->before_trial.source, &copy->digests.secret))
         return failure_set(failure, ERR_REJECTED, "a key was written again with the same value");
     enum err err = directory_update(trial->options.directory, copy, id, copy->database.failure);
@@ -359,7 +366,8 @@ static bool poll_until_abort(void *owner)
     return poll->call(poll->owner) && !trial_rules_interrupts(&trial->rules, &trial->last.plan);
 }
 
-/* A hotfix would let a version pass that does not work on any other machine. */
+/* Checks that the files were not edited, and that a new connection to the cluster can be opened. A
+ * local hotfix would let a version pass that does not work on any other machine. */
 static enum err verify(const struct trial *trial, struct hook_poll poll, struct failure *failure)
 {
     struct directory *directory = trial->options.directory;
@@ -412,7 +420,7 @@ static enum err perform(struct trial *trial, uint64_t id, struct trial_outcome *
     return ERR_NONE;
 }
 
-/* During a trial, the first reason stays. */
+/* Logs and records the failure of a step. During a trial, only the first reason is kept. */
 static void note_failure(struct trial *trial, enum err err, const struct failure *failure)
 {
     const char *text = err == ERR_ABORTED ? reasons[FAILURE_STOPPED] : failure->text;
@@ -422,7 +430,9 @@ static void note_failure(struct trial *trial, enum err err, const struct failure
     print_stderr("sync: release %s: %s", release[0] != '\0' ? release : "of an earlier run", text);
 }
 
-/* A candidate is built only on a machine that has passed its health command at the call. */
+/* Returns true if the result of the step says whether the service is healthy. A successful build
+ * does, because it follows a passed readiness check, unless the plan includes unhealthy
+ * machines. */
 static bool shows_health(const struct trial *trial, const struct trial_outcome *outcome,
                          enum err err)
 {
@@ -518,7 +528,8 @@ void trial_perform(struct trial *trial, enum trial_step step, uint64_t id)
     report(trial);
 }
 
-/* A failure stays until the name expires, so that the publisher learns the reason. */
+/* After a failure, the consumer name is left to expire instead of being removed, so that the
+ * publisher learns the reason. */
 void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms)
 {
     bool has_failed = trial_rules_answer(&trial->rules) == ANSWER_FAIL;

@@ -13,7 +13,7 @@ enum { TRIAL_CONSUMER_MAX = RELEASE_NAME_SIZE - sizeof RELEASE_CONSUMER_SUFFIX }
 /* Everything is borrowed until the trial is closed. */
 struct trial_options {
     struct ca *ca;
-    const struct ca_watch_options *watch; /* of the prefix */
+    const struct ca_watch_options *watch; /* options of the watch on the prefix */
     struct local_copy *copy;              /* it may be closed at times */
     /* NULL with --sqlite. Without a health command, the only step is to revert the trial of an
      * earlier process. */
@@ -33,21 +33,21 @@ struct trial {
     struct trial_rules rules;
     struct ca_watch *watch;
     uint64_t open_ms; /* when to open the watch if there is none */
-    bool has_warned;  /* that the plan cannot be watched */
-    /* The plan as of the last change, and of the last synced event. */
+    bool has_warned;  /* the warning that the plan cannot be watched was printed */
+    /* `staged` is the plan as of the last change, and `plan` as of the last synced event. */
     struct release_plan staged, plan;
-    uint64_t staged_change; /* 0: there is no plan */
+    uint64_t staged_change; /* the change that wrote `staged`; 0 if there is no plan */
     bool is_readable;
     struct release_place place;
     struct trial_event last;
-    bool is_last_new;       /* the rules have not seen it yet */
-    bool has_new_plan;      /* nor its version of the plan */
-    enum trial_step step;   /* that is being performed, or STEP_WAIT */
-    bool has_succeeded;     /* the last step */
+    bool is_last_new;       /* the rules have not seen `last` yet */
+    bool has_new_plan;      /* the rules have not seen this version of the plan yet */
+    enum trial_step step;   /* the step being performed, or STEP_WAIT */
+    bool has_succeeded;     /* the last step has succeeded */
     bool shows_health;      /* `has_succeeded` says whether the service is healthy */
-    bool has_answered;      /* on this watch */
+    bool has_answered;      /* a report was made on the current watch */
     struct failure trouble; /* the last `update_error` or `health_error` */
-    struct failure failure; /* of the step that rules.failure refers to */
+    struct failure failure; /* the error of the step that rules.failure refers to */
 };
 
 void trial_open(struct trial *trial, const struct trial_options *options);
@@ -56,21 +56,22 @@ void trial_close(struct trial *trial);
 /* Handles the events of the plan that have arrived. */
 void trial_read(struct trial *trial);
 
-/* While a command runs: receives those events. The rules see the last one after the command, and
- * it is not answered until then. */
+/* Receives the events of the plan while a command runs. The last event is passed to the rules, and
+ * answered, only after the command has finished. */
 void trial_poll(struct trial *trial);
 
-/* Says whether a candidate is live, by the newest plan. Never returns SYNC_RELEASE_REVERTED. */
+/* Returns whether a candidate is live, and its status according to the newest plan. Never returns
+ * SYNC_RELEASE_REVERTED. */
 enum sync_release trial_release(const struct trial *trial);
 
 /* Returns the step that is due, or STEP_WAIT. The caller may put it off, and ask again. */
 enum trial_step trial_decide(struct trial *trial, const struct trial_facts *facts);
 
 /* Performs the step that was just decided, with the copy at change `id`. After STEP_KEEP and
- * STEP_REVERT, the caller must reload the directory if it needs that, and update it. */
+ * STEP_REVERT, the caller must reload the directory if necessary, and update it. */
 void trial_perform(struct trial *trial, enum trial_step step, uint64_t id);
 
-/* Before the process exits: waits until the last report is stored, or removes the name. */
+/* Before the process exits: waits until the last report is stored, or removes the consumer name. */
 void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms);
 
 #endif

@@ -43,8 +43,9 @@ static void note_read(struct manifest_record *record, const struct stat *info)
     record->changed_ns = to_ns(info->st_ctim);
 }
 
-/* Adding or removing a hard link sets the ctime of a file. Building and removing a version both end
- * with a change to the directory of versions, so a ctime up to then is no sign of an edit. */
+/* Returns when the directory of versions last changed. Adding or removing a hard link sets the
+ * ctime of a file. Building and removing a version both end with a change to the directory of
+ * versions, so a ctime up to then is no sign of an edit. */
 static uint64_t last_linked_ns(const struct sorted_walk *walk)
 {
     struct stat info;
@@ -98,7 +99,8 @@ static struct manifest_record make_record(const struct sorted_walk *walk,
     return record;
 }
 
-/* A file that was only linked keeps its record, so an edit since the last comparison stays one. */
+/* Writes the record of the current entry. A file that was only hard-linked keeps its earlier
+ * record, so that an edit made since the last comparison is still detected. */
 static void write_record(FILE *file, struct sorted_walk *walk, struct manifest_reader *earlier,
                          const struct touched_names *touched)
 {
@@ -113,7 +115,8 @@ static void write_record(FILE *file, struct sorted_walk *walk, struct manifest_r
     (void)fputs(walk->name, file);
 }
 
-/* Only the owner may read it, because it has the hashes of private files. */
+/* Creates the manifest file. Only the owner may read it, because it has the hashes of private
+ * files. */
 static FILE *create_file(const char *path)
 {
     (void)unlink(path);
@@ -131,7 +134,8 @@ static bool is_ignored(const struct comparison *comparison, const char *name)
     return name[1] == '/' && path_pattern_any_matches(comparison->ignored, shown_name(name));
 }
 
-/* A file that was added may only be the swap file of an editor, so any other is named first. */
+/* Counts an edit. For `edits->first`, a changed or deleted file takes precedence over an added
+ * file, which may be just the swap file of an editor. */
 static void note_edit(const struct comparison *comparison, const char *name, const char *what)
 {
     struct edits *edits = comparison->edits;
@@ -142,13 +146,14 @@ static void note_edit(const struct comparison *comparison, const char *name, con
     if (edits->count++ == 0 || (is_own && !edits->has_own)) {
         edits->has_own = is_own;
         span_to_string(edits->first, sizeof edits->first, SPAN_TEXT(shown));
-        print_text_clean(edits->first); /* its last character may be cut */
+        print_text_clean(edits->first); /* truncation may have split the last character */
     }
     if (comparison->logs && edits->count <= LOGGED_MAX)
         print_stderr("sync: discarding an edit: %s %s", shown, what);
 }
 
-/* The result is stored with the times of the file, so that each edit is read once. */
+/* Returns true if the file has the content recorded in the manifest. The result is stored in the
+ * manifest with the times of the file, so that the file is read only once per edit. */
 static bool has_recorded_content(const struct comparison *comparison)
 {
     const struct sorted_walk *walk = comparison->walk;
@@ -180,7 +185,8 @@ static void compare_entry(const struct comparison *comparison)
     }
 }
 
-/* A directory that was added or deleted is represented by its files. */
+/* Compares the tree with the manifest. For an added or deleted directory, only its files count as
+ * edits. */
 static void compare_all(const struct comparison *comparison)
 {
     struct manifest_reader *reader = comparison->reader;
@@ -206,7 +212,8 @@ static void compare_all(const struct comparison *comparison)
     }
 }
 
-/* The manifest has no owners, so that of the file in `version` stands in, unless it is edited. */
+/* Returns true if the current entry matches its record. The manifest stores no owners, so the owner
+ * is compared with that of the file in `version`, unless that file was edited. */
 static bool is_recorded(const struct manifest_reader *reader, const struct sorted_walk *walk,
                         const char *version)
 {

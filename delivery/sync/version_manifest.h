@@ -10,8 +10,9 @@
 #include "delivery/sync/edits.h"
 #include "delivery/sync/touched_names.h"
 
-/* Records the tree `version`. Files that it shares with the version `earlier`, which may be the
- * same one or empty, are not read again. `touched` may be NULL. Returns false with errno set. */
+/* Writes the manifest of the tree `version`. Files shared with the version `earlier` are not read
+ * again; `earlier` may equal `version` or be an empty string. `touched` may be NULL. Returns false
+ * with errno set. */
 bool version_manifest_write(const char *version, const char *earlier,
                             const struct touched_names *touched);
 

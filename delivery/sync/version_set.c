@@ -20,7 +20,9 @@
 #define SOURCE_SUFFIX ".source"
 
 enum {
-    KEEP_EXTRA_MS = 1000, /* a version gets its time shortly before it is replaced */
+    /* Added to the retention time, because a version's time is set shortly before it is
+     * replaced. */
+    KEEP_EXTRA_MS = 1000,
     PRUNE_MIN_MS = 1000,
     RECORD_PATH_MAX = PATH_MAX + 8,
 };
@@ -71,7 +73,7 @@ static bool read_own_link(const struct state_dir *state, const char *name, struc
     return read_link(state, path_join(link, sizeof link, state->path, name), version);
 }
 
-/* Returns true if `path` is the version or one of its records. */
+/* Returns true if `path` is the version or one of its .reload, .files and .source files. */
 static bool belongs_to(const char *path, const struct version *version)
 {
     return version->path[0] != '\0' && string_starts_with(path, version->path);
@@ -87,7 +89,8 @@ static void remove_version(const char *path)
         print_stderr("sync: cannot remove the old version %s: %s", path, strerror(errno));
 }
 
-/* A time in the future counts as well, so that a clock that was set back does not keep versions. */
+/* Returns how much longer a replaced version must be kept. A version whose time is `keep_ms` or
+ * more in the future has expired too, so that setting the clock back does not keep versions. */
 static uint64_t remaining_ms(const char *path, int64_t keep_ms)
 {
     struct stat info;
@@ -147,7 +150,7 @@ enum err version_set_switch(const struct state_dir *state, const struct touched_
     TRY(version_set_read_live(state, &live, failure));
     if (read_own_link(state, "next", &candidate))
         file_times_set(state, candidate.path, live.path, touched);
-    if (!file_sync(state->path)) /* the link itself must be on disk before it is DIR */
+    if (!file_sync(state->path)) /* the link must be on disk before it is renamed to DIR */
         return failure_set_errno(failure, "sync", state->path);
     if (live.path[0] != '\0' && utimensat(AT_FDCWD, live.path, NULL, 0) != 0 && errno != ENOENT)
         return failure_set_errno(failure, "set the time of", live.path);
@@ -202,7 +205,8 @@ enum err version_set_drop_good(const struct state_dir *state, struct failure *fa
     return ERR_NONE;
 }
 
-/* A program that does not know `good` may have removed its version. */
+/* If the good version is missing, only the link is dropped. A program that is unaware of `good` may
+ * have removed the version. */
 enum err version_set_revert(const struct state_dir *state, struct failure *failure)
 {
     char link[PATH_MAX];

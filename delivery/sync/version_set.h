@@ -24,7 +24,7 @@
 struct version {
     char path[PATH_MAX]; /* empty if there is no such version */
     uint64_t id, files;
-    /* Its records; see version_set_read_records. */
+    /* These come from the .reload and .source files; see version_set_read_records. */
     bool needs_reload, has_source;
     struct state_digest source;
 };
@@ -39,8 +39,9 @@ MUST_USE enum err version_set_read_live(const struct state_dir *state, struct ve
 MUST_USE enum err version_set_begin(const struct state_dir *state, struct version *candidate,
                                     struct failure *failure);
 
-/* Lets the missing DIR point to a version that never exists, so that a private view can fill it.
- * version_set_discard removes the link again. Returns ERR_IO. */
+/* Creates the missing DIR as a link to a placeholder version that does not exist on disk, so that a
+ * private view can mount the candidate there. version_set_discard removes the link again. Returns
+ * ERR_IO. */
 MUST_USE enum err version_set_link_placeholder(const struct state_dir *state,
                                                struct version *placeholder,
                                                struct failure *failure);
@@ -50,7 +51,7 @@ MUST_USE enum err version_set_link_placeholder(const struct state_dir *state,
 MUST_USE enum err version_set_switch(const struct state_dir *state,
                                      const struct touched_names *touched, struct failure *failure);
 
-/* Removes the candidate if there is one, also that of a process that has crashed. */
+/* Removes the candidate if there is one, including one left by a process that has crashed. */
 void version_set_discard(const struct state_dir *state);
 
 /* Points `good` at the live version, durably. Everything that a revert needs is created here, so
@@ -59,13 +60,14 @@ MUST_USE enum err version_set_mark_good(const struct state_dir *state, const str
                                         struct failure *failure);
 bool version_set_has_good(const struct state_dir *state);
 
-/* Both remove `good` durably, if it exists; a revert makes its version live. They return ERR_IO. */
+/* Both functions durably remove the link `good`, if it exists. version_set_revert also makes the
+ * good version live. They return ERR_IO on failure. */
 MUST_USE enum err version_set_drop_good(const struct state_dir *state, struct failure *failure);
 MUST_USE enum err version_set_revert(const struct state_dir *state, struct failure *failure);
 
 void version_set_read_records(struct version *version);
 
-/* Both change `version` even if they cannot change the disk. */
+/* Both functions update `version` in memory even if the change on disk fails. */
 void version_set_mark_reloaded(struct version *version);
 void version_set_write_source(struct version *version, const struct state_digest *source);
 

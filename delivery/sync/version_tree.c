@@ -17,7 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Stores such as Consul mark a folder with an empty key that ends in a slash. It has no file. */
+/* Stores such as Consul mark a folder with an empty key that ends in a slash. Such a key gets no
+ * file. */
 #define IS_FILE "(substr(CAST(key AS BLOB), -1) != x'2f' OR length(data) > 0)"
 
 /* Each query returns keys in byte order, and whether they have changed. */
@@ -37,17 +38,19 @@ struct pass {
     size_t prefix_size;
     sqlite3_stmt *keys, *content;
     uint64_t verified_ns;
-    const char *root;  /* of `new_fd` */
-    bool is_temporary; /* not for the private group: cp would copy the mode, but not the group */
+    const char *root; /* the path of `new_fd` */
+    /* The files of a temporary tree are not shared with the private group, because cp would copy
+     * their mode, but not their group. */
+    bool is_temporary;
     int live_fd, new_fd;
     struct flush_list written;
     struct touched_names *touched;
     /* The current key. `name` is its file, and is valid only if there is no `problem`. */
     struct span key;
-    bool is_index; /* of a large file */
+    bool is_index; /* the key is the index of a large file */
     const char *problem;
     char name[PATH_MAX];
-    struct bytes directory; /* of the previous file, with its last slash */
+    struct bytes directory; /* directory of the previous file, with its last slash */
 };
 
 struct content {
@@ -55,7 +58,7 @@ struct content {
     struct span data; /* borrowed until the next content is read */
     mode_t mode;
     struct split_index index; /* instead of `data`, for a large file */
-    bool has_index;           /* it is valid */
+    bool has_index;           /* `index` is valid */
 };
 
 /* ---- keys ------------------------------------------------------------------------------------ */
@@ -125,7 +128,8 @@ static enum err read_content(struct pass *pass, struct content *content)
     return ERR_NONE;
 }
 
-/* A state with a claim is still complete. */
+/* Checks whether the current key is a claim: a marker without a base, which does not make the state
+ * incomplete. */
 static enum err is_claim(struct pass *pass, bool *result)
 {
     bool exists = false;
@@ -135,7 +139,7 @@ static enum err is_claim(struct pass *pass, bool *result)
     return ERR_NONE;
 }
 
-/* Skips claims and the parts of large files. */
+/* Advances to the next key, skipping claims and the parts of large files. */
 static enum err next_key(struct pass *pass, bool *has_key)
 {
     for (bool is_skipped = true; is_skipped;) {
@@ -225,7 +229,8 @@ static enum err fail_to_create(const struct pass *pass, const char *name)
                       bytes_span(&keys));
 }
 
-/* In byte order, the keys of a directory are adjacent, and come after a file of the same name. */
+/* Creates the parent directories that the current file does not share with the previous file. In
+ * byte order, the keys of a directory are adjacent, and come after a file of the same name. */
 static enum err create_directories(struct pass *pass)
 {
     char *name = pass->name;
@@ -291,7 +296,8 @@ static bool is_live_file_untouched(const struct pass *pass)
             info.st_mode == (S_IFREG | pass->modes->executable));
 }
 
-/* If a link fails, for example because the live file was removed, the file is written again. */
+/* Adds the file of the current key, as a hard link if possible. If linking fails, for example
+ * because the live file was removed, the file is written again. */
 static enum err add_file(struct pass *pass)
 {
     SCOPED(content) content = {0};

@@ -19,8 +19,8 @@ struct file_modes {
 MUST_USE enum err version_tree_count(struct local_copy *copy, uint64_t *files);
 
 /* Checks whether the changed keys of the copy differ from their files in the tree `live`, except
- * for the `ignored` ones, which may be NULL. Returns the errors of sqlite_file.h, or ERR_ABORTED
- * after a stop signal. */
+ * for files that match `ignored`, which may be NULL. Returns the errors of sqlite_file.h, or
+ * ERR_ABORTED after a stop signal. */
 MUST_USE enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
                                        const char *live, const struct source_list *ignored,
                                        bool *differs);
@@ -32,8 +32,8 @@ MUST_USE enum err version_tree_write(struct local_copy *copy, const struct file_
 /* Creates the tree `path` and syncs it to disk. Files that are equal in the tree `live`, which may
  * be NULL, become hard links. The file of an unchanged key is compared only if it was modified
  * after `verified_ns`. The umask must be 0. Returns ERR_CONFIG if a key cannot be a file or a large
- * file is corrupt, and otherwise the same errors; the caller then removes the tree. Adds to
- * `touched`, if that is open. */
+ * file is corrupt, and otherwise the errors of version_tree_differs; the caller then removes the
+ * tree. If `touched` is open, the entries that are created or compared are added to it. */
 MUST_USE enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
                                      const char *live, uint64_t verified_ns, const char *path,
                                      struct touched_names *touched);
