@@ -50,7 +50,8 @@ static bool is_member(const struct introduction_self *self)
     return true;
 }
 
-/* One file of credentials was copied to two servers. */
+/* Returns true, and decides to wait, if two servers have the same key. This happens when one
+ * credentials file was copied to both. */
 static bool find_same_key(const struct introduction *introduction,
                           struct introduction_decision *decision)
 {
@@ -76,8 +77,8 @@ static bool find_same_key(const struct introduction *introduction,
     return false;
 }
 
-/* Nobody is in a cluster: all that are listed must be there, so that no second one is founded
- * beside one that is down. */
+/* Decides what to do when no contact is in a cluster. Unless `expect` is set, all listed servers
+ * must reply, so that a second cluster is not bootstrapped while the first is down. */
 static void decide_on_bootstrap(const struct introduction *introduction,
                                 struct introduction_decision *decision)
 {
@@ -141,7 +142,7 @@ void introduction_decide(const struct introduction *introduction,
         in_cluster = at;
     }
     if (is_member(&introduction->self) && introduction->count == 0)
-        wait_for(decision, "%s", ""); /* nobody to greet, and no need */
+        wait_for(decision, "%s", ""); /* there are no contacts, and a member needs none */
     else if (is_member(&introduction->self))
         decision->phase = INTRODUCTION_IS_MEMBER;
     else if (in_cluster != NULL)
@@ -150,7 +151,7 @@ void introduction_decide(const struct introduction *introduction,
         decide_on_bootstrap(introduction, decision);
 }
 
-/* Returns 0 if any history will do. */
+/* Returns the history that a contact must have, or 0 if any history will do. */
 static uint64_t wanted_history(const struct introduction *introduction)
 {
     if (is_member(&introduction->self))

@@ -1,5 +1,5 @@
-/* introduction.h - PURE: what a server with credentials does, by what the other servers say: found
- * a cluster with them, join theirs, or wait.
+/* introduction.h - PURE: decides from the replies of the other servers whether a server with
+ * credentials bootstraps a cluster with them, joins their cluster, or waits.
  *
  * Each address gets a hello over CURVE, with the certificate of this server. The reply names the
  * cluster, if there is one, and a key that the authority signed. */
@@ -11,20 +11,20 @@
 
 enum { CONTACTS_MAX = 64, INTRODUCTION_REASON_MAX = 512, CLUSTER_TEXT_SIZE = 33 };
 
-/* An address, and what its server said last. */
+/* An address, and the last reply of the server at that address. */
 struct contact {
-    char endpoint[FOUND_SERVER_MAX + 1]; /* for clients with keys */
+    char endpoint[FOUND_SERVER_MAX + 1]; /* the endpoint for clients with keys */
     bool replied;
-    char cluster[CLUSTER_TEXT_SIZE]; /* empty: it is in none */
-    uint64_t history;                /* 0: not known, or it is retired */
-    struct found_server peer;        /* "ENDPOINT KEY"; empty: it has proven no key */
+    char cluster[CLUSTER_TEXT_SIZE]; /* empty if the server is not in a cluster */
+    uint64_t history;                /* 0 if unknown, or if the server is retired */
+    struct found_server peer;        /* "ENDPOINT KEY"; empty if no key was verified */
     char name[CREDENTIALS_NAME_MAX + 1];
-    bool is_retired;   /* it has the cluster, but cannot pass on requests */
-    bool has_ended;    /* its certificate: it can neither found nor join */
-    char problem[160]; /* why it has proven none, or gave no reply */
+    bool is_retired;   /* the server is in the cluster, but cannot forward requests */
+    bool has_ended;    /* its certificate has expired, so it can neither bootstrap nor join */
+    char problem[160]; /* why the server has no verified key, has not replied, or is unusable */
 };
 
-/* As consensus reports it. */
+/* The state of this server, as reported by the consensus process. */
 struct introduction_self {
     struct found_server peer; /* empty: not known yet */
     char role[17], cluster[CLUSTER_TEXT_SIZE];
@@ -35,17 +35,17 @@ struct introduction {
     struct contact at[CONTACTS_MAX];
     uint32_t count;
     uint32_t dropped;   /* addresses that did not fit */
-    const char *expect; /* names of those who found the cluster; NULL: all that are listed */
+    const char *expect; /* names of the initial members; NULL means all listed servers */
     const char *join;   /* the endpoint of the option `join`, or NULL */
     bool may_return;    /* this server joins again if it was removed before it was started */
     struct introduction_self self;
 };
 
 enum introduction_phase {
-    INTRODUCTION_WAITS, /* `reason` says for what */
+    INTRODUCTION_WAITS, /* `reason` says what the server is waiting for */
     INTRODUCTION_FOUNDS,
     INTRODUCTION_JOINS,
-    INTRODUCTION_IS_MEMBER, /* or it was one, and may return */
+    INTRODUCTION_IS_MEMBER, /* also for a removed member that may rejoin */
 };
 
 struct introduction_decision {
@@ -53,23 +53,26 @@ struct introduction_decision {
     char reason[INTRODUCTION_REASON_MAX];
 };
 
-/* Adds an address, once. Lends its contact; NULL: there are too many. */
+/* Adds an address unless it is already present. Returns its contact, which is borrowed, or NULL if
+ * the table is full. */
 struct contact *introduction_add(struct introduction *introduction, const char *endpoint);
 
 void introduction_decide(const struct introduction *introduction,
                          struct introduction_decision *decision);
 
 /* Finds the first contact from position `from` on, wrapping around, that can pass a request to the
- * leader of the cluster. If the cluster has several histories, a member keeps to its own, and any
- * other server to that of `join`. Returns false if none has replied. */
+ * leader of the cluster. If the cluster has several histories, a member uses only contacts with its
+ * own history, and any other server only contacts with the history of the `join` server. Returns
+ * false if no such contact has replied. */
 bool introduction_find_contact(const struct introduction *introduction, uint32_t from,
                                uint32_t *contact);
 
-/* Appends to `reason` why a contact does not reply, if that is known of any. */
+/* Appends to `reason` the problem of the first contact that has one. */
 void introduction_add_problem(const struct introduction *introduction,
                               char reason[INTRODUCTION_REASON_MAX]);
 
-/* True if this server found a cluster with that one, or knows it as a server of the authority. */
+/* Returns true if the contact should be passed to consensus as a hint. It must be another server
+ * with a key signed by the authority, and during a bootstrap also an initial member. */
 bool introduction_is_hint(const struct introduction *introduction, const struct contact *contact,
                           enum introduction_phase phase);
 

@@ -55,6 +55,7 @@ bool join_requests_on_message(struct join_requests *requests, struct join *join,
     join_on_reply(join, &reply);
     join_request(join, operation);
     if (join->state == JOIN_REQUESTING && !requests->is_change && operation[0] != '\0')
-        (void)send_request(requests, conn, operation, now_ms); /* else after the next list */
+        /* If sending fails, the change is requested again after the next member list. */
+        (void)send_request(requests, conn, operation, now_ms);
     return true;
 }

@@ -18,8 +18,8 @@ bool join_requests_is_waiting(const struct join_requests *requests, uint64_t now
 /* Asks for the list of members. Returns false if the connection is not up. */
 bool join_requests_list(struct join_requests *requests, struct conn *conn, uint64_t now_ms);
 
-/* Passes the reply to `join`, and requests the change that a list calls for. Returns false if the
- * message is not the reply to the request in flight. */
+/* Passes the reply to `join`, and if it is a member list that needs a change, requests that change.
+ * Returns false if the message is not the reply to the request in flight. */
 bool join_requests_on_message(struct join_requests *requests, struct join *join, struct conn *conn,
                               const struct message *message, uint64_t now_ms);
 

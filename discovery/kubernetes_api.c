@@ -33,8 +33,8 @@ static json_int_t number_at(const json_t *object, const char *name)
     return json_integer_value(json_object_get(object, name));
 }
 
-/* The port for clients: the one named "changeagent", or else 7603. Returns NULL if the pod declares
- * neither. */
+/* Returns the client port: the one named "changeagent", or else 7603. Returns NULL if the pod
+ * declares neither. */
 static const json_t *find_port(const json_t *pod)
 {
     const json_t *containers = json_object_get(json_object_get(pod, "spec"), "containers");
@@ -60,7 +60,8 @@ static bool has_ended(const json_t *pod)
            text_at(json_object_get(pod, "metadata"), "deletionTimestamp")[0] != '\0';
 }
 
-/* Where the port for clients is one of the host, others reach it there. */
+/* Adds the endpoint of a pod. If its client port is a hostPort, other servers reach it at the
+ * address of the host. */
 static void add_pod(struct pods *pods, const json_t *pod)
 {
     const json_t *port = find_port(pod);
@@ -98,7 +99,7 @@ struct call {
     CURL *curl;
     struct curl_slist *headers;
     struct bytes answer;
-    char path[PATH_SIZE]; /* of ca.crt */
+    char path[PATH_SIZE]; /* the path of ca.crt */
     char detail[CURL_ERROR_SIZE];
 };
 
@@ -119,7 +120,7 @@ static size_t on_data(char *data, size_t one, size_t size, void *owner)
     return size;
 }
 
-/* Reads a small file of the account, up to the end of its first line. */
+/* Reads the first line of a small file of the service account. */
 static bool read_line(const struct kubernetes_api *api, const char *name, char *text, size_t size)
 {
     char path[PATH_SIZE];
@@ -173,7 +174,7 @@ static enum err perform(struct call *call, const char *url, char reason[KUBERNET
     curl_easy_setopt(curl, ALLOW_PROTOCOLS, PROTOCOLS_HTTPS);
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     curl_easy_setopt(curl, CURLOPT_CAINFO, call->path);
-    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* the default is the system's CAs */
+    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* disables the default: the system's CAs */
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, call->headers);
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)TIMEOUT_S);

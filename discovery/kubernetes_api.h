@@ -1,8 +1,8 @@
 /* kubernetes_api.h - requests to the API of Kubernetes, from inside a pod: the addresses of pods
- * with a label, and annotations of the own pod.
+ * with a label, and annotations of this pod.
  *
- * By https only, with the files of the service account, which are read for each request because
- * tokens are renewed. A request blocks for at most 10 s a page, so it runs in a thread
+ * Requests use HTTPS only, with the files of the service account, which are read for each request
+ * because tokens are renewed. A request blocks for at most 10 s per page, so it runs in a thread
  * (source_kubernetes.h). */
 #ifndef DISCOVERY_KUBERNETES_API_H
 #define DISCOVERY_KUBERNETES_API_H
@@ -19,20 +19,20 @@ struct kubernetes_api {
 
 struct pods {
     char endpoints[PODS_MAX][POD_ENDPOINT_SIZE]; /* tcp://IP:PORT */
-    uint32_t count, dropped;                     /* dropped: that did not fit */
+    uint32_t count, dropped;                     /* `dropped` counts the pods that did not fit */
 };
 
-/* Adds the pods of an answer, and appends the token for the next page; empty: it was the last one.
- * ERR_BAD_MESSAGE: it is no list of pods. */
+/* Adds the pods of a response to `pods`, and stores the token for the next page in `next`, which is
+ * empty after the last page. Returns ERR_BAD_MESSAGE if the response is not a list of pods. */
 MUST_USE enum err pods_read(struct span answer, struct pods *pods, struct bytes *next);
 
 /* Lists the pods with this label, as in app=changeagent. After an error, `reason` has the status
- * and the words of the server. */
+ * and the server's error message. */
 MUST_USE enum err kubernetes_list_pods(const struct kubernetes_api *api, const char *label,
                                        struct pods *pods, char reason[KUBERNETES_REASON_MAX]);
 
-/* Sets the annotations changeagent/node-id and changeagent/cluster of the pod whose name is in
- * the environment variable POD_NAME, or else of that with our host name. */
+/* Sets the annotations changeagent/node-id and changeagent/cluster of the pod whose name is in the
+ * environment variable POD_NAME, or else of the pod named like this host. */
 MUST_USE enum err kubernetes_annotate(const struct kubernetes_api *api, const char *node,
                                       const char *cluster, char reason[KUBERNETES_REASON_MAX]);
 

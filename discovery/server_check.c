@@ -9,9 +9,10 @@
 
 #include <stdio.h>
 
-enum { STEP_MS = 300, LONGEST_MS = 6000 }; /* longer than an election */
+enum { STEP_MS = 300, LONGEST_MS = 6000 }; /* LONGEST_MS is longer than an election */
 
-/* A server that is starting, or is in no cluster, replies without a history. */
+/* Checks a server's history for a conflict with the restore. A server that is starting, or is in no
+ * cluster, replies without a history. */
 static void take_history(struct server_check *check, struct contact_check *at, struct span text)
 {
     uint64_t history = 0;
@@ -22,7 +23,8 @@ static void take_history(struct server_check *check, struct contact_check *at, s
         loop_stop(&check->base->loop, EXIT_CONFIG);
 }
 
-/* A reply to `head` as it is asked here: a majority has confirmed the leader. */
+/* Handles a reply. The `head` request is linearizable, so a successful reply means that a majority
+ * has confirmed the leader. */
 static void on_message(void *owner, struct conn *from, const struct zmtp_message *frames)
 {
     struct server_check *check = owner;
@@ -63,7 +65,8 @@ static void report(const struct server_check *check)
     }
 }
 
-/* A distant server needs several round trips to connect and reply. */
+/* Returns true if the check has timed out. A distant server gets extra time, because it needs
+ * several round trips to connect and reply. */
 static bool is_over(const struct server_check *check)
 {
     uint64_t allowance_ms = 0;
@@ -88,7 +91,8 @@ static void ask_leader(void *owner)
     loop_stop(&check->base->loop, EXIT_RETRY);
 }
 
-/* A lookup can find more servers at any time, so with one the check takes its full time. */
+/* Asks the servers for their history. A lookup can find more servers at any time, so with
+ * `has_lookup` the check succeeds only at its deadline. */
 static void ask_history(void *owner)
 {
     struct server_check *check = owner;

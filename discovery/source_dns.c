@@ -20,7 +20,7 @@ static bool is_same(const struct srv_answer *a, const struct srv_answer *b)
 {
     if (a->count != b->count)
         return false;
-    for (uint32_t i = 0; i < a->count; i++) { /* servers give them in any order */
+    for (uint32_t i = 0; i < a->count; i++) { /* DNS servers return the records in any order */
         bool found = false;
         for (uint32_t j = 0; j < b->count && !found; j++)
             found = strcmp(a->at[i].endpoint, b->at[j].endpoint) == 0;
@@ -62,7 +62,8 @@ static uint64_t pause_s(const struct source_dns *source, const struct srv_answer
     return pause > POLL_MIN_S ? pause : POLL_MIN_S;
 }
 
-/* A name that has had SRV records is not a host name, even if they disappear for a while. */
+/* Starts a lookup. Once the name has had SRV records, it is never resolved as a plain host name,
+ * even if the records disappear for a while. */
 static struct srv_lookup *open_lookup(const struct source_dns *source)
 {
     return srv_lookup_open(source->name, source->server, source->has_records ? 0 : DEFAULT_PORT);

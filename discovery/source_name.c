@@ -12,7 +12,7 @@ static bool has(const struct server_name *name, const char *endpoint)
     return false;
 }
 
-/* DNS gives them in any order. */
+/* Compares two sets of addresses, which DNS returns in any order. */
 static bool is_same(const struct server_name *a, const struct server_name *b)
 {
     bool same = a->count == b->count;

@@ -1,7 +1,8 @@
-/* source_name.h - looks up now and then which servers the only name in node/server stands for
- * (protocol/net/server_name.h).
+/* source_name.h - if node/server is a single DNS name, periodically resolves it to the servers that
+ * it stands for (protocol/net/server_name.h).
  *
- * While it has one address, it is greeted as it is. After a failure the last addresses stay. */
+ * While the name has only one address, the server is contacted by that name. After a failed lookup,
+ * the previous addresses are kept. */
 #ifndef DISCOVERY_SOURCE_NAME_H
 #define DISCOVERY_SOURCE_NAME_H
 
@@ -10,15 +11,15 @@
 
 struct source_name {
     struct loop *loop;
-    void (*on_answer)(void *owner); /* `last` has changed */
+    void (*on_answer)(void *owner); /* called when `last` has changed */
     void *owner;
     char endpoint[SERVER_ADDRESS_MAX];
-    struct address_lookup *lookup; /* NULL: none is under way */
+    struct address_lookup *lookup; /* NULL if no lookup is in flight */
     uint32_t timer, pause_ms;
-    struct server_name last; /* count 0: the name stands for one server */
+    struct server_name last; /* its count is 0 while the name stands for one server */
 };
 
-/* Does nothing where the list has no such name. */
+/* Starts the lookups. Does nothing if `join` is set, or if node/server is not a single DNS name. */
 void source_name_open(struct source_name *source, struct service_base *base);
 void source_name_close(struct source_name *source);
 

@@ -25,7 +25,8 @@ static void copy(char *to, size_t capacity, struct span text)
     to[size] = '\0';
 }
 
-/* The key in the certificate must be that of the endpoint for servers. */
+/* Verifies the certificate in a hello reply, whose key must match the key given with the peer
+ * endpoint. Returns the problem, or an empty string after setting `contact->peer`. */
 static const char *check_peer(const struct source_servers *source,
                               const struct message_hello_is *is, struct contact *contact)
 {
@@ -69,7 +70,7 @@ static void on_members(struct source_servers *source, struct conn *from,
     if (!join_requests_on_message(&source->requests, &source->join, from, message, now_ms(source)))
         return;
     if (!source->join.members_known)
-        source->contact++; /* this one may be cut off, or have been removed */
+        source->contact++; /* try the next contact; this one may be cut off or removed */
     source->on_change(source->owner, false);
     if (source->join.state == JOIN_DONE)
         log_info("joined", kv_text("self", source->join.self.text),
@@ -101,7 +102,7 @@ static void on_unproven(void *owner, struct conn *conn, bool is_theirs)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* Greets all contacts, or only those that have just been connected. */
+/* Sends a hello to all contacts, or only to those that are connected but have not replied yet. */
 static void send_hellos(struct source_servers *source, bool to_all)
 {
     struct message hello = {.type = MESSAGE_HELLO};
@@ -132,8 +133,8 @@ static bool find_own_host(const struct source_servers *source, char host[ADDRESS
     return probe_split(endpoint, host, port);
 }
 
-/* Where clients reach this server, if it is this contact. An IP address in node/address replaces a
- * name from DNS, which caches may resolve to a former address. */
+/* Writes the endpoint at which clients reach this server; `contact` is its own entry. An IP address
+ * in node/address replaces a name from DNS, which caches may resolve to a former address. */
 static void print_api(const struct source_servers *source, uint32_t contact,
                       char api[FOUND_SERVER_MAX + 1])
 {
@@ -144,8 +145,8 @@ static void print_api(const struct source_servers *source, uint32_t contact,
         memcpy(api, endpoint, FOUND_SERVER_MAX + 1);
 }
 
-/* Sets where clients with keys reach this server: as it was listed or found, else at the usual
- * port. Returns true if that has changed. */
+/* Sets `join.api`, the endpoint at which clients with keys reach this server: the address under
+ * which it was listed or found, or else its host with port 7603. Returns true if it has changed. */
 static bool update_api(struct source_servers *source)
 {
     const struct introduction *introduction = &source->introduction;
@@ -180,8 +181,8 @@ static void begin_join(struct source_servers *source, const char *bootstrap)
         log_error("join_refused", kv_text("reason", join->reason));
 }
 
-/* Joins, or keeps the entry of this server in the list of members current. Prints what it waits
- * for. */
+/* Joins, or keeps the entry of this server in the list of members current. Writes what it is
+ * waiting for to `reason`. */
 static void continue_join(struct source_servers *source, char reason[INTRODUCTION_REASON_MAX])
 {
     struct join *join = &source->join;
@@ -224,7 +225,7 @@ static void perform(struct source_servers *source, struct introduction_decision 
     memcpy(source->reason, decision->reason, sizeof source->reason);
 }
 
-/* Between two looks no connection stays open. */
+/* Closes all connections. None stays open between two rounds of hellos (see begin_look). */
 static void close_conns(struct source_servers *source)
 {
     for (uint32_t i = 0; i < source->introduction.count; i++)
@@ -243,7 +244,8 @@ static void open_conns(struct source_servers *source)
     }
 }
 
-/* Greets the contacts for a few seconds, or until nothing is left to do. */
+/* Starts a look: a round of hellos to the contacts. It lasts for a few seconds, and beyond that
+ * until this server has joined and the cluster is settled. */
 static void begin_look(struct source_servers *source)
 {
     source->sleeps = source->decides = false;
@@ -259,7 +261,8 @@ static bool all_have_replied(const struct introduction *introduction)
     return introduction->count > 0;
 }
 
-/* A distant server needs several round trips to connect and reply. */
+/* Returns true if the time for this round of hellos is up. A distant server gets extra time,
+ * because it needs several round trips to connect and reply. */
 static bool is_look_over(const struct source_servers *source)
 {
     for (uint32_t i = 0; i < source->introduction.count; i++) {
@@ -317,8 +320,8 @@ void source_servers_set_self(struct source_servers *source, const struct message
         loop_move_timer(&source->base->loop, source->timer, 0);
 }
 
-/* A server that was found by its IP address is also tried there, in case DNS does not have that
- * address for its name yet. */
+/* If a server was found by its IP address but advertises a DNS name, builds a second hint with the
+ * IP address, in case the name does not resolve to that address yet. */
 static bool find_by_address(const struct contact *contact, struct found_server *hint)
 {
     const struct found_server *peer = &contact->peer;
@@ -359,7 +362,7 @@ static void add_address(struct source_servers *source, const char *endpoint)
         log_warn("address_dropped", kv_text("endpoint", endpoint), kv_u64("at_most", CONTACTS_MAX));
 }
 
-/* What the others said stays; connections are opened anew. */
+/* The replies of the contacts that remain are kept, but all connections are reopened. */
 void source_servers_set_found(struct source_servers *source, const char *const *endpoints,
                               uint32_t count)
 {

@@ -1,5 +1,6 @@
-/* source_servers.h - a server with credentials: greets the addresses that it was given, and founds
- * a cluster with their servers or joins theirs (introduction.h, join.h).
+/* source_servers.h - discovery for a server with credentials. It sends a hello to each given
+ * address, and bootstraps a cluster with those servers or joins their cluster (introduction.h,
+ * join.h).
  *
  * Only keys that the authority signed for a server, and those of members, are reported to
  * consensus. */
@@ -15,38 +16,41 @@
 struct source_servers {
     struct service_base *base;
     void (*on_change)(void *owner,
-                      bool asks); /* new hints; `asks`: consensus is to report itself */
+                      /* Called when the hints may have changed. With `asks`, the owner should also
+                       * ask consensus for its state. */
+                      bool asks);
     void *owner;
     struct credentials credentials;
     struct authorities authorities;
-    struct keys keys; /* of this node */
+    struct keys keys; /* the key pair of this node */
     struct zmtp_socket_handlers handlers;
     struct zmtp_socket socket;
     struct conn conns[CONTACTS_MAX];
     struct introduction introduction;
-    uint32_t listed; /* how many of its contacts were given by hand */
+    uint32_t listed; /* the number of contacts from the options, which come first */
     enum introduction_phase phase;
     struct join join;
-    uint32_t contact; /* through which it joins */
+    uint32_t contact; /* index of the contact through which this server joins */
     struct join_requests requests;
     uint64_t look_end_ms, hello_due_ms;
     uint32_t timer;
     bool decides;      /* the first hellos have had a second for their replies */
     bool is_unsettled; /* there is no leader, or a member cannot be reached */
     bool sleeps;
-    char reason[INTRODUCTION_REASON_MAX]; /* what it waits for; empty: nothing */
+    char reason[INTRODUCTION_REASON_MAX]; /* what this server is waiting for, or empty */
 };
 
-/* ERR_CONFIG: an address or the credentials are wrong, which stderr explains. */
+/* Returns ERR_CONFIG if an address is invalid, and explains why on stderr. source_servers_open does
+ * the same, and also for invalid credentials. */
 MUST_USE enum err source_servers_check(const struct service_base *base);
 MUST_USE enum err source_servers_open(struct source_servers *source, struct service_base *base,
                                       void (*on_change)(void *owner, bool asks), void *owner);
 void source_servers_close(struct source_servers *source);
 
-/* Consensus has reported itself. */
+/* Records the state of this server, as reported by consensus. */
 void source_servers_set_self(struct source_servers *source, const struct message_hinted *hinted);
 
-/* Replaces the addresses that were found elsewhere; those of the list stay. */
+/* Replaces the addresses that other sources have found. The addresses from the options are kept. */
 void source_servers_set_found(struct source_servers *source, const char *const *endpoints,
                               uint32_t count);
 
