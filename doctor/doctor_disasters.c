@@ -24,7 +24,7 @@ static bool is_in_cluster(const struct doctor_node *node, const char *cluster)
 
 /* ---- a lost majority ------------------------------------------------------------------------- */
 
-/* The order of Raft's election restriction (section 5.4.1). */
+/* Compares two logs as Raft's election restriction does (section 5.4.1). */
 static bool has_newer_log(const struct ca_status *a, const struct ca_status *b)
 {
     uint64_t term_a = status_counter(a, "consensus", "last_term");
@@ -39,7 +39,8 @@ static bool has_history_of(const struct doctor_node *node, const struct doctor_n
            strcmp(node->status.history, other->status.history) == 0;
 }
 
-/* Terms of different histories cannot be compared. A voter wins a tie. */
+/* Returns true if `node` is a better node to continue from than `best`. Terms of different
+ * histories cannot be compared. A voter wins a tie. */
 static bool is_better_survivor(const struct doctor_node *node, const struct doctor_node *best)
 {
     if (best == NULL)
@@ -51,7 +52,8 @@ static bool is_better_survivor(const struct doctor_node *node, const struct doct
             !has_newer_log(&best->status, &node->status));
 }
 
-/* Returns NULL if no node has data, if one knows a leader, or if they have different histories. */
+/* Returns the best node to continue from. Returns NULL if no node has data, if any node with data
+ * knows a leader, or if the nodes have different histories. */
 static const struct doctor_node *find_survivor(const struct doctor_facts *facts)
 {
     const struct doctor_node *best = NULL;
@@ -67,8 +69,8 @@ static const struct doctor_node *find_survivor(const struct doctor_facts *facts)
     return best;
 }
 
-/* Returns a node with changes of another cluster than the empty one. Returns NULL if that cluster
- * has a leader, because then the endpoints are wrong. */
+/* Returns a node that has changes and belongs to a cluster other than `empty_cluster`. Returns NULL
+ * if that other cluster has a leader, because then the endpoints are wrong. */
 static const struct doctor_node *find_left_behind(const struct doctor_facts *facts,
                                                   const char *empty_cluster)
 {
@@ -85,7 +87,8 @@ static const struct doctor_node *find_left_behind(const struct doctor_facts *fac
     return best;
 }
 
-/* True if the node has the history of a retired one, and has merely not been told. */
+/* Returns true if the node shares the history of a retired node, but does not know of the
+ * retirement. */
 static bool has_missed_retirement(const struct doctor_facts *facts, const struct doctor_node *node)
 {
     for (uint32_t i = 0; i < facts->count; i++)
@@ -113,7 +116,8 @@ static bool is_at(const struct ca_member *member, const struct doctor_node *node
            (member->name[0] != '\0' && strcmp(member->name, node->status.name) == 0);
 }
 
-/* A node that is still starting does not know its cluster either. */
+/* Returns true if the member's node replies but has no data. A node that is still starting (role
+ * "unknown") does not count, although it also reports no cluster. */
 static bool has_lost_data(const struct doctor_facts *facts, const struct ca_member *member)
 {
     bool is_empty = false;
@@ -332,7 +336,8 @@ void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_no
             reference->status.cluster);
 }
 
-/* This is no warning, because the cluster may have no key with a TTL. */
+/* This finding is informational rather than a warning, because the cluster may have no key with a
+ * TTL. */
 void doctor_judge_expiry(const struct doctor_node *reference, struct doctor_findings *findings)
 {
     const struct ca_status *status = &reference->status;

@@ -12,11 +12,12 @@ bool doctor_is_retired(const struct doctor_node *node);
  * leader. */
 bool doctor_is_stranded(const struct doctor_facts *facts, const struct doctor_node *node);
 
-/* Writes `first`, and then how to continue from the node with the most data if that fails. */
+/* Writes the advice `first` to `remedy`, followed by a fallback: how to continue from the node with
+ * the most data. */
 void doctor_advise_force(const struct doctor_facts *facts, const char *first,
                          char remedy[DOCTOR_REMEDY_MAX]);
 
-/* Each adds at most one finding. */
+/* Each of the following functions adds at most one finding. */
 void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_node *node,
                           const char *subject, struct doctor_findings *findings);
 void doctor_judge_no_leader(const struct doctor_facts *facts, struct doctor_findings *findings);

@@ -10,7 +10,7 @@ void doctor_ask_status(struct ca *ca, struct doctor_node *node)
         node->error = *ca_last_error(ca);
 }
 
-/* The hash of a change covers all before it, so one tells whether two logs are equal. */
+/* The hash of a change covers all earlier changes, so one hash is enough to compare two logs. */
 void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node)
 {
     struct ca_page *page = NULL;
@@ -23,7 +23,7 @@ void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node)
     ca_page_close(page);
 }
 
-/* Requests of this release are unknown to a node of an earlier one. */
+/* Detects an older node by sending a request that older releases do not know. */
 void doctor_ask_version(struct ca *ca, struct doctor_node *node)
 {
     struct ca_consumers consumers = {0};

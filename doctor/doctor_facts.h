@@ -1,6 +1,7 @@
 /* doctor_facts.h - asks a cluster for the facts that doctor_rules.h evaluates.
  *
- * These functions only read. What a node does not answer stays unknown. */
+ * These functions only read. A fact stays unknown if the node does not answer the request for
+ * it. */
 #ifndef DOCTOR_DOCTOR_FACTS_H
 #define DOCTOR_DOCTOR_FACTS_H
 
@@ -8,20 +9,20 @@
 
 /* The tables of a cluster, to which struct doctor_facts points. Zeroed is empty. */
 struct doctor_tables {
-    /* Set by a caller that has read them itself, so that neither they nor the machines are read.
-     * Borrowed only during doctor_ask_tables. */
+    /* Set by a caller that has already read the consumers. Neither the consumers nor the machines
+     * are then read. Borrowed only during doctor_ask_tables. */
     const struct ca_consumer_page *known_consumers;
     struct ca_members members;
     struct ca_holders holders;
-    struct machine_list machines; /* with all consumers; its `handles` may be set */
+    struct machine_list machines; /* includes all consumers; the caller may set its `handles` */
     struct ca_settings settings;
     struct ca_validators validators;
     struct ca_checkpoints checkpoints;
     struct unfinished_list unfinished;
 };
 
-/* In the next three functions, the handle has this node as its only endpoint. Ask for the status
- * first; the caller closes it. */
+/* For the next three functions, `ca` must have the node as its only endpoint. Call
+ * doctor_ask_status first. The caller closes `node->status`. */
 void doctor_ask_status(struct ca *ca, struct doctor_node *node);
 void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node);
 void doctor_ask_version(struct ca *ca, struct doctor_node *node);

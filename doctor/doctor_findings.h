@@ -25,26 +25,27 @@ struct doctor_finding {
     char headline[160];             /* a shorter form for the verdict, or empty */
     char remedy[DOCTOR_REMEDY_MAX]; /* empty with DOCTOR_OK */
     bool is_outage; /* every machine of a prefix is unhealthy, although the cluster may be fine */
-    bool is_repetition; /* another finding says the same, so only programs need this one */
+    bool is_repetition; /* another finding says the same; this one is only for programs */
 };
 
 enum { DOCTOR_FINDINGS_MAX = 128 };
 
-/* Zeroed at first. What does not fit is left out, but counts for the worst level. */
+/* Must be zeroed before use. A finding that does not fit is dropped, but still counts toward
+ * `worst`. */
 struct doctor_findings {
     struct doctor_finding at[DOCTOR_FINDINGS_MAX];
     uint32_t count;
     enum doctor_level worst;
-    uint32_t kind_counts[FINDING_KINDS]; /* also of those that are left out */
+    uint32_t kind_counts[FINDING_KINDS]; /* includes the findings that did not fit */
 };
 
 /* Returns "ok", "warn" or "bad". */
 const char *doctor_level_name(enum doctor_level level);
 
-/* Writes a finding as an object. */
+/* Writes a finding as a JSON object. */
 void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json);
 
-/* Adds a finding. The texts are copied. */
+/* Adds a finding. The strings are copied. */
 __attribute__((format(printf, 6, 7))) void
 doctor_findings_add(struct doctor_findings *findings, enum finding_kind kind,
                     enum doctor_level level, const char *subject, const char *remedy,

@@ -6,7 +6,9 @@
 
 enum {
     TEXT_SIZE = 512,
-    PREFIXES_MAX = 10, /* for each state, if not all fit; the others share one finding */
+    /* If the findings do not all fit, this many prefixes per state get their own finding, and the
+     * other prefixes share one. */
+    PREFIXES_MAX = 10,
 };
 
 static const char *const remedies[] = {
@@ -18,7 +20,8 @@ static const char *const remedies[] = {
         "try again when all members reply, and give credentials or the endpoints of all members",
 };
 
-/* The prefix becomes part of a command, and a machine has chosen it. */
+/* Returns true if the prefix is safe to show in a shell command. A machine has chosen it, so it is
+ * not trusted. */
 static bool is_plain(const char *prefix)
 {
     static const char plain[] =
@@ -56,7 +59,7 @@ static void describe_state(const struct machine_group *group, const struct machi
                  (const char *)detail.data, more);
 }
 
-/* The prefix of `group` is NULL if it is the sum of several. */
+/* `group->prefix` is NULL if the group combines several prefixes. */
 static void add_finding(const struct machine_group *group, const char *subject,
                         const struct machine *first, struct doctor_findings *findings)
 {
@@ -122,7 +125,8 @@ static bool fits_all(const struct machine_list *list, const struct doctor_findin
     return count <= DOCTOR_FINDINGS_MAX;
 }
 
-/* `begin` is the first machine in its state. Returns the first one in a later state. */
+/* Adds the findings for one state, whose first machine is `begin`. Returns the first machine in a
+ * later state. */
 static const struct machine *judge_state(const struct machine_list *list,
                                          const struct machine *begin, bool fits,
                                          struct doctor_findings *findings)

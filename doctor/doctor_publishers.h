@@ -5,7 +5,7 @@
 #include "doctor/doctor_findings.h"
 #include "delivery/release/unfinished.h"
 
-/* Adds a finding for each of them. `list` may be NULL. */
+/* Adds a finding for each publish that has lost its publisher. `list` may be NULL. */
 void doctor_judge_publishers(const struct unfinished_list *list, struct doctor_findings *findings);
 
 #endif

@@ -1,5 +1,5 @@
-/* doctor_rules.c - what the members say of the cluster, what each node says of itself, and how far
- * the nodes agree. */
+/* doctor_rules.c - the rules for the cluster as a whole, for each node, and for the agreement
+ * between the nodes. */
 #include "doctor/doctor_rules.h"
 
 #include "common/err.h"
@@ -16,7 +16,8 @@
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-/* A node that does not reply is known by its endpoint alone. */
+/* Returns true if the member is among the nodes that were asked. A node that does not reply is
+ * matched by its endpoint instead of its id. */
 static bool is_listed(const struct doctor_facts *facts, const struct ca_member *member)
 {
     for (uint32_t i = 0; i < facts->count; i++) {
@@ -28,7 +29,8 @@ static bool is_listed(const struct doctor_facts *facts, const struct ca_member *
     return false;
 }
 
-/* Members of a fixed list have no names; their nodes do. */
+/* Returns a name for the member. Members of a fixed list have no names, so the name in the status
+ * of their node is used, or else an address. */
 static const char *name_of(const struct doctor_facts *facts, const struct ca_member *member)
 {
     if (member->name[0] != '\0')
@@ -129,7 +131,8 @@ static bool has_counter(const struct doctor_facts *facts, const char *process, c
            status_counter(&facts->nodes[at].status, process, name) > 0;
 }
 
-/* A cluster that has always had one voter is meant to be so. */
+/* Checks the number of voters. A cluster that has always had one voter gets no warning, because
+ * that is intentional. */
 static void judge_voters(const struct doctor_facts *facts, uint32_t voters, uint32_t down,
                          struct doctor_findings *findings)
 {
@@ -210,7 +213,7 @@ static void judge_validator(const struct ca_status *leader, const struct ca_vali
             "the last request to this validator failed: %s", reason);
 }
 
-/* The leader asks them, so it knows which ones fail. */
+/* Uses the counters of the leader, which calls the validators and so knows which of them fail. */
 static void judge_validators(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     for (uint32_t i = 0; facts->validators != NULL && i < facts->validators->count; i++)
@@ -244,7 +247,8 @@ static void judge_holders(const struct doctor_facts *facts, struct doctor_findin
     }
 }
 
-/* A watcher catches up after a trim by itself. */
+/* Reports consumers whose unread changes were trimmed. Watchers are skipped, because they recover
+ * from a trim by themselves. */
 static void judge_consumers(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     const struct ca_consumer_page *consumers = facts->consumers;
@@ -291,7 +295,8 @@ static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_fi
     }
 }
 
-/* The hourly reports are not changes, so retention.min_records never removes them. */
+/* Checks that the size of the log is limited. The hourly reports of consumers are not changes, so
+ * retention.min_records never removes them. */
 static void judge_retention(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     enum { FEW_NAMES = 10000, REPORT_BYTES = 344 };
@@ -311,7 +316,7 @@ static void judge_retention(const struct doctor_facts *facts, struct doctor_find
                             "keeps every change; set retention.max_bytes to limit disk usage");
 }
 
-/* The leader raises the level when no member is older than that. */
+/* The leader raises the feature level only when every member supports the new level. */
 static void judge_feature_level(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     uint64_t level = doctor_setting(facts->settings, "cluster.feature_level");
@@ -323,8 +328,8 @@ static void judge_feature_level(const struct doctor_facts *facts, struct doctor_
             (unsigned long long)level);
 }
 
-/* The part that does not look at single nodes: members, validators, holders, consumers, settings.
- */
+/* Applies the rules that do not look at single nodes: members, validators, holders, consumers,
+ * settings. */
 static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     judge_lost_data(facts, findings);
@@ -338,14 +343,14 @@ static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor
     judge_checkpoints(facts, findings);
     judge_retention(facts, findings);
     judge_feature_level(facts, findings);
-    doctor_judge_machines(facts->machines, findings); /* last, because there may be many */
+    doctor_judge_machines(facts->machines, findings); /* last: it may add many findings */
 }
 
 /* ---- the nodes ------------------------------------------------------------------------------- */
 
 enum {
-    STUCK_MS = 2000,  /* a process that its neighbour has not heard for so long */
-    CLOCK_MS = 10000, /* what the cluster tolerates */
+    STUCK_MS = 2000,  /* storage is stuck if the api process has not heard from it for this long */
+    CLOCK_MS = 10000, /* the clock skew that the cluster tolerates */
 };
 
 enum { SUBJECT_MAX = 160 };
@@ -373,8 +378,8 @@ add(struct doctor_findings *findings, enum finding_kind kind, enum doctor_level 
 
 /* ---- one endpoint ---------------------------------------------------------------------------- */
 
-/* The detail of a timeout begins with advice for a caller and with the endpoint. Returns the cause
- * after them, or "" if there is none. Any other detail is returned whole. */
+/* The detail of a timeout error begins with general advice and the endpoint. Returns the cause that
+ * follows, or "" if there is none. Any other detail is returned whole. */
 static const char *cause_of_silence(const struct doctor_node *node)
 {
     const char *advice = err_sentence(ERR_TIMEOUT), *cause = node->error.detail;
@@ -405,8 +410,9 @@ static const char *silence_remedy(const struct doctor_node *node)
     return causes[i].remedy;
 }
 
-/* For an endpoint that no member has as its address. A new history does not record the members of
- * the old one, so this is true only if each current member is at another endpoint. */
+/* Returns true if an endpoint that belongs to no member may be that of a member from before a
+ * restore or failover. A new history does not record the old members, so this is assumed only if
+ * every current member is found at another endpoint. */
 static bool may_be_former_member(const struct doctor_facts *facts)
 {
     if (facts->members == NULL || !has_counter(facts, "api", "parent_history"))
@@ -466,7 +472,7 @@ static bool is_leader_known(const struct doctor_facts *facts)
 /* The remedy depends on what holds the space. The newest log file is never deleted. */
 static const char *disk_remedy(const struct doctor_facts *facts, const struct doctor_node *node)
 {
-    enum { LOG_FILE_BYTES = 72 << 20, SMALL_STATE_BYTES = 16 << 20 }; /* each with its WAL */
+    enum { LOG_FILE_BYTES = 72 << 20, SMALL_STATE_BYTES = 16 << 20 }; /* both include the WAL */
     uint64_t log_bytes = status_counter(&node->status, "storage", "log_bytes");
     uint64_t state_bytes = status_counter(&node->status, "storage", "state_bytes");
     uint64_t max_bytes = doctor_setting(facts->settings, "retention.max_bytes");
@@ -490,7 +496,7 @@ static const char *disk_remedy(const struct doctor_facts *facts, const struct do
            "or lower the option disk_low_mib";
 }
 
-/* What a node says it waits for, by the beginning of its sentence. */
+/* Reports what a node is waiting for. The remedy is chosen by the beginning of `waits_for`. */
 static void judge_wait(const struct doctor_facts *facts, const struct doctor_node *node,
                        struct doctor_findings *findings)
 {
@@ -549,7 +555,8 @@ static bool is_behind_log_time(const struct doctor_node *node)
     return status_counter(&node->status, "consensus", "log_ahead_ms") > CLOCK_MS;
 }
 
-/* Where the time of the log is ahead of all clocks, these were wrong once, and it passes. */
+/* Reports a clock that is behind the time of the log. If all clocks are behind, they were once set
+ * too far ahead; that resolves itself, so it is only a warning. */
 static void judge_clock(const struct doctor_facts *facts, const struct doctor_node *node,
                         struct doctor_findings *findings)
 {
@@ -583,7 +590,8 @@ static void judge_counters(const struct doctor_node *node, struct doctor_finding
             "check the disk; the event segment_damaged in the node's log names the file",
             "found corrupt data on its disk %llu times, and repaired %llu files",
             (unsigned long long)damage, (unsigned long long)mended);
-    if (is_late && commit > status->applied_index) /* for seconds, or it would be ready */
+    /* The node has lagged for seconds, or it would be ready. */
+    if (is_late && commit > status->applied_index)
         add(findings, FINDING_NODE_LAGGING, DOCTOR_BAD, node,
             "wait; if the lag grows, the disk or network is too slow",
             "is %llu entries behind the leader, so it returns stale data",
@@ -596,7 +604,6 @@ static void judge_counters(const struct doctor_node *node, struct doctor_finding
 
 enum { DISK_WARNING_FACTOR = 2 };
 
-/* Below the limit itself, the node reports what it waits for. */
 static void judge_certificates(const struct doctor_node *node, struct doctor_findings *findings)
 {
     uint64_t count = status_counter(&node->status, "api", "clients_expiring");
@@ -623,6 +630,8 @@ static void judge_refusals(const struct doctor_node *node, struct doctor_finding
                 (int)counters.name.size, (const char *)counters.name.data);
 }
 
+/* Warns if the free space is close to the limit. Below the limit, the node itself reports that it
+ * is waiting for space. */
 static void judge_free_space(const struct doctor_facts *facts, const struct doctor_node *node,
                              struct doctor_findings *findings)
 {
@@ -738,7 +747,7 @@ static void judge_pair(const struct doctor_node *other, const struct doctor_node
         add(findings, FINDING_ENDPOINT_REPEATED, DOCTOR_WARN, node,
             "replace one of the two in --endpoints with another node", "is the same node as %.120s",
             other->endpoint);
-    } else if (b->cluster[0] == '\0') { /* it waits for one, and says so */
+    } else if (b->cluster[0] == '\0') { /* the node itself reports that it waits for a cluster */
         return;
     } else if (strcmp(a->cluster, b->cluster) != 0) {
         add(findings, FINDING_ENDPOINT_FOREIGN, DOCTOR_BAD, node, "correct --endpoints",
@@ -783,7 +792,8 @@ void doctor_judge(const struct doctor_facts *facts, struct doctor_findings *find
     doctor_judge_cluster(facts, findings);
 }
 
-/* Among equally serious findings, one about the whole cluster says the most. */
+/* Among equally serious findings, one about the whole cluster is preferred as the most
+ * informative. */
 void doctor_verdict(const struct doctor_findings *findings, char text[DOCTOR_VERDICT_MAX])
 {
     const struct doctor_finding *quoted = NULL;

@@ -1,4 +1,5 @@
-/* doctor_rules.h - judges what is known of a cluster: what is wrong, and what to do about it.
+/* doctor_rules.h - evaluates the known facts about a cluster: what is wrong, and what to do about
+ * it.
  *
  * Pure: the facts are collected in doctor_facts.h. */
 #ifndef DOCTOR_DOCTOR_RULES_H
@@ -11,37 +12,43 @@
 
 #include <stdint.h>
 
-enum { DOCTOR_SILENT_MS = 5000 }; /* a member that the leader has not heard for so long is down */
+/* A member is down if the leader has not heard from it for this long. */
+enum { DOCTOR_SILENT_MS = 5000 };
 
 /* One endpoint. */
 struct doctor_node {
     const char *endpoint;
     enum ca_code
-        code; /* of its status; without CA_OK, there is only the error, and perhaps the name */
+        /* The result of the status request. Unless it is CA_OK, only `error` and perhaps
+         * `status.name` are known. */
+        code;
     struct ca_error error;
     struct ca_status status;
-    char hash[68]; /* of the change that all have in common, in hex; empty: not known */
-    bool is_older; /* it does not know requests of this release */
+    char hash[68]; /* hash of the change `common_id`, in hex; empty if unknown */
+    bool is_older; /* the node does not know the requests of this release */
 };
 
-/* What a member can tell; NULL where nobody did. */
+/* The facts collected from the cluster. A table is NULL if no member has provided it. */
 struct doctor_facts {
     const struct doctor_node *nodes;
     uint32_t count;
-    uint64_t common_id; /* that `hash` is of */
+    uint64_t common_id; /* the change whose hash is compared between the nodes */
     const struct ca_members *members;
     const struct ca_holders *holders;
     const struct ca_consumer_page *consumers;
-    const struct machine_list *machines; /* without versions */
+    const struct machine_list *machines; /* read without the versions of the machines */
     const struct ca_settings *settings;
     const struct ca_validators *validators;
     const struct ca_checkpoints *checkpoints;
     const struct unfinished_list *unfinished;
     const struct doctor_sessions *sessions;
     uint64_t
-        silent_ms; /* a member is down if the leader has not heard from it for this long; 0: 5 s */
+        /* a member is down if the leader has not heard from it for this long; 0 means 5 s */
+        silent_ms;
     bool
-        finds_endpoints; /* the caller asks members itself, so none is missing from its endpoints */
+        /* The caller contacts all members itself, so no member is reported as missing from the
+         * endpoints. */
+        finds_endpoints;
 };
 
 /* Returns the value of a setting, or 0. `settings` may be NULL. */
@@ -54,9 +61,9 @@ bool doctor_is_cut_off(const struct doctor_node *node);
  * briefly after it starts. */
 bool doctor_is_applying(const struct doctor_node *node);
 
-/* Index of the node that speaks for the cluster, and that the others are compared with: the first
- * one that knows a leader, else the first voter with data, else the first one that replies; `count`
- * if none does. */
+/* Returns the index of the reference node, with which the other nodes are compared. This is the
+ * first node that knows a leader, or else the first voter with data, or else the first node that
+ * replies. Returns `count` if no node replies. */
 uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count);
 
 void doctor_judge(const struct doctor_facts *facts, struct doctor_findings *findings);

@@ -26,7 +26,8 @@ static void search_close(struct search *search)
     string_table_close(&search->lasting);
 }
 
-/* Leaves `text` empty unless the record has a string with this name. */
+/* Reads the string field with this name from a JSON record. Leaves `text` empty if there is
+ * none. */
 static void read_field(struct span record, const char *quoted_name, struct bytes *text)
 {
     struct json_fault fault;
@@ -38,7 +39,7 @@ static void read_field(struct span record, const char *quoted_name, struct bytes
             bytes_clear(text);
 }
 
-/* A duration such as 0s is no TTL either. */
+/* Returns true if the session has a TTL. A zero duration such as "0s" counts as no TTL. */
 static bool has_ttl(struct span record)
 {
     SCOPED(bytes) ttl = {0};
@@ -49,7 +50,8 @@ static bool has_ttl(struct span record)
     return false;
 }
 
-/* The id becomes part of a command, so anything but a UUID gives an empty span. */
+/* Returns the session id in the key of a row. The id is shown in a shell command, so the result is
+ * empty unless it looks like a UUID. */
 static struct span id_of(const struct ca_row *row, const char *prefix)
 {
     if (row->key.size < strlen(prefix) + DOCTOR_SESSION_ID_SIZE)
@@ -103,7 +105,8 @@ static void add_key(struct doctor_session *session, struct span key)
                  (int)min_u64(key.size, room), key.size > 0 ? (const char *)key.data : "");
 }
 
-/* The keys of a session are next to each other. */
+/* Records a key that is locked by a session without a TTL. The scan returns the keys of one session
+ * consecutively. */
 static void on_held(struct search *search, struct span id, struct span key)
 {
     struct doctor_sessions *sessions = search->sessions;

@@ -13,8 +13,9 @@ enum { DOCTOR_SESSIONS_MAX = 32, DOCTOR_SESSION_ID_SIZE = 36 };
 struct doctor_session {
     char id[DOCTOR_SESSION_ID_SIZE + 1];
     char node[256];
-    char keys[224];                /* as many as fit, with commas between them */
-    uint32_t key_count, not_named; /* all of them, and those that did not fit */
+    char keys[224]; /* as many locked keys as fit, separated by commas */
+    /* The number of locked keys, and how many of them did not fit into `keys`. */
+    uint32_t key_count, not_named;
 };
 
 /* Zeroed is empty. */

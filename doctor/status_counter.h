@@ -7,11 +7,11 @@
 
 /* An iterator over the counters of all processes. Its spans are borrowed from the status. */
 struct status_counters {
-    struct span process, name; /* of the current counter */
+    struct span process, name; /* identify the current counter */
     uint64_t value;
 
     struct span rest;
-    uint64_t left; /* counters of the current process */
+    uint64_t left; /* the number of unread counters of the current process */
 };
 
 struct status_counters status_counters_begin(const struct ca_status *status);
@@ -23,7 +23,7 @@ bool status_counters_next(struct status_counters *counters);
 bool status_counter_find(const struct ca_status *status, const char *process, const char *name,
                          uint64_t *value);
 
-/* 0 also if the node does not report it. */
+/* Returns the value of a counter, or 0 if the node does not report it. */
 uint64_t status_counter(const struct ca_status *status, const char *process, const char *name);
 
 #endif

@@ -12,7 +12,8 @@ uint64_t validator_state_counter(const struct ca_status *leader,
     return leader != NULL ? status_counter(leader, "consensus", text) : 0;
 }
 
-/* The leader reports on a new validator only after a moment. Until then it has no counters. */
+/* The state of a new validator is unknown for a moment, until the leader reports counters for
+ * it. */
 enum validator_state validator_state(const struct ca_status *leader,
                                      const struct ca_validator *validator)
 {

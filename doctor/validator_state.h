@@ -11,8 +11,8 @@ enum validator_state { VALIDATOR_UNKNOWN, VALIDATOR_UP, VALIDATOR_DOWN };
 enum validator_state validator_state(const struct ca_status *leader,
                                      const struct ca_validator *validator);
 
-/* Returns "asked", "rejected", "failed" or "failure" (validator_failure.h), or 0 if it is not
- * known. */
+/* Returns the counter `name` of a validator, or 0 if it is not known. `name` is "asked",
+ * "rejected", "failed" or "failure" (see validator_failure.h). */
 uint64_t validator_state_counter(const struct ca_status *leader,
                                  const struct ca_validator *validator, const char *name);
 
