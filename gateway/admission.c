@@ -17,7 +17,9 @@ static void set_limits(struct http_request *request)
         request->limits.at[HTTP_LIMIT_CONNECTIONS] = request->gateway->connections;
 }
 
-/* A browser's EventSource does not come back after any status but 200. It cannot send a token. */
+/* Rejects a request, and returns false. A browser's EventSource does not reconnect after any status
+ * but 200, so a stream gets `over_limit` instead of an error status. The exception is a stream over
+ * the limit of its token, because an EventSource cannot send a token. */
 static bool reject(struct http_request *request, enum http_status status, const char *sentence)
 {
     if (event_stream_is_wanted(request) && (request->rights == NULL || status == HTTP_UNAVAILABLE))
@@ -28,7 +30,8 @@ static bool reject(struct http_request *request, enum http_status status, const 
     return false;
 }
 
-/* What a client's only request uses is always granted: it could never succeed otherwise. */
+/* Counts `amount` against a limit of the client. A request that is the only user of the limit is
+ * always admitted, because it could never succeed otherwise. */
 static bool take(struct http_request *request, enum http_limit limit, uint64_t amount)
 {
     uint64_t *used = &request->socket->client->used[limit], max = request->limits.at[limit];
@@ -43,8 +46,9 @@ static bool take(struct http_request *request, enum http_limit limit, uint64_t a
     return reject(request, HTTP_TOO_MANY_REQUESTS, sentence);
 }
 
-/* An address may be that of a proxy with all clients behind it. So unless there is a limit per
- * client, an address that has all `connections` is told that the gateway is full. */
+/* Counts a connection. A client that is known only by its address may be a proxy for all clients.
+ * So unless a limit per client is set, such a client is told that the gateway is full when it
+ * reaches `connections`. */
 static bool take_connection(struct http_request *request, bool is_address)
 {
     const struct gateway *gateway = request->gateway;

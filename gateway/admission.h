@@ -8,19 +8,19 @@
 #include "gateway/cluster/gateway.h"
 
 /* The number of requests that the gateway serves at a time. It is twice the option `connections`,
- * so that a client that has that many leaves as many to the others. */
+ * so that a client with `connections` requests leaves the same number for other clients. */
 uint32_t admission_capacity(const struct gateway *gateway);
 
-/* Counts a request whose route, token and parameters are known. Returns false if the reply says
- * which limit was reached. A stream that may belong to a browser gets request->over_limit
- * instead. */
+/* Counts a request whose route, token and parameters are known. Returns false if a limit was
+ * reached; the reply then says which. For a stream that may belong to a browser, it sets
+ * request->over_limit instead of the reply. */
 bool admission_begin(struct http_request *request, bool has_certificate);
 
-/* Counts the body of an admitted write, which has at least this size. Returns false if the reply
- * says that the limit was reached. */
+/* Counts the body of an admitted write, which has at least this size. Returns false, and sets an
+ * error reply, if the limit was reached. */
 bool admission_count_body(struct http_request *request, uint64_t size);
 
-/* Releases what the request has used. It need not have been admitted. */
+/* Releases what the request has used. May also be called for a request that was not admitted. */
 void admission_end(struct http_request *request);
 
 #endif

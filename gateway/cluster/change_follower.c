@@ -14,7 +14,8 @@ static bool stops(const struct change_follower *follower)
     return __atomic_load_n(&follower->stops, __ATOMIC_RELAXED);
 }
 
-/* The library has no cursor for a position whose hash it does not know. Zeros stand in for it. */
+/* Formats the cursor of a position, with a hash of zeros if the hash is unknown. The client library
+ * provides no cursor in that case. */
 static void print_cursor(const struct change_follower *follower, uint64_t id, struct ca_bytes hash,
                          char text[CURSOR_TEXT_MAX])
 {
@@ -40,7 +41,8 @@ static void add(struct change_follower *follower, const struct ca_row *row, stru
     ring_add(follower->ring, &item);
 }
 
-/* Passes the changes that the gateway may not read, so that quiet consumers outlive a trim. */
+/* Moves the ring past the changes that the gateway may not read, so that the positions of idle
+ * consumers are not trimmed away. */
 static void advance(struct change_follower *follower, const struct ca_follow *follow)
 {
     struct ring_position position = {.id = ca_follow_id(follow)};
@@ -48,8 +50,8 @@ static void advance(struct change_follower *follower, const struct ca_follow *fo
     ring_advance(follower->ring, &position);
 }
 
-/* Follows until an error, the end, new credentials, or until there has been no consumer for a
- * while. */
+/* Follows the log until an error occurs, the follower is stopped, the credentials change, or there
+ * has been no consumer for REST_MS. */
 static enum ca_code follow_on(struct change_follower *follower, struct ca_follow *follow)
 {
     SCOPED(bytes) json = {0};
@@ -107,7 +109,8 @@ static int run(void *self)
         struct ca *ca = cluster_handle_get(&follower->handle);
         if (ca != NULL && run_once(follower, ca) == CA_OK)
             continue;
-        /* Credentials that may read only by key are denied every time. */
+        /* Log a denial only once, because credentials that may read only by key are denied every
+         * time. */
         bool is_denied = ca != NULL && strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) == 0;
         if (!is_denied || !was_denied)
             log_warn("follower_restarts",
@@ -115,13 +118,15 @@ static int run(void *self)
                                                   : "cannot create a client for the cluster"));
         was_denied = is_denied;
         poll(NULL, 0, PAUSE_MS);
-        cluster_handle_close(&follower->handle); /* it would stay with the log that it knows */
+        /* The old handle would stay bound to the log that it knows. */
+        cluster_handle_close(&follower->handle);
     }
     cluster_handle_close(&follower->handle);
     return 0;
 }
 
-/* The streams stay open meanwhile, and look like those of a quiet log. */
+/* Warns when the client library is waiting or its node is stale. Event streams stay open in the
+ * meantime, and look as if the log were idle. */
 static void log_waits(void *owner, const char *line)
 {
     if (string_starts_with(line, "waits: ") || string_starts_with(line, "stale "))

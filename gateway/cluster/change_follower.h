@@ -1,7 +1,7 @@
 /* change_follower.h - the thread that follows the log and fills the ring.
  *
- * It is the only subscriber of the gateway, however many consumers there are, and rests while there
- * are none. */
+ * It is the only subscriber of the gateway, however many consumers there are, and is idle while
+ * there are no consumers. */
 #ifndef GATEWAY_CLUSTER_CHANGE_FOLLOWER_H
 #define GATEWAY_CLUSTER_CHANGE_FOLLOWER_H
 
@@ -13,7 +13,7 @@ struct change_follower {
     struct worker worker;
     struct ring *ring;
     struct cluster_handle handle;
-    struct cursor start; /* where it last began */
+    struct cursor start; /* the position at which it last began to follow */
     bool stops;          /* atomic */
 };
 

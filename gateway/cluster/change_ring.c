@@ -4,10 +4,11 @@
 
 #include <time.h>
 
-/* A change in memory: the struct, its tags, and the bytes of both. */
+/* A change in a single allocation: this struct, the spans of its tags, and then the bytes of its
+ * tags, key and JSON. */
 struct ring_stored {
     uint64_t id, ts;
-    size_t size; /* of the whole */
+    size_t size; /* size of the whole allocation */
     char cursor[CURSOR_TEXT_MAX];
     struct span key, json;
     uint32_t tag_count;
@@ -52,7 +53,7 @@ static void fill_item(struct ring_item *item, const struct ring_stored *stored)
     memcpy(item->tags.at, stored->tags, stored->tag_count * sizeof *stored->tags);
 }
 
-/* The item comes from fill_item. */
+/* `item` must come from fill_item, so that its tags are sorted. */
 static bool matches(const struct ring_consumer *consumer, const struct ring_item *item)
 {
     if (consumer->by_key && !key_filter_matches(consumer->waiter.filter, item->key))
@@ -72,7 +73,8 @@ static void set_position(struct ring_position *position, const struct ring_item 
     memcpy(position->cursor, item->cursor, sizeof item->cursor);
 }
 
-/* What cursors of one cluster and history have in common: ca1.CLUSTER.HISTORY */
+/* The length of the prefix that all cursors of one cluster and history share:
+ * ca1.CLUSTER.HISTORY */
 enum { LOG_NAME_SIZE = 4 + 32 + 1 + 16 };
 
 static bool is_behind(const struct ring *ring, const struct ring_consumer *consumer)
@@ -84,7 +86,8 @@ static bool is_behind(const struct ring *ring, const struct ring_consumer *consu
     return !is_usable || consumer->position.id < ring->base;
 }
 
-/* Nothing up to the head has matched, or the consumer would have been removed earlier. */
+/* Removes the consumer from `waiters`, and advances it to the head. No change up to the head has
+ * matched, or the consumer would have been removed earlier. */
 static void remove_waiter(struct ring *ring, struct ring_consumer *consumer)
 {
     if (consumer->waiter.link.owner == NULL)
@@ -198,8 +201,9 @@ static void grow(struct ring *ring)
     ring->capacity *= 2;
 }
 
-/* Called before the head passes changes up to `id` that the ring lacks. Waiters by key read them at
- * the next tick, which limits their reads when most changes are hidden. */
+/* Called before the head passes changes up to `id` that the ring lacks. Waiting `by_key` consumers
+ * read those changes from the cluster at the next tick, which limits their reads when most changes
+ * are hidden. */
 static void hide(struct ring *ring, uint64_t id)
 {
     ring->hidden_id = id;
@@ -214,7 +218,7 @@ static void hide(struct ring *ring, uint64_t id)
 
 struct arrival {
     struct ring *ring;
-    const struct ring_item *item; /* the head is still before it */
+    const struct ring_item *item; /* the new change; the head has not moved to it yet */
 };
 
 static void wake_if_matching(void *context, void *owner)
@@ -226,7 +230,7 @@ static void wake_if_matching(void *context, void *owner)
 }
 
 /* Moves the waiting consumers that do not select by key to the head, or wakes them. `item` is the
- * change there, or NULL. */
+ * change at the head, or NULL. */
 static void announce_head(struct ring *ring, const struct ring_item *item)
 {
     for (struct ring_consumer *at = ring->consumers[false]; at != NULL; at = at->next) {

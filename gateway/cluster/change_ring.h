@@ -1,10 +1,10 @@
-/* change_ring.h - the newest changes, encoded once for all who follow the log.
+/* change_ring.h - the newest changes, encoded once for all consumers that follow the log.
  *
  * One thread adds the changes (change_follower.h). Consumers are event streams and long polls: each
  * has a position, and no queue. A consumer that the ring cannot serve reads from the cluster. Ids
  * have gaps if the gateway's credentials do not permit it to read every change. A consumer that
  * selects by key reads such gaps from the cluster, because permissions by key may cover them. While
- * it waits, changes of other keys cost nothing for it. */
+ * such a consumer waits, changes to other keys cause no work for it. */
 #ifndef GATEWAY_CLUSTER_CHANGE_RING_H
 #define GATEWAY_CLUSTER_CHANGE_RING_H
 
@@ -28,8 +28,8 @@ static inline void ring_copy_cursor(char to[CURSOR_TEXT_MAX], const char *cursor
 
 struct ring_item {
     uint64_t id, ts;
-    char cursor[CURSOR_TEXT_MAX]; /* behind this change */
-    struct texts tags;            /* to be matched when it is added; they are lent by the row */
+    char cursor[CURSOR_TEXT_MAX]; /* the position after this change */
+    struct texts tags;            /* for the filters of consumers; borrowed from the row */
     struct span key;
     struct span json;
 };
@@ -48,21 +48,23 @@ struct ring_confirmation {
 };
 
 struct ring_consumer {
-    struct ring_consumer *next, **at; /* in the list of the ring */
+    struct ring_consumer *next, **at; /* links in the ring's list of consumers */
     struct ring_position position;
-    uint64_t permissions; /* with which it last read from the cluster */
+    uint64_t permissions; /* identifies the credentials of its last read from the cluster */
     uint64_t since_time;  /* earlier changes do not match */
     struct filter filter; /* points to the lists of the request */
     bool by_key;          /* changes must also match waiter.filter; set before ring_join */
     struct key_waiter waiter;
     bool (*ignores)(struct span key); /* may be NULL; changes of these keys do not match */
-    const struct rights *rights;      /* NULL: there are no tokens */
+    const struct rights *rights;      /* NULL if the gateway uses no tokens */
     bool only_own_keys;               /* changes match only if `rights` cover their keys */
     bool needs_leader;                /* see ring_wake_without_leader */
-    uint64_t due_ms;                  /* wakes then at the latest */
-    bool waits, ended;                /* ended: by ring_end */
-    void (*wake)(void *owner);    /* called with the lock of the ring: it must not call the ring */
-    void (*suspend)(void *owner); /* the same, when it begins to wait */
+    uint64_t due_ms;                  /* the latest time at which a waiting consumer is woken */
+    bool waits, ended;                /* `ended` is set by ring_end or ring_interrupt */
+    /* Called with the lock of the ring held, so it must not call any ring function. */
+    void (*wake)(void *owner);
+    /* Called when the consumer begins to wait, also with the lock held. May be NULL. */
+    void (*suspend)(void *owner);
     void *owner;
 };
 
@@ -71,17 +73,18 @@ struct ring_stored;
 struct ring {
     pthread_mutex_t lock;
     pthread_cond_t has_consumers;
-    struct ring_stored **items; /* `count` of them from `first` on, modulo `capacity` */
+    struct ring_stored **items; /* circular buffer of `count` items, starting at `first` */
     uint64_t capacity, first, count;
-    uint64_t base;             /* the ring has all readable changes after this id ... */
-    struct ring_position head; /* ... and up to this position */
-    uint64_t permissions;      /* with which the changes were read */
+    uint64_t base;             /* the ring has all readable changes after this id, up to `head` */
+    struct ring_position head; /* the newest position that the ring covers */
+    uint64_t permissions;      /* identifies the credentials that read the changes */
     size_t bytes;
-    bool live;                          /* false: no changes are being added */
-    uint64_t hidden_id;                 /* the newest change that is missing in the ring; 0: none */
-    struct ring_confirmation confirmed; /* a `received_ms` of 0: there is none */
+    bool live;                          /* true while the follower is adding changes */
+    uint64_t hidden_id;                 /* the newest change missing from the ring, or 0 */
+    struct ring_confirmation confirmed; /* unset if its `received_ms` is 0 */
     struct ring_consumer *consumers[2]; /* indexed by `by_key` */
-    /* Consumers by key that wait at the head. Their positions move only when they are removed. */
+    /* The `by_key` consumers that wait at the head. The position of such a consumer is updated only
+     * when it is removed from this set. */
     struct key_waiters waiters;
     uint64_t consumer_count;
 };
@@ -95,7 +98,8 @@ void ring_close(struct ring *ring);
 bool ring_wait_consumers(struct ring *ring, uint32_t wait_ms);
 
 /* Empties the ring and starts after this position. `permissions` identifies the credentials with
- * which the changes are read: the ring only serves consumers that have read with the same. */
+ * which the changes are read: the ring only serves consumers that have read with the same
+ * credentials. */
 void ring_begin(struct ring *ring, const struct ring_position *base, uint64_t permissions);
 void ring_add(struct ring *ring, const struct ring_item *item);
 
@@ -111,25 +115,29 @@ void ring_join(struct ring *ring, struct ring_consumer *consumer);
 void ring_leave(struct ring *ring, struct ring_consumer *consumer);
 
 enum ring_state {
-    RING_READ,   /* `take` got something */
-    RING_AT_END, /* nothing is left */
-    RING_BEHIND, /* the ring begins later, is stopped, or is of other credentials or another log */
+    RING_READ,   /* at least one change was passed to `take` */
+    RING_AT_END, /* no matching change is left */
+    /* The ring cannot serve the consumer: it lacks changes after the consumer's position, is
+     * stopped, or was filled with other credentials or from another log. */
+    RING_BEHIND,
     RING_ENDED,
 };
 
-/* Lends each matching change behind the position to `take`, and moves the position, until `take`
- * returns false. `take` must not call the ring. */
+/* Passes each matching change after the consumer's position to `take`, and advances the position,
+ * until `take` returns false. The item is borrowed during the call. `take` must not call any ring
+ * function. */
 enum ring_state ring_read(struct ring *ring, struct ring_consumer *consumer,
                           bool (*take)(void *owner, const struct ring_item *item), void *owner);
 
-/* Begins to wait for a change that matches. False: there is something to do already. */
+/* Begins to wait for a matching change. Returns false, without waiting, if the consumer has changes
+ * to read, is behind, or has ended. */
 bool ring_wait(struct ring *ring, struct ring_consumer *consumer, uint64_t due_ms);
 
-/* For a consumer that is behind, but found nothing in the cluster: begins to wait until reading
- * there is worth another try. Returns false if the ring can serve it by now. */
+/* Pauses a consumer that is behind but found nothing in the cluster, until it is worth reading from
+ * the cluster again. Returns false if the ring can serve it by now. */
 bool ring_pause(struct ring *ring, struct ring_consumer *consumer, uint64_t now_ms);
 
-/* Begins to wait until this time at the latest, even if there are changes to read. Returns false if
+/* Begins to wait until `due_ms` at the latest, even if there are changes to read. Returns false if
  * the consumer has ended. */
 bool ring_sleep(struct ring *ring, struct ring_consumer *consumer, uint64_t due_ms);
 
@@ -147,16 +155,18 @@ bool ring_find_confirmed(struct ring *ring, const struct ring_consumer *consumer
 /* Wakes the consumer if it waits. With `ends`, it never waits again. */
 void ring_interrupt(struct ring *ring, struct ring_consumer *consumer, bool ends);
 
-/* Copies the position of a consumer that does not wait. It has moved on during a wait. */
+/* Returns the position of a consumer that is not waiting. The ring may have advanced the position
+ * during a wait. */
 struct ring_position ring_position(struct ring *ring, const struct ring_consumer *consumer);
 
-/* Wakes those that are due. */
+/* Wakes the waiting consumers whose `due_ms` has passed. */
 void ring_tick(struct ring *ring, uint64_t now_ms);
 
-/* Wakes those that have `needs_leader`. */
+/* Wakes the waiting consumers that have `needs_leader` set. */
 void ring_wake_without_leader(struct ring *ring);
 
-/* Ends all consumers whose rights are gone; with NULL, all of them. */
+/* Ends the consumers whose permissions are no longer in `tokens`, or all consumers if `tokens` is
+ * NULL. */
 void ring_end(struct ring *ring, const struct tokens *tokens);
 
 uint64_t ring_consumers(struct ring *ring);

@@ -15,8 +15,9 @@ struct cluster_access {
     uint32_t count;
 };
 
-/* Gives a handle with these options, to which the keys are added. `only`: for this one endpoint; a
- * negative number: for all of them. If `endpoint` is not NULL, it is used instead. */
+/* Opens a client handle with the options `base` and the gateway's keys. It connects to the
+ * configured endpoint with index `only`, or to all of them if `only` is negative. If `endpoint` is
+ * not NULL, it connects to that endpoint instead. */
 enum ca_code cluster_access_open(const struct cluster_access *access, const struct ca_options *base,
                                  int only, const char *endpoint, struct ca **ca);
 
@@ -24,7 +25,7 @@ enum ca_code cluster_access_open(const struct cluster_access *access, const stru
  * Returns 0 if none is used or it cannot be read. */
 uint64_t cluster_access_until_s(const struct cluster_access *access);
 
-/* A row of the client library as a change, whose spans are lent by the row. */
+/* Converts a row of the client library to a change, whose spans are borrowed from the row. */
 void cluster_access_change(const struct ca_row *row, struct change *change);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include <sys/stat.h>
 
-/* A number that changes with the file. */
+/* Returns a number that changes whenever the credentials file changes. */
 static uint64_t file_version(const struct cluster_handle *handle)
 {
     const char *path = handle->access->config.credentials;

@@ -1,4 +1,4 @@
-/* cluster_handle.h - the handle of one thread, kept usable for as long as the gateway runs.
+/* cluster_handle.h - the client handle of one thread, kept usable for as long as the gateway runs.
  *
  * The client library reads a renewed credentials file only after a node has denied a request. The
  * threads would then have different permissions, and the ring could lack changes that a stream was
@@ -9,26 +9,27 @@
 #include "gateway/cluster/cluster_access.h"
 
 struct cluster_handle {
-    /* Set by the owner, as for cluster_access_open. The timeout is the time without progress. */
+    /* Set by the owner, as for cluster_access_open. The timeout limits the time without
+     * progress. */
     const struct cluster_access *access;
     struct ca_options options;
     int only;
     const char *endpoint; /* NULL, or an endpoint to use instead of the configured ones */
 
     struct ca *ca;    /* NULL: not open */
-    uint64_t version; /* of the credentials file that `ca` has read; 0: there is none */
-    uint64_t tried;   /* the version that was last tried, perhaps in vain */
+    uint64_t version; /* version of the credentials file that `ca` has read; 0 without a file */
+    uint64_t tried;   /* the version that was last tried, even if opening failed */
 };
 
 /* Returns the handle, borrowed until the next call, or NULL if none can be opened. If a changed
- * credentials file cannot be used, the old handle stays. Its reads do not depend on earlier ones,
- * which may have been of a log that has since been restored. */
+ * credentials file cannot be used, the old handle stays. The handle forgets the position it has
+ * seen, because the log may have been restored since its last read. */
 struct ca *cluster_handle_get(struct cluster_handle *handle);
 
 /* True if the credentials file has changed since cluster_handle_get. */
 bool cluster_handle_is_outdated(const struct cluster_handle *handle);
 
-/* The next cluster_handle_get opens it again. */
+/* Closes the handle. The next cluster_handle_get opens it again. */
 void cluster_handle_close(struct cluster_handle *handle);
 
 #endif

@@ -6,9 +6,10 @@
 #include "delivery/rollout/consumer_list.h"
 
 enum {
-    CHEAP_CONSUMERS = 1000, /* with more, a summary is kept for KEEP_MS */
+    CHEAP_CONSUMERS = 1000, /* a summary with more consumers is cached for KEEP_MS */
     KEEP_MS = 10000,
-    RETRY_MS = 1000, /* after a failure, so that waiting requests do not time out one by one */
+    /* A failure is cached for this long, so that waiting requests do not time out one by one. */
+    RETRY_MS = 1000,
 };
 
 static uint64_t distance(uint64_t from, uint64_t to)
@@ -67,7 +68,7 @@ void cluster_summary_add_consumers(struct cluster_summary *summary,
     }
 }
 
-/* The consumers also tell where a large publish may be unfinished. */
+/* Reads the consumers, and then uses their prefixes to look for unfinished large publishes. */
 static enum ca_code read_consumers(struct cluster_summary *summary, struct ca *ca, uint64_t head)
 {
     struct consumer_list list = {0};

@@ -14,7 +14,7 @@ enum {
 struct consumer_group {
     char name[136];
     uint64_t count, behind, failed, rejected, trimmed;
-    uint64_t lag_changes, silent_ns; /* the maximum among those that are behind */
+    uint64_t lag_changes, silent_ns; /* maxima over the consumers that are behind */
 };
 
 /* The newest checkpoint of a scope. */
@@ -26,7 +26,7 @@ struct scope_summary {
 
 /* A zeroed summary is empty. */
 struct cluster_summary {
-    bool is_complete; /* all that the nodes support and permit has been read */
+    bool is_complete; /* every table that the nodes support and permit has been read */
     bool has_settings;
     uint64_t retention_max_bytes, retention_min_age_s, feature_level, holders_trimmed;
     struct consumer_group groups[SUMMARY_GROUPS_MAX + 1];
@@ -37,12 +37,12 @@ struct cluster_summary {
     uint64_t expires_ms;
 };
 
-/* Reads the summary again, unless it has many consumers and is less than 10 s old, or has just
- * failed. `ca` may be NULL, which is a failure. */
+/* Reads the summary again, unless it has many consumers and is less than 10 s old, or the last read
+ * has just failed. A NULL `ca` counts as a failed read. */
 void cluster_summary_refresh(struct cluster_summary *summary, struct ca *ca);
 
-/* Returns true for CA_OK, and if the nodes are too old for a table or the gateway may not read it.
- */
+/* Returns true if `code` is CA_OK, or if reading a table failed only because the nodes are too old
+ * for it or the gateway lacks permission. */
 bool cluster_summary_is_acceptable(const struct ca *ca, enum ca_code code);
 
 /* Adds a page of consumers to the groups. `now_ns` is log time. Pure. */

@@ -9,7 +9,7 @@ static uint64_t percent_of(const struct http_request *request)
     return own != 0 ? own : request->gateway->limits.at[HTTP_LIMIT_CPU_PERCENT];
 }
 
-/* With the lock. */
+/* The caller must hold `tokens_lock`. */
 static bool is_limited(const struct http_request *request, uint64_t now_us)
 {
     return percent_of(request) < CPU_UNLIMITED_PERCENT &&
@@ -17,8 +17,9 @@ static bool is_limited(const struct http_request *request, uint64_t now_us)
                                   now_us / 1000);
 }
 
-/* The other errors are failures of the cluster, or ordinary results, such as an absent key or a
- * condition that does not hold. */
+/* Returns true if the reply rejects the request as the client's fault. The other errors are
+ * failures of the cluster, or ordinary results, such as an absent key or a condition that does not
+ * hold. */
 static bool is_rejection(const struct http_request *request)
 {
     unsigned status = request->reply.status;

@@ -1,5 +1,5 @@
-/* cpu_limit.h - applies token_cpu.h to requests. Without tokens, or while only one of them is
- * active, these functions restrict nothing. */
+/* cpu_limit.h - applies token_cpu.h to requests. Without tokens, or while only one token is active,
+ * these functions restrict nothing. */
 #ifndef GATEWAY_CLUSTER_CPU_LIMIT_H
 #define GATEWAY_CLUSTER_CPU_LIMIT_H
 
@@ -12,7 +12,8 @@ bool cpu_limit_check_upload(struct http_request *request);
  */
 bool cpu_limit_begin(struct http_request *request);
 
-/* The same for a request that has waited: an earlier write may have been rejected meanwhile. */
+/* Repeats the check of cpu_limit_begin for a request that has waited, because an earlier write may
+ * have been rejected in the meantime. */
 bool cpu_limit_check_write(struct http_request *request);
 
 /* Called once the reply is ready. Returns how many microseconds it must be delayed. */

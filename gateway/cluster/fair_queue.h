@@ -10,14 +10,16 @@
 struct fair_item {
     uint64_t client;
     uint64_t bytes;
-    uint64_t running_max, bytes_max; /* it waits while its lane has this much running */
+    /* The item waits while its lane has this many items, or this many bytes, running. */
+    uint64_t running_max, bytes_max;
     void *owner;
 };
 
 struct fair_lane;
 struct fair_charge;
 
-/* Zeroed is empty. It holds no memory while nothing waits, runs or is charged. */
+/* A zeroed queue is empty. It holds no memory while it has no waiting or running items and no
+ * charges. */
 struct fair_queue {
     struct hash_table lanes;        /* by client */
     struct fair_lane *first, *last; /* the lanes whose next item may start */
@@ -37,9 +39,9 @@ bool fair_queue_has_waiting(struct fair_queue *queue, uint64_t client);
 bool fair_queue_start(struct fair_queue *queue, struct fair_item *item);
 void fair_queue_finish(struct fair_queue *queue, const struct fair_item *item);
 
-/* Counts this many bytes as running in the lane of a running item, until fair_queue_expire is
- * called with `until_ms` or a later time. Charges must be added in the order in which they expire.
- */
+/* Counts an extra `bytes` as running in the lane of a running item, until fair_queue_expire is
+ * called with `until_ms` or a later time. Charges must be added in the order in which they
+ * expire. */
 void fair_queue_charge(struct fair_queue *queue, const struct fair_item *item, uint64_t bytes,
                        uint64_t until_ms);
 void fair_queue_expire(struct fair_queue *queue, uint64_t now_ms);

@@ -1,4 +1,5 @@
-/* gateway.h - changeagent-gateway: a cluster over HTTP. What its parts share. */
+/* gateway.h - the state shared by all parts of changeagent-gateway, which serves a cluster over
+ * HTTP. */
 #ifndef GATEWAY_CLUSTER_GATEWAY_H
 #define GATEWAY_CLUSTER_GATEWAY_H
 
@@ -16,9 +17,9 @@
 #include "gateway/cluster/table_cache.h"
 #include "gateway/http/tokens.h"
 
-/* Numbers for /metrics; atomic. */
+/* Counters for /metrics, accessed atomically. */
 struct gateway_counters {
-    uint64_t requests, refused, errors; /* all; status 4xx; status 5xx */
+    uint64_t requests, refused, errors; /* all requests, 4xx replies, and 5xx replies */
     uint64_t connections, events, bytes_received;
 };
 
@@ -26,8 +27,8 @@ struct gateway_counters {
 struct kept_rollouts {
     struct bytes puts;             /* a JSON array */
     bool is_complete;              /* all prefixes were examined */
-    uint64_t head_id;              /* of the log, before the read */
-    uint64_t began_ms, expires_ms; /* a list that is not kept expires at 0 */
+    uint64_t head_id;              /* the head of the log before the read */
+    uint64_t began_ms, expires_ms; /* `expires_ms` is 0 if the list is not cached */
     uint64_t retry_ms;             /* until then, requests fail with `error` */
     struct ca_error error;
 };
@@ -43,30 +44,31 @@ struct gateway {
     struct leader_contact contact;
     struct node_watch watch;
     struct read_pool summary_reader; /* one thread */
-    struct cluster_summary summary;  /* only for that thread */
-    uint64_t tls_until_s;            /* when its TLS certificate expires; 0: it has none */
+    struct cluster_summary summary;  /* used only by the thread of `summary_reader` */
+    uint64_t tls_until_s;            /* expiry of the gateway's TLS certificate; 0 without one */
     struct table_cache tables;
     struct machine_cache machines;
     struct read_pool machine_readers;  /* for GET /machines, which may wait for a dead member */
     struct read_pool consumer_readers; /* for GET /consumers and /rollout, which read all names */
     struct read_pool rollouts_reader;  /* one thread */
-    struct kept_rollouts rollouts;     /* only for that thread */
+    struct kept_rollouts rollouts;     /* used only by the thread of `rollouts_reader` */
     pthread_mutex_t tokens_lock;
-    struct tokens *tokens;        /* NULL: none are used */
-    struct cpu_activity activity; /* of the tokens; under their lock */
+    struct tokens *tokens;        /* NULL if no tokens are used */
+    struct cpu_activity activity; /* which tokens are active; protected by `tokens_lock` */
     struct gateway_counters counters;
     struct option_list cors_origins;
-    const char *scheme, *prefix; /* of its URLs; the prefix may be empty */
+    const char *scheme, *prefix; /* parts of the gateway's URLs; the prefix may be empty */
     const char *consul_datacenter, *consul_node;
-    uint64_t connections;        /* the option; see admission_capacity */
-    struct http_limits limits;   /* of each client, unless its token has its own */
+    uint64_t connections;        /* the option `connections`; see admission_capacity */
+    struct http_limits limits;   /* limits per client, unless its token sets its own */
     struct http_clients clients; /* only for the thread of libmicrohttpd */
     bool stops;                  /* atomic */
     bool confirms;               /* atomic: a quiet watch is asking a node; see key_watch.c */
-    bool nodes_search;           /* atomic: a node has searched a prefix; see consul/query.c */
-    bool checks_host;            /* only loopback names are accepted in Host */
-    bool is_behind_proxy;        /* the option `plain` */
-    bool asks_for_token;         /* tokens are used: what needs a right needs a token */
+    /* Atomic. Set once a node has shown that it can search; see consul/consul_query.c. */
+    bool nodes_search;
+    bool checks_host;     /* only loopback names are accepted in Host */
+    bool is_behind_proxy; /* the option `plain` */
+    bool asks_for_token;  /* routes that require a permission require a token */
 };
 
 static inline void gateway_count(uint64_t *counter, uint64_t more)

@@ -12,8 +12,8 @@
 struct key_turn {
     struct span key; /* borrowed until key_turns_leave */
     void *owner;
-    struct hash_link link;        /* while it has the turn */
-    struct key_turn *next, *last; /* of those that wait */
+    struct hash_link link;        /* in the table while this writer has the turn */
+    struct key_turn *next, *last; /* the queue of waiting writers */
 };
 
 struct key_turns {
@@ -23,13 +23,14 @@ struct key_turns {
 
 void key_turns_open(struct key_turns *turns);
 
-/* Returns true if the writer has the turn. Otherwise a later key_turns_leave returns its owner. */
+/* Returns true if the writer gets the turn immediately. Otherwise the writer is queued, and a later
+ * key_turns_leave returns its `owner` when its turn comes. */
 bool key_turns_enter(struct key_turns *turns, struct key_turn *turn);
 
 /* Returns the owner of the writer that waits right after this one, or NULL. */
 void *key_turns_after(struct key_turns *turns, const struct key_turn *turn);
 
-/* Ends a turn. Returns the owner of the writer that has it next, or NULL. */
+/* Ends a turn. Returns the owner of the writer whose turn is next, or NULL. */
 void *key_turns_leave(struct key_turns *turns, struct key_turn *turn);
 
 #endif

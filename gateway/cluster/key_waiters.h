@@ -10,7 +10,7 @@
 
 struct key_waiter {
     struct hash_link link;
-    uint32_t crc;             /* of the text of the filter; its key in the table */
+    uint32_t crc;             /* CRC of the filter's text; the key in the hash table */
     struct key_filter filter; /* its text is borrowed */
     void *owner;
 };
@@ -18,14 +18,14 @@ struct key_waiter {
 /* Zeroed is empty. */
 struct key_waiters {
     struct hash_table table;
-    uint32_t with_size[CHANGE_KEY_MAX + 1]; /* number of waiters whose text has this size */
+    uint32_t with_size[CHANGE_KEY_MAX + 1]; /* the number of waiters by length of filter text */
 };
 
 void key_waiters_add(struct key_waiters *waiters, struct key_waiter *waiter);
 void key_waiters_remove(struct key_waiters *waiters, struct key_waiter *waiter);
 
-/* Calls `visit` once for each waiter that matches the key. It may remove that waiter. An empty key
- * matches none. */
+/* Calls `visit` once for each waiter that matches the key. `visit` may remove that waiter. An empty
+ * key matches none. */
 void key_waiters_find(struct key_waiters *waiters, struct span key,
                       void (*visit)(void *context, void *owner), void *context);
 

@@ -13,8 +13,8 @@ static uint64_t asked_ms(const struct leader_contact *contact)
     return __atomic_load_n(&contact->asked_ms, __ATOMIC_RELAXED);
 }
 
-/* A refusal of the gateway's credentials is no loss of contact. Requests must report it as what it
- * is, and those that wait are ended by the follower. */
+/* A rejection of the gateway's credentials does not count as lost contact. Requests must report it
+ * as a denial, and the follower ends the requests that are waiting. */
 static bool is_reached(struct ca *ca, enum ca_code code)
 {
     return code == CA_OK ||

@@ -9,27 +9,29 @@
 #include "common/worker.h"
 #include "gateway/cluster/cluster_handle.h"
 
-/* Much longer than an election, and shorter than the 15 s that a session with Consul's shortest TTL
- * has left when a renewal is due. */
+/* Contact counts as lost after this time. It is much longer than an election, and shorter than the
+ * 15 s that a session with Consul's shortest TTL has left when a renewal is due. */
 enum { LEADER_CONTACT_LOST_MS = 9000 };
 
 struct leader_contact {
     struct worker worker;
     struct cluster_handle handle;
-    uint64_t asked_ms; /* atomic: when the first read since the last success began; 0: none has */
-    uint32_t users;    /* atomic */
-    bool stops;        /* atomic */
+    /* Atomic. When the first read since the last success began, or 0 if none has begun. */
+    uint64_t asked_ms;
+    uint32_t users; /* atomic */
+    bool stops;     /* atomic */
 };
 
-/* Starts the thread. ERR_SYSTEM: no thread is left. */
+/* Starts the thread. Returns ERR_SYSTEM if it cannot be created. */
 MUST_USE enum err leader_contact_open(struct leader_contact *contact,
                                       const struct cluster_access *access);
 
-/* Asks the thread to end, without waiting for it. */
+/* Asks the thread to exit, without waiting for it. */
 void leader_contact_stop(struct leader_contact *contact);
 void leader_contact_close(struct leader_contact *contact);
 
-/* The contact is checked while it has users. */
+/* Register and unregister a user. The thread checks contact with the leader while there are
+ * users. */
 void leader_contact_add_user(struct leader_contact *contact);
 void leader_contact_remove_user(struct leader_contact *contact);
 

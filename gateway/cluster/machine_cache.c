@@ -6,7 +6,7 @@
 enum {
     AGE_MAX_MS = 15000,
     REFRESH_MS = 5000,
-    QUICK_REFRESH_MS = 1000, /* for a small list that a request has used */
+    QUICK_REFRESH_MS = 1000, /* refresh interval for a small list that a request has used */
     SMALL_LIST = 1000,
     REST_MS = 120000,
     FIRST_READ_MS = 2000,
@@ -50,7 +50,8 @@ static bool is_resting(const struct machine_cache *cache)
     return cache->wanted_ms == 0 || clock_now_ms() > cache->wanted_ms + REST_MS;
 }
 
-/* After a slow read, the next one begins early enough to end before this list is too old. */
+/* Returns when the next read is due. After a slow read, the next one begins early enough to finish
+ * before the current list is too old. */
 static uint64_t due_ms(const struct machine_cache *cache)
 {
     bool is_small =

@@ -1,8 +1,8 @@
 /* machine_cache.h - all consumers, and the states of all machines, for the overview and the
  * metrics.
  *
- * A thread of its own reads them, so that a member that does not reply delays no request. It rests
- * when no request has needed them for two minutes. */
+ * A dedicated thread reads this list, so that a member that does not reply delays no request. The
+ * thread goes idle when no request has needed the list for two minutes. */
 #ifndef GATEWAY_CLUSTER_MACHINE_CACHE_H
 #define GATEWAY_CLUSTER_MACHINE_CACHE_H
 
@@ -20,11 +20,11 @@ struct machine_cache {
     pthread_mutex_t lock;
     pthread_cond_t has_changed;
     struct worker worker;
-    struct cluster_handle handle;    /* only for the thread */
-    struct machine_snapshot *newest; /* NULL: the last read has failed, or there was none */
-    uint64_t began_ms, ended_ms;     /* of the last read; 0: there was none */
+    struct cluster_handle handle;    /* used only by the cache's thread */
+    struct machine_snapshot *newest; /* NULL before the first read and after a failed read */
+    uint64_t began_ms, ended_ms;     /* start and end of the last read; 0 before the first */
     uint64_t wanted_ms;              /* when a request last needed the list; 0: never */
-    uint64_t woken_ms;               /* when a request last ended the rest of the thread */
+    uint64_t woken_ms;               /* when a request last woke the idle thread */
     bool stops;
 };
 
@@ -32,9 +32,9 @@ MUST_USE enum err machine_cache_open(struct machine_cache *cache,
                                      const struct cluster_access *access);
 void machine_cache_close(struct machine_cache *cache);
 
-/* Returns a list without versions that is at most 15 s old, borrowed until machine_cache_release,
- * or NULL if there is none. The list is empty if the nodes are too old for it, or the gateway may
- * not read it. Waits only if the thread was resting, and for at most 2 s. */
+/* Returns the list of machines, without their versions, or NULL if there is no list from the last
+ * 15 s. It is borrowed until machine_cache_release. The list is empty if the nodes are too old for
+ * it, or the gateway may not read it. Waits only if the thread was idle, and for at most 2 s. */
 const struct machine_list *machine_cache_acquire(struct machine_cache *cache);
 
 /* `list` may be NULL. */

@@ -5,21 +5,22 @@
 
 #include <stdio.h>
 
-/* The page shows the beginning of long data; the rest would be sent to each reader each second. */
+/* Truncates long data. The web page shows only the beginning, and the rest would be sent to every
+ * viewer every second. */
 static void cut_data(struct change *change)
 {
     size_t size = WATCH_DATA_BYTES;
     if (change->data.size <= size)
         return;
     while (size > WATCH_DATA_BYTES - 4 && (change->data.data[size] & 0xc0) == 0x80)
-        size--; /* not within a character */
+        size--; /* do not split a UTF-8 character */
     change->data.size = size;
-    change->ctype = SPAN_TEXT("text/plain"); /* what is cut is no JSON any more */
+    change->ctype = SPAN_TEXT("text/plain"); /* truncated data is no longer valid JSON */
 }
 
 struct listing {
     struct bytes *out;
-    uint64_t below; /* id of the last one that was added */
+    uint64_t below; /* id of the last change that was added */
     uint32_t count;
 };
 
@@ -56,7 +57,8 @@ static void add_page(struct listing *listing, struct ca *ca, bool has_data)
     ca_page_close(page);
 }
 
-/* Those behind large ones are listed without their data. */
+/* Lists the latest changes. If large changes fill the first page, the older ones are listed without
+ * their data. */
 static void add_changes(struct ca *ca, struct bytes *out)
 {
     struct listing listing = {.out = out, .below = UINT64_MAX};

@@ -1,6 +1,6 @@
 /* node_probe.h - asks one endpoint for its status, its last changes and the members.
  *
- * When to ask, and whom, is decided in node_watch.h. */
+ * node_watch.h decides which endpoints to ask, and when. */
 #ifndef GATEWAY_CLUSTER_NODE_PROBE_H
 #define GATEWAY_CLUSTER_NODE_PROBE_H
 
@@ -9,14 +9,14 @@
 
 enum {
     WATCH_CHANGES = 20,
-    WATCH_DATA_BYTES = 1024, /* of a change */
+    WATCH_DATA_BYTES = 1024, /* the data of a listed change is truncated to this size */
 };
 
 struct node_reply {
     bool replied;
-    struct ca_error error;  /* unless it replied */
-    struct ca_status state; /* if it replied */
-    struct bytes changes;   /* the last ones, as JSON, with commas between them */
+    struct ca_error error;  /* valid if the node did not reply */
+    struct ca_status state; /* valid if the node replied */
+    struct bytes changes;   /* the latest changes, as comma-separated JSON objects */
     bool has_members;
     struct ca_members members;
 };

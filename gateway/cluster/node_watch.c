@@ -1,5 +1,6 @@
 /* node_watch.c - one thread runs the rounds, and each endpoint has a thread that asks it, so that a
- * silent node does not delay the others. The lock protects all but the handles of the probes. */
+ * silent node does not delay the others. The lock protects everything except the client handles of
+ * the probes. */
 #include "gateway/cluster/node_watch.h"
 
 #include "common/clock.h"
@@ -10,22 +11,22 @@
 
 enum {
     GRACE_MS = 300,   /* how long a round waits for a node that did not reply last time */
-    RETRY_MS = 10000, /* between attempts at an address of a member that has never worked */
+    RETRY_MS = 10000, /* retry interval for a member address that has never replied */
 };
 
 struct watch_probe {
     struct node_watch *watch;
     struct worker worker;
-    int slot;                        /* of a configured endpoint; -1: it is for a member */
-    char endpoint[ADDRESS_TEXT_MAX]; /* empty: it is unused */
-    char id[40], name[72];           /* of its member, or of the node that replied last */
+    int slot;                        /* index of its configured endpoint; -1 for a member */
+    char endpoint[ADDRESS_TEXT_MAX]; /* empty if the probe is unused */
+    char id[40], name[72];           /* identify its member, or the node that replied last */
     bool is_busy;                    /* its thread is asking */
     bool is_new;                     /* its endpoint has not been asked yet */
     bool has_worked;                 /* its endpoint has replied at some time */
     bool
         needs_key; /* the gateway has no key for the addresses that this node's cluster publishes */
     uint64_t asked_ms;
-    struct node_reply reply; /* the last one */
+    struct node_reply reply; /* the last reply */
 };
 
 /* ---- probes ---------------------------------------------------------------------------------- */
@@ -35,14 +36,16 @@ static bool is_srv(const char *endpoint)
     return string_starts_with(endpoint, "srv://");
 }
 
-/* Servers with certificates publish their encrypted port, and warn of connections without a key. */
+/* Returns true if the node uses certificates and the gateway has no key. Servers with certificates
+ * publish their encrypted port, and warn of connections without a key. */
 static bool lacks_key_for(const struct client_config *config, const struct ca_status *state)
 {
     return config->credentials == NULL && config->key_file == NULL &&
            status_counter(state, "api", "certificate_until_s") > 0;
 }
 
-/* An address of a member can lead to another node, for example one on loopback. */
+/* Stores a reply, or an error if it came from the wrong node. The address of a member can lead to
+ * another node, for example if it is a loopback address. */
 static void keep_reply(struct watch_probe *probe, struct node_reply *reply)
 {
     if (reply->replied && probe->slot < 0 && strcmp(reply->state.node, probe->id) != 0) {
@@ -124,8 +127,8 @@ static bool is_due(const struct watch_probe *probe, bool only_new, uint64_t now_
     return probe->slot >= 0 || probe->has_worked || now_ms >= probe->asked_ms + RETRY_MS;
 }
 
-/* A node that is known to be down does not hold up each round for its whole timeout, provided that
- * a configured endpoint has replied. */
+/* Returns true if the round must wait for more replies. A node that is known to be down does not
+ * hold up each round for its whole timeout, provided that a configured endpoint has replied. */
 static bool must_wait(const struct node_watch *watch, uint64_t begin_ms)
 {
     bool has_reply = false, has_configured = false, in_grace = clock_now_ms() < begin_ms + GRACE_MS;
@@ -177,7 +180,8 @@ static bool is_better(const struct ca_members *list, const struct ca_members *ot
     return list->stale != other->stale ? other->stale : list->index > other->index;
 }
 
-/* The cluster is that of the first endpoint that lists members; others may belong to another. */
+/* Chooses the most current member list. Endpoints may belong to different clusters, so only the
+ * cluster of the first endpoint that lists members is considered. */
 static void choose_members(struct node_watch *watch, struct ca_members *members)
 {
     const struct ca_members *best = NULL;
@@ -231,7 +235,8 @@ static bool is_needed(const struct watch_probe *probe, const struct ca_members *
     return false;
 }
 
-/* A member that gets no probe, because all are busy or no thread starts, gets one later. */
+/* Assigns probes to the members that need one. If no probe is free or its thread cannot be started,
+ * the member gets a probe in a later round. */
 static void assign_probes(struct node_watch *watch, const struct ca_members *members)
 {
     struct watch_probe *first = watch->probes + watch->access->count;
@@ -261,7 +266,7 @@ static void clear_nodes(struct node_watch *watch)
     watch->count = 0;
 }
 
-/* `probe` is NULL for a member that has none. */
+/* `probe` is NULL for a member without a probe. */
 static struct watched_node *add_node(struct node_watch *watch, const struct watch_probe *probe)
 {
     struct watched_node *node = &watch->nodes[watch->count++];
@@ -282,7 +287,8 @@ static struct watched_node *add_node(struct node_watch *watch, const struct watc
     return node;
 }
 
-/* An endpoint that does not reply is known by the id that it had last, or by its address. */
+/* Returns the configured endpoint of a member, or NULL. An endpoint that does not reply is matched
+ * by its last known id, or by its address. */
 static struct watched_node *find_configured(struct node_watch *watch,
                                             const struct ca_member *member)
 {
@@ -344,7 +350,7 @@ static void resume_all(struct http_request *waiting)
 {
     while (waiting != NULL) {
         struct http_request *request = waiting;
-        waiting = request->next; /* afterwards it belongs to another thread */
+        waiting = request->next; /* once resumed, the request belongs to another thread */
         http_request_resume(request);
     }
 }

@@ -20,18 +20,20 @@ enum {
 
 /* A configured endpoint, a member, or both. */
 struct watched_node {
-    char endpoint[ADDRESS_TEXT_MAX]; /* empty: a member without an `api` address */
-    char name[72];                   /* last known; the id of a member that has none; or empty */
-    char id[40];                     /* last known, or empty */
-    const struct ca_member *member;  /* NULL: it is not known to be a member */
+    char endpoint[ADDRESS_TEXT_MAX]; /* empty for a member without an `api` address */
+    char name[72]; /* The last known name, or the id of a member without a name. May be empty. */
+    char id[40];   /* the last known node id, or empty */
+    const struct ca_member *member; /* NULL if the node is not known to be a member */
     bool is_configured;
-    bool was_asked;        /* false: the gateway has never reached this member, which is no fault */
-    bool replied;          /* in the last round */
-    bool is_up;            /* it replied, or the leader hears from it */
-    struct ca_error error; /* if it was asked and did not reply */
-    struct ca_status state; /* zeroed unless it replied */
+    /* False for a member that is not configured and that the gateway has never reached. That is not
+     * reported as a fault. */
+    bool was_asked;
+    bool replied;           /* the node replied in the last round */
+    bool is_up;             /* the node replied, or the leader hears from it */
+    struct ca_error error;  /* valid if the node was asked and did not reply */
+    struct ca_status state; /* zeroed unless the node replied */
     struct bytes counters;  /* owns state.processes */
-    struct bytes changes;   /* the last ones, as JSON, with commas between them */
+    struct bytes changes;   /* the latest changes, as comma-separated JSON objects */
 };
 
 struct watch_probe;
@@ -40,15 +42,16 @@ struct node_watch {
     /* The result of the last round. The configured endpoints come first, in their order. */
     struct watched_node nodes[WATCH_NODES_MAX];
     uint32_t count;
-    struct ca_members members; /* as last known, and `stale` if no leader confirmed them */
-    uint64_t finished_ms;      /* when that round ended */
+    struct ca_members members; /* the last known list; `stale` if no leader confirmed it */
+    uint64_t finished_ms;      /* when the last round ended */
 
     pthread_mutex_t lock;
     pthread_cond_t has_work;  /* wakes the probes */
-    pthread_cond_t has_reply; /* wakes the thread of the rounds, also for a new request */
+    pthread_cond_t has_reply; /* wakes the thread that runs the rounds, on a reply or request */
     const struct cluster_access *access;
     struct worker worker;
-    struct watch_probe *probes; /* WATCH_NODES_MAX; those of the configured endpoints come first */
+    /* An array of WATCH_NODES_MAX probes. The probes of the configured endpoints come first. */
+    struct watch_probe *probes;
     struct http_request *waiting;
     bool stops;
 };
@@ -56,11 +59,11 @@ struct node_watch {
 MUST_USE enum err node_watch_open(struct node_watch *watch, const struct cluster_access *access);
 void node_watch_close(struct node_watch *watch);
 
-/* Continues the request with `step` when what is known is less than a second old. */
+/* Continues the request with `step` as soon as the state of the nodes is less than a second old. */
 enum http_next node_watch_ask(struct node_watch *watch, struct http_request *request,
                               http_step *step);
 
-/* Between these two, the result of the last round can be read. */
+/* The result of the last round may be read only while this lock is held. */
 void node_watch_lock(struct node_watch *watch);
 void node_watch_unlock(struct node_watch *watch);
 

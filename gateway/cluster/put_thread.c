@@ -13,16 +13,18 @@
 
 enum { PUT_TIMEOUT_MS = 10000, WAIT_MAX_MS = 200, QUEUE_BYTES = 64 << 20 };
 
-/* A put that has less time left is not sent: its outcome would probably be unknown. */
+/* A put with less than this time left before its deadline is not sent, because its outcome would
+ * probably be unknown. */
 enum { PUT_TIME_MIN_MS = 1000 };
 
-/* A node limits the rate of a key's puts that reach the log but change nothing, counted in started
- * KiB. Such a put stays among the bytes in flight for a second, which limits that rate per client.
- */
+/* For each client key, a node limits the rate of puts that reach the log but change nothing, with
+ * sizes rounded up to KiB. To limit that rate per HTTP client, such a put counts toward the
+ * client's bytes in flight for another second. */
 enum { FAILED_UNIT_BYTES = 1024, FAILED_CHARGE_MS = 1000 };
 
-/* A repeated write gets the result of the first one, which is older than its own `born`. The
- * rejection of a named write is logged too. */
+/* Returns true if the put reached the log but changed nothing. A repeated write is recognized by
+ * its result, which is that of the first write and so predates its `born`. The rejection of a write
+ * with a txid also reaches the log. */
 static bool has_changed_nothing(const struct put *put)
 {
     const struct ca_result *result = &put->result;
@@ -43,7 +45,8 @@ static void finish(struct put_thread *thread, struct put *put)
     put->done(put);
 }
 
-/* The same txid with another `born` is the same write, for as long as its outcome is kept. */
+/* Sends the put. A write with the same txid but another `born` counts as the same write for as long
+ * as the cluster keeps its outcome. */
 static enum ca_code start(struct ca *ca, struct put *put, uint64_t *number)
 {
     struct ca_write write;
@@ -75,7 +78,7 @@ static const struct ca_error *check_inheritance(struct put_thread *thread, struc
     return thread->inherits ? NULL : &denied;
 }
 
-/* Returns NULL if the put is on its way. */
+/* Returns NULL if the put is in flight, and otherwise the error. */
 static const struct ca_error *send_put(struct put_thread *thread, struct ca *ca, struct put *put)
 {
     static const struct ca_error busy = {.code = CA_AGAIN, .name = "E_BUSY"};

@@ -10,24 +10,26 @@
 #include <pthread.h>
 
 struct read_batch_member {
-    struct hash_link link;          /* of the first member */
+    struct hash_link link;          /* used only in the first member */
     struct read_batch_member *next; /* in the order of arrival */
-    struct read_batch_member *last; /* of the first member */
+    struct read_batch_member *last; /* the end of the list; used only in the first member */
     void *owner;
 };
 
-/* To open it, zero it and initialize `lock`. */
+/* To initialize this struct, zero it and initialize `lock`. */
 struct read_batches {
     pthread_mutex_t lock;
     struct hash_table open;
 };
 
 /* Adds a member to the batch with this name, which is borrowed until the batch closes. Returns true
- * if it is the first, and must start the read. Otherwise it belongs to the first one. */
+ * if the member is the first, and must start the read. Otherwise the first member takes ownership
+ * of it. */
 bool read_batch_join(struct read_batches *batches, struct read_batch_member *member,
                      struct span name);
 
-/* Afterwards the caller may follow `next`, and later reads form another batch. */
+/* Closes a batch to new members. Afterwards the caller may follow `next`, and later reads form
+ * another batch. */
 void read_batch_close(struct read_batches *batches, struct read_batch_member *first);
 
 #endif

@@ -38,6 +38,6 @@ bool read_job_fail(struct http_request *request, struct reader *reader, const st
     const struct ca_error *error = ca != NULL ? ca_last_error(ca) : &no_memory;
     http_request_fail(request, error, false);
     if (strcmp(error->name, err_name(ERR_HISTORY)) == 0)
-        reader_reset(reader); /* the log was replaced: its handles know the old one */
+        reader_reset(reader); /* the log was replaced, and the handle knows only the old one */
     return true;
 }

@@ -8,18 +8,19 @@
  * sets another step. */
 enum http_next read_job_submit(struct http_request *request, http_job *job);
 
-/* The same for a job that must see every acknowledged write, whatever the request says. */
+/* Like read_job_submit, for a job that must see every acknowledged write, whatever the request
+ * says. */
 enum http_next read_job_submit_linearizable(struct http_request *request, http_job *job);
 
-/* The same for a job that has a pool of its own. */
+/* Like read_job_submit, for a job that has a pool of its own. */
 enum http_next read_job_submit_to(struct http_request *request, struct read_pool *pool,
                                   http_job *job);
 
 /* Returns the time of clock_now_us at which a job that begins now should end its page. */
 uint64_t read_job_deadline_us(const struct reader *reader);
 
-/* Replies with the last error of the handle; NULL: there is none for lack of memory. Returns true,
- * for jobs to pass on. */
+/* Replies with the last error of `ca`, or with an out-of-memory error if `ca` is NULL. Always
+ * returns true, so that a job can return the result. */
 bool read_job_fail(struct http_request *request, struct reader *reader, const struct ca *ca);
 
 #endif

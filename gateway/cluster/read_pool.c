@@ -43,7 +43,8 @@ static void run_job(struct reader *reader, struct http_request *request)
 {
     if (reader->handle.ca != NULL)
         seen_forget_stale(reader->handle.ca);
-    /* A plan has to clean up after a rejection, so it makes this check itself. */
+    /* A Consul plan calls cpu_limit_check_write itself, because it must clean up after a
+     * rejection. */
     if ((request->run != NULL || cpu_limit_check_write(request)) && !request->job(request, reader))
         return;
     request->reply.is_stale = reader->handle.ca != NULL && ca_stale(reader->handle.ca);
@@ -58,8 +59,8 @@ static bool has_backlog(struct read_pool *pool, uint64_t client)
     return is_waiting;
 }
 
-/* The thread pauses before it finishes the item, so it does not start another one of this client.
- */
+/* Runs a job, and charges its CPU time to the token. The thread pauses while the item still counts
+ * as running, so that it does not start another job of this client. */
 static void run_counted_job(struct reader *reader, struct http_request *request)
 {
     struct gateway *gateway = request->gateway;

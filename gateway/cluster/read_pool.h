@@ -1,7 +1,8 @@
-/* read_pool.h - threads that ask the cluster for requests, each with a handle of its own.
+/* read_pool.h - threads that read from the cluster on behalf of HTTP requests, each with a handle
+ * of its own.
  *
  * Linearizable reads have a pool of their own: they take longer, and without a majority they hold
- * their threads for seconds, while other reads go on. Clients take turns, and none gets more
+ * their threads for seconds, while other reads continue. Clients take turns, and none gets more
  * threads than its limit. */
 #ifndef GATEWAY_CLUSTER_READ_POOL_H
 #define GATEWAY_CLUSTER_READ_POOL_H
@@ -17,7 +18,8 @@ struct reader {
     struct read_pool *pool;
     struct worker worker;
     struct cluster_handle handle;
-    uint64_t limit_us, node_cpu_us; /* of the present job; see cpu_limit.h */
+    /* The time limit of the current job, and the CPU time it has used on nodes; see cpu_limit.h. */
+    uint64_t limit_us, node_cpu_us;
 };
 
 struct read_pool {
@@ -25,9 +27,9 @@ struct read_pool {
     pthread_cond_t has_work;
     struct fair_queue queue;
     bool stops;
-    uint32_t factor; /* applies to the number of threads and to the limits of clients */
+    uint32_t factor; /* multiplies the number of threads and each client's limit on them */
     struct reader *readers;
-    uint32_t count; /* of them */
+    uint32_t count; /* the number of readers */
 };
 
 /* A pool for linearizable reads starts twice as many threads. */
@@ -39,7 +41,8 @@ void read_pool_close(struct read_pool *pool);
  * resumed with its next step. */
 void read_pool_submit(struct read_pool *pool, struct http_request *request, http_job *job);
 
-/* Lends a handle. NULL: there is no memory or no socket. */
+/* Returns the reader's client handle, which is borrowed, or NULL if no memory or socket is
+ * available. */
 struct ca *reader_handle(struct reader *reader);
 
 /* Closes the handle. */

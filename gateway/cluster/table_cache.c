@@ -28,7 +28,7 @@ static void read_tables(struct table_cache *cache, const struct ca_consumer_page
     } else {
         free_tables(tables);
     }
-    /* A new handle that fails may have had too little time to connect to a distant node. */
+    /* Double the timeout if a new handle fails: it may need longer to connect to a distant node. */
     uint32_t *timeout_ms = &cache->handle.options.timeout_ms;
     *timeout_ms = is_new && facts.settings == NULL
                       ? (uint32_t)min_u64(2ULL * *timeout_ms, TIMEOUT_MAX_MS)

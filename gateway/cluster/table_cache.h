@@ -13,18 +13,18 @@
 struct table_cache {
     pthread_mutex_t lock;
     struct cluster_handle handle;
-    struct doctor_tables *tables; /* NULL: they were never read */
-    struct doctor_facts facts;    /* points to them */
-    uint64_t read_ms;             /* when they were read */
-    uint64_t due_ms;              /* of the next read */
+    struct doctor_tables *tables; /* NULL until the first successful read */
+    struct doctor_facts facts;    /* points into `tables` */
+    uint64_t read_ms;             /* when the tables were read */
+    uint64_t due_ms;              /* when the next read is due */
 };
 
 void table_cache_open(struct table_cache *cache, const struct cluster_access *access);
 void table_cache_close(struct table_cache *cache);
 
-/* Returns facts without nodes, whose tables are borrowed until table_cache_unlock. With `refresh`,
- * old tables are read again, which blocks. If that fails, the old ones are kept for 15 s.
- * The consumers are those of `machines`, which may be NULL. */
+/* Locks the cache, and returns facts whose `nodes` are not set. The tables are borrowed until
+ * table_cache_unlock. With `refresh`, old tables are read again, which blocks. If that fails, the
+ * old ones are kept for 15 s. The consumers are those of `machines`, which may be NULL. */
 struct doctor_facts table_cache_lock(struct table_cache *cache, const struct machine_list *machines,
                                      bool refresh);
 void table_cache_unlock(struct table_cache *cache);

@@ -5,10 +5,12 @@
 
 #include <netdb.h>
 
-/* Clients enable features by this number. */
+/* The Consul version that the gateway reports. Clients use it to decide which features to
+ * enable. */
 #define CONSUL_VERSION "1.15.0"
 
-/* As in Consul, this is the address at which the servers reach each other. */
+/* Returns the member's peer address without its scheme. As in Consul, the status routes show the
+ * address at which the servers reach each other. */
 static const char *host_and_port(const struct ca_member *member)
 {
     const char *scheme_end = strstr(member->peer, "://");
@@ -103,8 +105,8 @@ static bool has_checks(struct span object)
            (list.size > 0 && (list.data[0] != '[' || json_next_item(&list, &item)));
 }
 
-/* Clients register a node so that a session may name it. Any name will do here, so nothing is
- * stored. */
+/* Clients register a node so that a session may name it. The gateway accepts any node name in a
+ * session, so nothing is stored. */
 enum http_next consul_register_start(struct http_request *request)
 {
     SCOPED(bytes) node = {0};

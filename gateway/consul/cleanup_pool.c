@@ -14,21 +14,26 @@ enum {
     GRACE_MS = 100,
     RETRY_MS = 1000,
     RETRY_MAX_MS = 8000,
-    /* For each thread. Together they stay below the node's limit for one client. */
+    /* Limits on the puts in flight per thread. All threads together stay below the node's limit for
+     * one client. */
     IN_FLIGHT_MAX = 256,
     FAILED_IN_FLIGHT_MAX = 8,
-    /* The most overdue of this many sessions is next. Their random delays make each gateway choose
-     * another order, so that gateways share the work instead of repeating it. */
+    /* The next session is the most overdue among the first CHOICES_MAX in a queue. The random
+     * delays make each gateway choose another order, so that gateways share the work instead of
+     * repeating it. */
     CHOICES_MAX = 1024,
 };
 
 struct cleanup {
     struct hash_link link, queue_link;
-    struct hash_table *queue; /* NULL: a thread has it, and frees it if `link` is in no table */
+    /* NULL while a thread works on the session. If the session is removed from the pool in the
+     * meantime, that thread frees it. */
+    struct hash_table *queue;
     char id[CONSUL_ID_SIZE];
     uint64_t due_ms;
     uint32_t failures;
-    uint32_t part_max, part_count; /* these three are as in its last plan */
+    /* These two fields and `has_more` mirror those of the session's last plan; see plan.h. */
+    uint32_t part_max, part_count;
     bool has_more;
     bool goes_singly; /* after a failure, each of its keys is tried once in a put of its own */
     char after[CONSUL_NAME_MAX], last[CONSUL_NAME_MAX]; /* as in session_plan_clean_one */
@@ -55,7 +60,8 @@ static void enqueue(struct cleanup_pool *pool, struct hash_table *queue, struct 
     pthread_cond_signal(&pool->has_work);
 }
 
-/* Returns NULL if none is due, and lowers *due_ms to when one is. */
+/* Takes a session that is due from the queue. If there is none, returns NULL and lowers *due_ms to
+ * the time at which one will be due. */
 static struct cleanup *dequeue(struct hash_table *queue, uint64_t *due_ms)
 {
     struct cleanup *best = hash_table_oldest(queue), *other = best;
@@ -80,7 +86,8 @@ static void drop(struct cleanup_pool *pool, struct cleanup *cleanup)
     bytes_free(cleanup);
 }
 
-/* Logs less and less often. A gateway that may not write the keys gives the others time first. */
+/* Counts a failure and schedules a retry. Failures are logged at doubling intervals. ERR_DENIED is
+ * not logged at first, because another gateway may have permission to write the keys. */
 static void note_failure(struct cleanup_pool *pool, struct cleanup *cleanup,
                          const struct ca_error *error)
 {
@@ -92,7 +99,8 @@ static void note_failure(struct cleanup_pool *pool, struct cleanup *cleanup,
     enqueue(pool, &pool->failed, cleanup, min_u64((uint64_t)count * RETRY_MS, RETRY_MAX_MS));
 }
 
-/* A session that is done is normally removed long before it is due again. */
+/* Requeues a session after an attempt. A fully cleaned session is requeued too, but is normally
+ * removed long before it is due again. */
 static void schedule_again(struct cleanup_pool *pool, struct cleanup *cleanup,
                            const struct ca_error *error)
 {
@@ -163,7 +171,8 @@ static bool send_put(struct ca *ca, struct cleanup *cleanup, struct ca_error *er
     return true;
 }
 
-/* The handle is replaced only while it has no put in flight. */
+/* Starts an attempt to clean a session. The handle is replaced only while it has no put in
+ * flight. */
 static void begin(struct cleanup_thread *thread, struct cleanup *cleanup)
 {
     struct ca_error error = {.code = CA_NOMEM};
@@ -194,7 +203,7 @@ static bool may_begin(const struct cleanup_thread *thread)
 }
 
 /* Finds the next session, or NULL, and waits for one if the thread has nothing else to do. Returns
- * false when the thread should end. */
+ * false when the thread should exit. */
 static bool take(struct cleanup_thread *thread, struct cleanup **cleanup)
 {
     struct cleanup_pool *pool = thread->pool;
@@ -206,7 +215,7 @@ static bool take(struct cleanup_thread *thread, struct cleanup **cleanup)
     if (*cleanup == NULL && has_room && !stops && thread->in_flight < FAILED_IN_FLIGHT_MAX)
         *cleanup = dequeue(&pool->failed, &due_ms);
     if (*cleanup != NULL)
-        pthread_cond_signal(&pool->has_work); /* another thread must wait for the next one */
+        pthread_cond_signal(&pool->has_work); /* wake another thread for the next session */
     else if (thread->in_flight == 0 && !stops)
         wait_for_work(pool, due_ms);
     pthread_mutex_unlock(&pool->lock);

@@ -19,27 +19,27 @@ struct cleanup_thread {
     struct worker worker;
     struct cluster_handle handle;
     uint32_t in_flight;
-    bool is_outdated; /* the log was replaced, so the handle is of no more use */
+    bool is_outdated; /* the log was replaced, so the handle must be reopened */
 };
 
 struct cleanup_pool {
     pthread_mutex_t lock;
     pthread_cond_t has_work;
     struct hash_table sessions;      /* by ID */
-    struct hash_table fresh, failed; /* those that no thread is working on */
+    struct hash_table fresh, failed; /* queues of the sessions that no thread is working on */
     bool is_open, stops;
     struct cleanup_thread threads[CLEANUP_THREADS];
 };
 
-/* Starts the threads. ERR_SYSTEM: no thread is left. */
+/* Starts the threads. Returns ERR_SYSTEM if a thread cannot be created. */
 MUST_USE enum err cleanup_pool_open(struct cleanup_pool *pool, const struct cluster_access *access);
 
-/* Asks the threads to end, without waiting for them. */
+/* Asks the threads to exit, without waiting for them. */
 void cleanup_pool_stop(struct cleanup_pool *pool);
 void cleanup_pool_close(struct cleanup_pool *pool);
 
-/* Adds a session by its valid ID, unless it is in the pool. It is cleaned again and again until it
- * is removed. */
+/* Adds a session, unless it is already in the pool. `id` must be valid. The cleanup is repeated
+ * until the session is removed from the pool. */
 void cleanup_pool_add(struct cleanup_pool *pool, struct span id);
 void cleanup_pool_remove(struct cleanup_pool *pool, struct span id);
 

@@ -16,11 +16,11 @@ struct query {
     struct bytes keys, name; /* the text of source.keys, and the name of its batch */
     struct query_rule rule;
     enum query_step step;
-    struct ca_point at; /* of the last read after which it waited */
+    struct ca_point at; /* the point of the last read after which the query waited */
     uint64_t asked_ms;  /* when the first read since the last success was requested; 0: none */
     struct read_batch_member member;
     struct ring_consumer consumer; /* joined only if the request has an index */
-    bool is_linearizable;          /* the next read */
+    bool is_linearizable;          /* whether the next read is linearizable */
     bool has_hung_up;              /* atomic */
 };
 
@@ -73,8 +73,8 @@ static bool has_ended(struct query *query)
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-/* A new request shares only with its own client, so that it does not wait for another one's turn.
- */
+/* Builds the name under which identical reads are batched. A new request shares a batch only with
+ * requests of the same client, so that it does not wait for another client's turn. */
 static void name_batch(struct query *query)
 {
     const struct http_request *request = query->request;
@@ -95,8 +95,9 @@ static void name_batch(struct query *query)
 
 static http_job serve_batch;
 
-/* The query then belongs to another thread. Without a leader it fails here, because every read
- * would hold a thread for seconds, and the holder of a lock must not wait in that queue. */
+/* Queues a read for the query, which then belongs to another thread. Without a leader, a
+ * linearizable read fails immediately, because every read would hold a thread for seconds, and the
+ * holder of a lock must not wait in that queue. */
 static void ask(struct query *query, bool is_linearizable)
 {
     struct gateway *gateway = query->request->gateway;
@@ -113,8 +114,8 @@ static void ask(struct query *query, bool is_linearizable)
                          query->request, serve_batch);
 }
 
-/* A gateway that stops must not wait for a majority, and the query has had its linearizable read.
- */
+/* Reads again after a wait. While the gateway is stopping, this read is not linearizable: it must
+ * not wait for a majority, and the query has already had a linearizable read. */
 static void on_wake(void *owner)
 {
     struct query *query = owner;
@@ -123,7 +124,8 @@ static void on_wake(void *owner)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Leaving keys out makes the search slower, so only those that can match are listed. */
+/* Lists the hidden prefixes to exclude from a search. Exclusions slow the search down, so only
+ * those that overlap `prefix` are listed. */
 static void list_hidden(const struct consul_query *source, struct span prefix, struct texts *except)
 {
     const struct span roots[] = {SPAN_TEXT(CONSUL_ROOT), SPAN_TEXT(RELEASE_ROOT)};
@@ -142,7 +144,7 @@ static enum ca_code search(const struct consul_query *source, struct span text, 
                               newest);
 }
 
-/* For a token that may read none of the keys. */
+/* Returns an empty result at the head of the log, for a token that may read none of the keys. */
 static enum ca_code search_nothing(struct ca *ca, struct newest_change *newest)
 {
     struct ca_head head = {0};
@@ -152,8 +154,9 @@ static enum ca_code search_nothing(struct ca *ca, struct newest_change *newest)
     return code;
 }
 
-/* Each search ends at another point. All have covered the earliest of these, so the result holds
- * there, unless one has found a later change: then it holds at that change. */
+/* Searches each part of the prefix that the token may read. The searches end at different points in
+ * the log. The result is valid at the earliest of these points, which all searches have covered, or
+ * at the newest change found, if that is later. */
 static enum ca_code search_own_keys(const struct query *query, struct ca *ca,
                                     struct newest_change *newest)
 {
@@ -185,7 +188,8 @@ static enum query_step decide(struct query *query, const struct newest_change *n
     return query_rule_decide(&query->rule, &found);
 }
 
-/* The point is confirmed already, so a node only has to reach it. */
+/* Reads the state at the point that the search returned. The read need not be linearizable: the
+ * point is already confirmed, so a node only has to reach it. */
 static enum ca_code read_state(struct query *first, struct ca *ca, const struct result *result)
 {
     struct ca_point at = result->newest.at;
@@ -199,15 +203,17 @@ static enum ca_code read_state(struct query *first, struct ca *ca, const struct 
     return code;
 }
 
-/* Nodes that cannot search would otherwise serve only the keys that exist. A local read of a key
- * does not tell whether its node has a leader. */
+/* Returns true if the key may be read directly, without a search. The nodes must be known to
+ * support searches, or nodes without that support would serve only the keys that exist. The read
+ * must be linearizable, because a local read does not tell whether its node has a leader. */
 static bool may_read_current(const struct query *first)
 {
     return first->source.read_current != NULL && !may_block(first) && first->is_linearizable &&
            __atomic_load_n(&first->request->gateway->nodes_search, __ATOMIC_RELAXED);
 }
 
-/* Sets the step of each member. The state is read only if one of them replies. */
+/* Makes one read for a batch, and sets the next step of each query in it. The state is read only if
+ * at least one query is going to reply. */
 static enum ca_code read_once(struct query *first, struct ca *ca, struct result *result)
 {
     enum ca_code code = CA_NOT_FOUND;
@@ -232,7 +238,8 @@ static enum ca_code read_once(struct query *first, struct ca *ca, struct result 
     return needs_state ? read_state(first, ca, result) : CA_OK;
 }
 
-/* A trim or a restore can take the point away between two requests to the node. */
+/* Reads for a batch, with retries, because a trim or a restore between two requests to the node can
+ * make the point unreadable. */
 static void read_batch(struct query *first, struct reader *reader, struct result *result)
 {
     struct http_request *request = first->request;
@@ -260,8 +267,8 @@ static bool take_none(void *owner, const struct ring_item *item)
     return false;
 }
 
-/* If the ring has a change that the read did not, its node lags, so the next read is linearizable.
- */
+/* Waits for a matching change after a read. If the ring already has one that the read missed, the
+ * node is lagging, so the query reads again, linearizably. */
 static void wait_after(struct query *query, const struct result *result)
 {
     struct ring *ring = &query->request->gateway->ring;
@@ -282,8 +289,9 @@ static void wait_after(struct query *query, const struct result *result)
     }
 }
 
-/* A query that has begun to wait outlasts an election, but not a longer failure: it is how the
- * holder of a lock learns that it may have lost it. */
+/* Handles a failed read. A query that has begun to wait is retried long enough to outlast an
+ * election. After that it fails, which is how the holder of a lock learns that it may have lost the
+ * lock. */
 static void retry_or_fail(struct query *query, const struct ca_error *error)
 {
     struct http_request *request = query->request;
@@ -309,7 +317,7 @@ static bool is_token_known(const struct http_request *request)
     return is_known;
 }
 
-/* Returns true if the token has changed during the wait, and the reply says so. */
+/* If the token was changed or removed during the wait, sets an error reply and returns true. */
 static bool reject_old_token(struct query *query)
 {
     struct http_request *request = query->request;
@@ -324,7 +332,7 @@ static bool reject_old_token(struct query *query)
     return true;
 }
 
-/* `pretty` rewrites the body, so it needs a copy of its own. */
+/* Sends the result to one query. With `pretty` the body is rewritten, so it cannot be shared. */
 static void reply(struct query *query, struct result *result)
 {
     struct http_request *request = query->request;
@@ -340,8 +348,8 @@ static void reply(struct query *query, struct result *result)
     http_request_resume(request);
 }
 
-/* The ring wakes all queries for a change while it holds its lock. Asking it anything first lets
- * them all join this batch. */
+/* Serves all queries of a batch. has_ended is called only to wait for the lock of the ring: the
+ * ring holds it while it wakes the queries for a change, so all of them can join this batch. */
 static bool serve_batch(struct http_request *request, struct reader *reader)
 {
     struct query *first = request->state;
@@ -369,7 +377,8 @@ static bool serve_batch(struct http_request *request, struct reader *reader)
 
 /* ---- the request ----------------------------------------------------------------------------- */
 
-/* The client has gone, or has only closed its sending side. The current state is right for both. */
+/* The client has gone, or has only closed its sending side. Replying with the current state is
+ * correct in both cases. */
 static void on_hangup(struct http_request *request)
 {
     struct query *query = request->state;

@@ -8,10 +8,13 @@
 
 enum {
     TEXT_MAX = 1200,
-    INDENTED_BYTES_MAX = 1 << 20, /* more would hold up the thread that serves all clients */
+    /* Larger replies are not indented, because that would block the thread that serves all
+     * clients. */
+    INDENTED_BYTES_MAX = 1 << 20,
 };
 
-/* An error may quote the request or a validator, and must still be one line of UTF-8. */
+/* Appends text, with spaces in place of control characters and invalid UTF-8. An error may quote
+ * the request or a validator, and must still be one line of UTF-8. */
 static void append_line(struct bytes *body, struct span text)
 {
     while (text.size > 0) {
@@ -24,7 +27,7 @@ static void append_line(struct bytes *body, struct span text)
     }
 }
 
-/* Keeps Allow and Retry-After. */
+/* Replaces the body with plain text. The Allow and Retry-After headers are kept. */
 static void set_text(struct http_reply *reply, unsigned status, const char *start, struct span rest)
 {
     reply->status = status;
@@ -166,7 +169,9 @@ bool consul_wire_begin(struct http_request *request)
 void consul_wire_finish(struct http_request *request)
 {
     struct http_reply *reply = &request->reply;
-    if (reply->is_open) /* our advice is about Idempotency-Key, which these routes do not take */
+    /* Our usual advice for an unknown outcome is about Idempotency-Key, which these routes do not
+     * accept. */
+    if (reply->is_open)
         set_text(reply, HTTP_INTERNAL_ERROR,
                  "The outcome is unknown: the write may or may not take effect", (struct span){0});
     else if (reply->reason.size > 0)

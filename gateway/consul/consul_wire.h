@@ -20,7 +20,8 @@
 enum http_next consul_wire_fail(struct http_request *request, enum http_status status,
                                 const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-/* Replies 501: `what` is not supported, followed by what is. Returns HTTP_REPLY. */
+/* Replies with status 501 and a message that `what` is not supported, which also lists the
+ * supported APIs. Returns HTTP_REPLY. */
 enum http_next consul_wire_unsupported(struct http_request *request, const char *what);
 
 /* Replies `true` or `false`. */

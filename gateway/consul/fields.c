@@ -5,7 +5,7 @@
 
 #include <strings.h>
 
-enum { ESCAPE_SIZE = 6 }; /* of \u0041 */
+enum { ESCAPE_SIZE = 6 }; /* the length of an escape such as \u0041 */
 
 static bool equals_in_any_case(struct span text, const char *name)
 {

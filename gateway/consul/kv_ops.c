@@ -74,7 +74,7 @@ static struct span readable_prefix(const struct rights *rights, struct span pref
     return bytes_span(memory);
 }
 
-/* A write keeps the metadata of the old version, so the token must be able to read that. */
+/* A write keeps the metadata of the old version, so the token must be able to read that version. */
 static enum err allow_edit(struct plan *plan, const struct plan_key *key)
 {
     struct change change;
@@ -117,7 +117,8 @@ static enum err allow_session(struct plan *plan, const char *id)
     return deny(plan->rights, "--write '*' to use the session of another token", plan->wrong);
 }
 
-/* Makes the put depend on the life of a session, which the token must be allowed to use. */
+/* Checks whether a session is alive, and makes the put conditional on the result. Returns
+ * ERR_DENIED if the token may not use the session. */
 static enum err find_alive(struct plan *plan, const char *id, bool *is_alive)
 {
     char name[CONSUL_NAME_MAX];
@@ -152,7 +153,8 @@ static enum err add_result(struct plan *plan, struct plan_key *key, bool has_dat
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
-/* No client can know the index of a change that this plan makes. */
+/* Returns true if the key has this modify index. A key that this plan has written never matches,
+ * because no client can know its new index. */
 static bool has_index(const struct plan_key *key, uint64_t index)
 {
     return key->exists && !key->is_written && consul_index_of(key->id) == index;
@@ -219,7 +221,8 @@ static enum err write_key(struct plan *plan, const struct kv_op *op, struct plan
     return op->verb == KV_LOCK ? lock(plan, op, key) : unlock(plan, op, key);
 }
 
-/* A `held` key that the gateway cannot reach is deleted when its session ends. */
+/* Deletes a key, and its `held` key if it is locked. If the gateway may not read the `held` key,
+ * that key is left to be deleted when its session ends. */
 static enum err remove_key(struct plan *plan, struct plan_key *key)
 {
     const char *holder;
@@ -281,7 +284,7 @@ static enum err check_index(struct plan *plan, const struct kv_op *op, const str
                      (unsigned long long)op->index);
 }
 
-/* A session that has ended holds nothing, even while its keys still wait for a cleaner. */
+/* A session that has ended holds no locks, even if its keys have not been cleaned up yet. */
 static enum err check_session(struct plan *plan, const struct kv_op *op, struct plan_key *key)
 {
     const char *holder;
@@ -358,7 +361,7 @@ enum err kv_op_allow(const struct kv_op *op, const struct rights *rights,
 {
     SCOPED(bytes) memory = {0};
     if (op->verb == KV_UNKNOWN || (op->key.size == 0 && op->verb != KV_DELETE_TREE))
-        return ERR_NONE; /* it fails without looking at any key */
+        return ERR_NONE; /* the operation will fail without reading any key */
     if (!kv_verb_writes(op->verb)) {
         struct span key = is_tree(op->verb) ? readable_prefix(rights, op->key, &memory) : op->key;
         return rights_read_keys(rights, key) ? ERR_NONE

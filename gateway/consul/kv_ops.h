@@ -6,7 +6,7 @@
 
 #include "gateway/consul/plan.h"
 
-/* Those that write come first. */
+/* The verbs that write come first; kv_verb_writes relies on this order. */
 enum kv_verb {
     KV_SET,
     KV_CAS,
@@ -35,7 +35,7 @@ struct kv_op {
 /* A key as it was right after an operation. It is valid until the plan is closed. */
 struct kv_result {
     struct span name;
-    const struct plan_key *key; /* NULL: it was absent */
+    const struct plan_key *key; /* NULL if the key was absent */
     struct plan_value value;
     bool is_written;
 };
@@ -44,12 +44,13 @@ struct kv_result {
 struct kv_results {
     struct kv_result *at;
     size_t count, capacity;
-    size_t bytes; /* an estimate of their size as JSON */
+    size_t bytes; /* the estimated size of the results as JSON */
 };
 
 void kv_results_close(struct kv_results *results);
 
-/* Returns the entry of a result whose plan has taken effect. It borrows from both. */
+/* Returns the entry of a result whose plan has taken effect. The entry borrows from the plan and
+ * the result. */
 struct consul_entry kv_result_entry(const struct plan *plan, const struct kv_result *result);
 
 enum kv_verb kv_verb_by_name(struct span name);
@@ -65,13 +66,15 @@ MUST_USE enum err kv_op_allow(const struct kv_op *op, const struct rights *right
                               char wrong[PLAN_WRONG_MAX]);
 
 /* The next two functions take an operation that kv_op_allow accepted. They return ERR_PRECONDITION
- * if Consul replies `false`, and ERR_ABORTED if it reports an error. Both leave the plan without
- * new changes, and Consul's text in plan->wrong. Any other error ends the plan. */
+ * where Consul would reply `false`, and ERR_ABORTED where Consul would report an error. In both
+ * cases the plan gets no new changes, and Consul's message is in plan->wrong. Any other error ends
+ * the plan. */
 
 /* Makes the checks that precede a whole transaction: for an empty key and a lock delay. */
 MUST_USE enum err kv_op_check(struct plan *plan, const struct kv_op *op);
 
-/* Evaluates an operation and adds its results. `results` may be NULL, except for verbs that get. */
+/* Evaluates an operation and adds its results. `results` may be NULL, except for the KV_GET*
+ * verbs. */
 MUST_USE enum err kv_op_apply(struct plan *plan, const struct kv_op *op,
                               struct kv_results *results);
 

@@ -17,7 +17,8 @@ static struct span key_of(const struct ca_row *row)
     return SPAN(row->key.data, row->key.size);
 }
 
-/* A gateway that may not read `_consul/` cannot check a lock, and must not call the key free. */
+/* Writes an entry, with its session only if the lock is still held. A gateway that may not read
+ * `_consul/` cannot check the lock, so it keeps the session rather than report the key as free. */
 static enum ca_code write_entry(struct json_out *json, const struct ca_row *row, struct ca *ca,
                                 struct ca_point *at)
 {
@@ -69,7 +70,8 @@ static enum ca_code read_key(struct http_request *request, struct ca *ca, struct
     return code;
 }
 
-/* A key that exists has its own index, so one read is enough unless it has a lock to check. */
+/* Reads a key without a search: an existing key carries its own index, so one read is enough.
+ * Returns CA_NOT_FOUND if the key is absent, or has a lock that must be checked. */
 static enum ca_code read_current_key(struct http_request *request, struct ca *ca,
                                      uint64_t *newest_id)
 {
@@ -95,7 +97,7 @@ struct listing {
     struct bytes prefix;   /* followed by a NUL */
     struct bytes position; /* all keys up to this one are done */
     struct bytes skipped;  /* a prefix whose keys are left out: a listed folder, or a hidden one */
-    uint32_t rows;         /* of the next scan */
+    uint32_t rows;         /* the row limit of the next scan */
     bool at_end, has_items;
 };
 
@@ -167,13 +169,15 @@ static enum ca_code read_page(struct listing *listing)
     return code;
 }
 
-/* In Consul, the names of all keys are a list even if there are none. */
+/* Returns true if an empty result is a 404. As in Consul, the exception is ?keys with an empty
+ * prefix, which returns an empty list. */
 static bool is_empty_404(const struct consul_params *params)
 {
     return !params->keys || params->key.size > 0;
 }
 
-/* Does nothing for a part that lies within a folder that is already listed. */
+/* Lists the keys of one readable part of the prefix. Does nothing for a part that lies within a
+ * folder that is already listed. */
 static enum ca_code read_part(struct listing *listing, struct span part)
 {
     enum ca_code code = CA_OK;
@@ -211,7 +215,7 @@ static enum ca_code read_prefix(struct http_request *request, struct ca *ca, str
     return CA_OK;
 }
 
-/* A hidden key is read as a prefix, of which nothing is visible. */
+/* A hidden key is read as a prefix. Listings skip hidden keys, so the result is empty. */
 enum http_next consul_kv_read_start(struct http_request *request)
 {
     const struct consul_params *params = &request->consul;

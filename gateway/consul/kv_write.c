@@ -9,7 +9,7 @@ enum { SHARED_VALUE_BYTES = 16 << 10 };
 struct kv_write {
     struct kv_op op;
     bool has_succeeded;
-    struct bytes after; /* of a tree: the keys up to this one are deleted */
+    struct bytes after; /* for KV_DELETE_TREE: the keys up to this one are already deleted */
     struct span last;   /* the last key that the current plan deletes */
 };
 

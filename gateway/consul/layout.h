@@ -16,7 +16,8 @@
 #define CONSUL_HELD_PREFIX    CONSUL_ROOT "held/"
 #define CONSUL_DELAY_PREFIX   CONSUL_ROOT "delay/"
 
-/* Numbers are decimal, and an absent header stands for 0. */
+/* The headers that store Consul's fields. Numbers are decimal, and an absent header stands for
+ * 0. */
 #define CONSUL_CREATED_HEADER "consul-created" /* a change id, not an index */
 #define CONSUL_FLAGS_HEADER   "flags"
 #define CONSUL_LOCKS_HEADER   "consul-locks"
@@ -24,7 +25,7 @@
 
 enum { CONSUL_ID_SIZE = 36, CONSUL_NAME_MAX = 128 };
 
-/* The index of a change. That of id 0, which stands for no change, is 1. */
+/* Returns Consul's index for a change id. Id 0, which stands for no change, has index 1. */
 static inline uint64_t consul_index_of(uint64_t id)
 {
     return id + 1;
@@ -33,10 +34,11 @@ static inline uint64_t consul_index_of(uint64_t id)
 /* True for the keys that /v1/ neither shows nor writes: those of sessions and of releases. */
 bool consul_key_is_hidden(struct span key);
 
-/* True for a UUID in its usual form, in either case. */
+/* True for a UUID in its usual form, in upper or lower case. */
 bool consul_id_is_valid(struct span id);
 
-/* Each writes a key or prefix as a string and returns it. `id` has at most CONSUL_ID_SIZE bytes. */
+/* Each function writes a key or prefix to `name` as a string, and returns `name`. `id` has at most
+ * CONSUL_ID_SIZE bytes. */
 const char *consul_session_key(struct span id, char name[CONSUL_NAME_MAX]);
 const char *consul_alive_key(struct span id, char name[CONSUL_NAME_MAX]);
 const char *consul_held_prefix(struct span id, char name[CONSUL_NAME_MAX]);
@@ -50,8 +52,8 @@ struct consul_entry {
     uint64_t flags, lock_index, create_index, modify_index;
 };
 
-/* Reads the newest change of a key. A malformed header counts as absent. The caller clears
- * `session` unless its consul_held_key exists. */
+/* Converts the newest change of a key to an entry. A malformed header counts as absent. The caller
+ * clears `session` unless its consul_held_key exists. */
 struct consul_entry consul_entry_of_row(const struct ca_row *row);
 
 /* Writes an entry as an object. An empty value is null, and an empty session is omitted. */

@@ -161,7 +161,8 @@ static bool take_listed_row(void *visitor, const struct ca_row *row)
     return listing->plan->bytes <= PLAN_BYTES_MAX;
 }
 
-/* Of two lists of one prefix, the earlier one has the stricter condition. */
+/* Adds a condition on a prefix. If the prefix was listed before, the earlier condition is kept,
+ * because it is stricter. */
 static void expect_prefix(struct plan *plan, struct span text, uint64_t id)
 {
     for (const struct plan_prefix *other = plan->prefixes; other != NULL; other = other->next)
@@ -180,7 +181,7 @@ static int compare_keys(const void *one, const void *other)
                         (*(struct plan_key *const *)other)->name);
 }
 
-/* The plan's own writes and deletions replace the rows of the source. */
+/* Fills in `list->keys`. The plan's own writes and deletions override the rows of the source. */
 static void collect_keys(const struct listing *listing)
 {
     struct plan_list *list = listing->list;
@@ -260,7 +261,8 @@ static void merge_headers(const struct plan_key *key, struct span old, struct by
     bytes_append_span(out, bytes_span(&pairs));
 }
 
-/* Returns true if the change has a TTL. A deletion inherits its tags in the cluster. */
+/* Appends the change for a key, and returns true if it has a TTL. A deletion is sent without tags,
+ * because it inherits them in the cluster. */
 static bool encode_change(const struct plan *plan, const struct plan_key *key, struct bytes *out)
 {
     static const struct span no_message;

@@ -1,4 +1,4 @@
-/* plan.h - PURE: one put, worked out from the keys that it depends on.
+/* plan.h - PURE: builds one conditional put from the keys that it depends on.
  *
  * A plan reads keys through its source, and shows them with its own writes applied. It yields one
  * change for each key that it wrote, and a condition for each key or prefix that it read, so the
@@ -17,7 +17,7 @@ enum { PLAN_WRONG_MAX = 1536, PLAN_BYTES_MAX = 64 << 20 };
 struct plan_value {
     struct span data;
     uint64_t flags, locks;
-    uint64_t created_id;              /* 0: the key is created by this plan */
+    uint64_t created_id;              /* 0 if the key is created by this plan */
     char session[CONSUL_ID_SIZE + 1]; /* from the header; see plan_holder */
 };
 
@@ -25,29 +25,31 @@ struct plan_value {
 struct plan_key {
     struct span name; /* followed by a NUL */
     bool exists;
-    bool is_written; /* or deleted, by this plan */
-    uint64_t id;     /* of the change that was read; 0: the key was absent */
+    bool is_written; /* this plan writes or deletes the key */
+    uint64_t id;     /* id of the change that was read; 0 if the key was absent */
     struct plan_value value;
     bool has_unchecked_lock; /* see plan_holder */
-    uint64_t ttl_s; /* set it after plan_write; 0: the TTL of the change that was read, if any */
+    /* Set this after plan_write. 0 keeps the TTL of the change that was read, if it has one. */
+    uint64_t ttl_s;
 
     /* Only for plan.c. */
     struct hash_link link;
     struct bytes row; /* the change that was read */
     bool has_condition, is_covered, was_private;
-    uint32_t position; /* of its change in the put */
+    uint32_t position; /* index of the key's change in the put */
 };
 
 /* Returns false to end a walk. The row is borrowed during the call. */
 typedef bool plan_visit(void *visitor, const struct ca_row *row);
 
-/* Errors are passed on unchanged. Keys and prefixes are followed by a NUL. */
+/* The callbacks through which a plan reads keys. Their errors are passed on unchanged. Keys and
+ * prefixes are followed by a NUL. */
 struct plan_source {
     /* Visits the newest change of a key, if the key exists. After ERR_DENIED for a `held` key, the
      * source is still usable. */
     enum err (*key)(void *owner, struct span key, plan_visit *visit, void *visitor);
-    /* Visits the keys under a prefix that sort after `after`, in order. All of them are at least as
-     * new as the change *id. */
+    /* Visits the keys under a prefix that sort after `after`, in order. Sets *id so that the
+     * visited state is at least as new as that change. */
     enum err (*walk)(void *owner, struct span prefix, struct span after, plan_visit *visit,
                      void *visitor, uint64_t *id);
     /* Finds out whether an absent key was private when it was deleted. */
@@ -58,22 +60,23 @@ struct plan_source {
 /* Set the first two members, and zero the rest. */
 struct plan {
     const struct plan_source *source;
-    const struct rights *rights; /* name the writer; NULL: there is no token */
+    const struct rights *rights; /* identifies the writer; NULL if there is no token */
     bool has_more;               /* set by the builder: another plan follows this one's put */
     bool keeps_versions;         /* each plan_write of a key is a change, not only the last one */
     /* A builder that can spread its keys over several plans takes at most plan_part_max of them,
-     * and sets `part_count`. If the put is too large, the runner lowers `part_max`; 0: no limit. */
+     * and sets `part_count`. If the put is too large, the runner lowers `part_max`, where 0 means
+     * no limit. */
     uint32_t part_count, part_max;
     uint32_t change_count;
     uint64_t history;  /* for the conditions; set by the runner, or 0 */
-    uint64_t first_id; /* of the put; set by the runner once the put has succeeded */
-    size_t bytes;      /* of the keys that were read, or of the reply if that is larger */
+    uint64_t first_id; /* id of the put's first change; set by the runner after success */
+    size_t bytes;      /* size of the keys that were read, or of the reply if that is larger */
     char wrong[PLAN_WRONG_MAX];
 
     /* Only for plan.c. */
     struct hash_table keys;
     struct plan_prefix *prefixes;
-    struct bytes versions; /* the changes that later ones in the put replace */
+    struct bytes versions; /* encoded changes that later changes in the same put replace */
     uint32_t version_count;
 };
 
@@ -84,25 +87,26 @@ static inline uint32_t plan_part_max(const struct plan *plan, uint32_t wanted)
     return plan->part_max > 0 && plan->part_max < wanted ? plan->part_max : wanted;
 }
 
-/* Writes a sentence into `wrong` and returns `err`. */
+/* Writes an error message into `wrong` and returns `err`. */
 MUST_USE enum err plan_fail(struct plan *plan, enum err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Finds a key, which may be absent, and makes the put depend on it. Returns an error of the source,
- * or ERR_LIMIT after PLAN_BYTES_MAX. */
+ * or ERR_LIMIT if the keys read exceed PLAN_BYTES_MAX. */
 MUST_USE enum err plan_read(struct plan *plan, struct span name, struct plan_key **key);
 
-/* The same without a condition, for a key that never changes or that another condition covers. */
+/* Like plan_read, but adds no condition. Use it for a key that never changes or that another
+ * condition covers. */
 MUST_USE enum err plan_peek(struct plan *plan, struct span name, struct plan_key **key);
 
-/* Set the members before `keys`. */
+/* The caller sets the members above `keys`, and plan_list fills in the rest. */
 struct plan_list {
     struct span prefix, after;
-    uint32_t limit;    /* 0: all keys */
-    bool omits_data;   /* for keys that will be deleted */
+    uint32_t limit;    /* the maximum number of keys to read; 0 means all */
+    bool omits_data;   /* do not keep the values, as for keys that will be deleted */
     bool is_unguarded; /* the put does not depend on the list */
 
-    struct plan_key **keys; /* those that exist, in order */
+    struct plan_key **keys; /* the keys that exist, in order */
     uint32_t count;
     bool has_more;
 };
@@ -121,11 +125,12 @@ struct plan_key *plan_assume_absent(struct plan *plan, struct span name);
 void plan_write(struct plan *plan, struct plan_key *key, const struct plan_value *value);
 void plan_remove(struct plan *plan, struct plan_key *key);
 
-/* Must precede the first plan_write of a key that clients can see: a key that was private when it
- * was deleted stays private. Returns an error of the source. */
+/* Looks up whether an absent key was private when it was deleted, so that it stays private. Call
+ * this before the first plan_write of a key that clients can see. Returns an error of the
+ * source. */
 MUST_USE enum err plan_recall_mark(struct plan *plan, struct plan_key *key);
 
-/* Fills in the change that was read, without its data. Of an absent key it has only the name. */
+/* Fills in the change that was read, without its data. For an absent key, only the name is set. */
 void plan_old_change(const struct plan_key *key, struct change *change);
 
 /* Drops all changes. Only plan_close may follow. */
@@ -133,12 +138,14 @@ void plan_discard(struct plan *plan);
 
 /* ---- locks ----------------------------------------------------------------------------------- */
 
-/* Finds the session that holds a key, or "". The text is borrowed from the key, and changes with
- * it. A header without its `held` key is removed from the value. If the gateway may not read
- * that key, the header counts, and `has_unchecked_lock` is set. */
+/* Sets *session to the session that holds the lock on a key, or to "". The string is borrowed from
+ * the key, and changes with it. A session header whose `held` key does not exist is removed from
+ * the value. If the gateway may not read the `held` key, the header is trusted, and
+ * `has_unchecked_lock` is set. */
 MUST_USE enum err plan_holder(struct plan *plan, struct plan_key *key, const char **session);
 
-/* Write and delete the `held` key of a session and a key. They do not touch the key itself. */
+/* These functions write and delete the `held` key that records a session's lock on `key`. They do
+ * not change `key` itself. */
 void plan_add_held(struct plan *plan, const char *session, const struct plan_key *key);
 void plan_remove_held(struct plan *plan, const char *session, const struct plan_key *key);
 

@@ -1,7 +1,7 @@
-/* plan_guess.h - the source of a plan that knows only one key, from a probe.
+/* plan_guess.h - a plan source that knows only one key, from a probe.
  *
  * The value may be out of date, in which case the put conflicts. Whether a deleted key was private
- * is never a guess, because no condition notices that a key was created and deleted again. */
+ * is never guessed, because no condition notices that a key was created and deleted again. */
 #ifndef GATEWAY_CONSUL_PLAN_GUESS_H
 #define GATEWAY_CONSUL_PLAN_GUESS_H
 

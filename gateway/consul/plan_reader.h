@@ -1,6 +1,7 @@
-/* plan_reader.h - the source of a plan that reads from the cluster.
+/* plan_reader.h - a plan source that reads from the cluster.
  *
- * Only its first read asks the leader for the newest state; the others follow on that node. */
+ * Only the first read asks the leader for the newest state. Later reads are served locally by the
+ * node that served the first. */
 #ifndef GATEWAY_CONSUL_PLAN_READER_H
 #define GATEWAY_CONSUL_PLAN_READER_H
 
@@ -14,15 +15,16 @@ struct plan_reader {
     bool has_point;
     struct ca_point point;
     uint32_t read_count;
-    uint64_t history; /* of the first read; 0: unknown */
+    uint64_t history; /* the history seen by the first read; 0 if unknown */
 };
 
-/* Borrows the handle. After the close, its reads are linearizable if the reader's were. */
+/* The reader borrows the handle. plan_reader_close leaves the handle's reads linearizable if
+ * `is_linearizable` was set. */
 void plan_reader_open(struct plan_reader *reader, struct ca *ca, bool is_linearizable);
 void plan_reader_close(struct plan_reader *reader);
 
-/* Makes later reads show the present state, whatever is written meanwhile. Like the functions of
- * the source, it returns ERR_UNREACHABLE and sets `has_failed` after any error of the handle. */
+/* Pins later reads to the current state, so that they do not see newer writes. Like the functions
+ * of the source, it returns ERR_UNREACHABLE and sets `has_failed` after any error of the handle. */
 MUST_USE enum err plan_reader_fix_point(struct plan_reader *reader);
 
 /* Returns the history for the conditions of the plan, or 0 if the cluster accepts none. */

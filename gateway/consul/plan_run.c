@@ -30,8 +30,9 @@ static enum err build_once(struct plan_reader *reader, const struct plan_job *jo
     return job->build(plan, job->owner);
 }
 
-/* The conditions of a put prove that its reads belong to one state, which saves asking for a point.
- * A result without a put has no such proof, so it is worked out again if it took several reads. */
+/* Builds a plan and encodes its put. The conditions of a put prove that its reads saw one state, so
+ * the reads need not be pinned to a point. A result without a put has no such proof, so if it took
+ * several reads, the plan is built again at a fixed point. */
 static enum err build(struct plan_reader *reader, const struct plan_job *job,
                       const struct rights *rights, struct plan *plan, struct bytes *body)
 {
@@ -84,14 +85,16 @@ struct plan_run {
     struct plan_job job;
     struct http_request *request;
     struct plan plan;
-    struct key_turn turn; /* its key is empty if it has none */
+    struct key_turn turn; /* `turn.key` is empty if the run needs no turn */
     struct put put;
     uint64_t deadline_ms;
-    struct plan_run *sharers[SHARERS_MAX]; /* the next ones in the queue for its turn */
+    /* The runs that share this run's put. They directly follow it in the queue for its key. */
+    struct plan_run *sharers[SHARERS_MAX];
     uint32_t sharer_count;
     bool may_guess;
-    struct key_turn guess_turn; /* among the runs of its client that wait to read their keys */
-    uint64_t guess_name[2];     /* the key of that turn */
+    /* Its position in the queue of the client's runs that wait to read their keys. */
+    struct key_turn guess_turn;
+    uint64_t guess_name[2]; /* the key of `guess_turn` */
 };
 
 static http_job attempt, guess_all;
@@ -103,7 +106,7 @@ static void submit(struct plan_run *run, http_job *job)
                      run->request, job);
 }
 
-/* For a run that has got the turn of its key. */
+/* Starts a run that has the turn of its key, or needs no turn. */
 static void begin(struct plan_run *run)
 {
     const struct http_request *request = run->request;
@@ -138,7 +141,7 @@ static void write_put_error(struct http_request *request, const struct put *put)
     const struct ca_error *error = &put->result.error;
     if (put->missed_turn)
         change_write_missed_turn(request);
-    else if (error->code == CA_OPEN) /* even if its last attempt was rejected */
+    else if (error->code == CA_OPEN) /* outcome unknown, even if the last attempt was rejected */
         http_reply_error(&request->reply, HTTP_TIMEOUT, ERR_OPEN, "%s", error->detail);
     else
         http_request_fail(request, error, true);
@@ -162,7 +165,8 @@ static void finish(struct plan_run *run, const struct plan *plan)
     bytes_free(run);
 }
 
-/* Resumes the sharers, but not the run's own request. Returns true, for jobs to pass on. */
+/* Finishes and frees a run and its sharers. Resumes the requests of the sharers, but not the run's
+ * own request. Always returns true, so that a job can return the result. */
 static bool end(struct plan_run *run, bool has_succeeded)
 {
     const struct plan *plan = has_succeeded ? &run->plan : NULL;
@@ -187,7 +191,8 @@ static bool end_large(struct http_request *request, struct reader *reader)
     return end(request->run, true);
 }
 
-/* Must precede the reads of the plan, which have to begin after each of its requests. */
+/* Collects the queued runs that can share this run's put. Call this before the plan reads any key,
+ * because the reads must begin after all of these requests have arrived. */
 static void find_sharers(struct plan_run *run)
 {
     const struct http_request *request = run->request;
@@ -209,7 +214,8 @@ static enum err build_shared(struct plan *plan, void *owner)
     return ERR_NONE;
 }
 
-/* One value may have been the reason for a rejection, so each write is tried alone. */
+/* After a shared put was rejected, makes each write run alone, because a single value may have
+ * caused the rejection. */
 static void stop_sharing(struct plan_run *run)
 {
     run->job.may_share = false;
@@ -217,7 +223,8 @@ static void stop_sharing(struct plan_run *run)
         run->sharers[i]->job.may_share = false;
 }
 
-/* Runs in the thread of the puts, which must not be held up by a large reply. */
+/* Runs in the put thread. A large reply is built in a reader thread, so that it does not block the
+ * put thread. */
 static void on_put_done(struct put *put)
 {
     struct plan_run *run = put->owner;
@@ -256,7 +263,7 @@ static void send_put(struct plan_run *run)
     put_thread_submit(&request->gateway->puts, &run->put);
 }
 
-/* Returns false if the reply says why there is no plan. */
+/* Builds the plan. On failure, sets an error reply and returns false. */
 static bool build_for_request(struct plan_run *run, struct reader *reader)
 {
     struct http_request *request = run->request;
@@ -286,7 +293,7 @@ static bool attempt(struct http_request *request, struct reader *reader)
     }
     find_sharers(run);
     if (!cpu_limit_check_write(request) || !build_for_request(run, reader)) {
-        run->sharer_count = 0; /* they get turns of their own */
+        run->sharer_count = 0; /* the sharers get turns of their own */
         return end(run, false);
     }
     if (run->plan.change_count == 0)
@@ -311,12 +318,12 @@ static void fail_guess(struct plan_run *run, const struct ca_error *error)
 {
     struct http_request *request = run->request;
     http_request_fail(request, error, false);
-    run->sharer_count = 0; /* they get turns of their own */
+    run->sharer_count = 0; /* the sharers get turns of their own */
     end(run, false);
     http_request_resume(request);
 }
 
-/* Returns the number of runs, which begin with `first`. */
+/* Collects `first` and the runs queued after it, with a probe for each. Returns their number. */
 static uint32_t collect_guesses(struct plan_run *first, struct plan_run *runs[GUESSES_MAX],
                                 struct key_probe probes[GUESSES_MAX])
 {
@@ -333,8 +340,9 @@ static uint32_t collect_guesses(struct plan_run *first, struct plan_run *runs[GU
     return count;
 }
 
-/* The plain writes that a client sends during one read share the next. Their puts then reach the
- * nodes together too, which costs much less than one at a time. */
+/* Reads the keys of several runs in one batch. The plain writes that a client sends while one read
+ * is in flight share the next read. Their puts then reach the nodes together too, which costs much
+ * less than one at a time. */
 static bool guess_all(struct http_request *request, struct reader *reader)
 {
     struct key_turns *turns = &request->gateway->puts.guess_turns;
