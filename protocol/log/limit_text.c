@@ -11,7 +11,7 @@ static const struct {
 } fields[] = {
     {"key", CHANGE_KEY_MAX}, {"ctype", CHANGE_CTYPE_MAX}, {"headers", CHANGE_HEADERS_MAX}};
 
-/* Always returns true, for callers to pass on. */
+/* Formats the message. Always returns true, so that callers can return its result. */
 __attribute__((format(printf, 2, 3))) static bool say(char *text, const char *format, ...)
 {
     va_list list;
@@ -62,7 +62,7 @@ static bool check_field(struct span name, struct span whole, const struct change
     return false;
 }
 
-/* Counts as change.c does. */
+/* Checks the total size of a change by the same rule as change.c. */
 static bool check_size(struct span change, const struct change_limits *limits, char *text)
 {
     size_t others = limits->data_apart ? CHANGE_OTHERS_MAX : 0;

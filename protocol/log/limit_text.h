@@ -1,13 +1,13 @@
-/* limit_text.h - says for people which limit the changes of a put exceed.
+/* limit_text.h - describes, for an error message, which limit a put exceeds.
  *
- * Whether they exceed one is decided in change.h. */
+ * The limits are enforced in change.h. */
 #ifndef PROTOCOL_LOG_LIMIT_TEXT_H
 #define PROTOCOL_LOG_LIMIT_TEXT_H
 
 #include "protocol/log/change.h"
 
-/* Writes the first limit that the body exceeds, with the size and the limit. False: it exceeds none
- * of them. */
+/* Writes a message about the first limit that the body exceeds, with the actual size and the limit.
+ * Returns false if it finds no exceeded limit. */
 enum { LIMIT_TEXT_MAX = 160 };
 bool limit_text(struct span body, const struct change_limits *limits, char text[LIMIT_TEXT_MAX]);
 

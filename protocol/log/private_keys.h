@@ -10,11 +10,11 @@
 
 enum { PRIVATE_KEYS_BITS = 1 << 20 };
 
-/* Zeroed, any key may be private. */
+/* A zeroed filter reports that any key may be private. */
 struct private_keys {
     uint8_t *bits; /* NULL: no key was added */
-    struct bytes
-        numbers;      /* of the bits that are set, 4 bytes each, in the order of their addition */
+    /* The positions of the set bits, 4 bytes each, in the order in which they were set. */
+    struct bytes numbers;
     bool is_complete; /* the private keys of state.db have been added */
 };
 

@@ -8,15 +8,15 @@
 
 #define PRIVATE_HEADER "changeagent-private"
 #define PRIVATE_VALUE  "true"
-#define PUBLIC_VALUE   "false" /* removes the mark in a put that would keep it */
+#define PUBLIC_VALUE   "false" /* lets a put remove a mark that would otherwise be kept */
 
 /* Returns true if the encoded headers, which may be empty, contain the mark. */
 bool private_mark_is_in(struct span headers);
 
-/* Returns true if the header has one of its two values. */
+/* Returns true if PRIVATE_HEADER is set to PRIVATE_VALUE or PUBLIC_VALUE. */
 bool private_mark_is_stated(struct span headers);
 
-/* Appends the headers with the mark, which replaces any other value. */
+/* Appends a copy of `headers` to `out` in which PRIVATE_HEADER is set to PRIVATE_VALUE. */
 void private_mark_set(struct span headers, struct bytes *out);
 
 #endif

@@ -1,6 +1,7 @@
 /* tag.h - checks the tags of new writes, and the tags and paths in requests.
  *
- * change.h accepts more, because older versions have written such tags to the log. */
+ * change.h is less strict, because the log may contain tags from older versions that these checks
+ * reject. */
 #ifndef PROTOCOL_LOG_TAG_H
 #define PROTOCOL_LOG_TAG_H
 
@@ -8,12 +9,13 @@
 
 enum { TAG_BYTES_MAX = 256 };
 
-/* False: the tag is not valid, and `*reason` gets a constant sentence. Control characters are
- * refused: they usually come from a file with CR LF, and the tag looks like another one. */
+/* Returns false if the tag is invalid, and sets `*reason` to a static message. Control characters
+ * are rejected because they usually come from a file with CR LF, and make different tags look the
+ * same. */
 bool tag_check(struct span tag, const char **reason);
 
-/* The same for a tag or PATH/ and a star. A star elsewhere is refused, because it would match only
- * itself. */
+/* Like tag_check(), but for a term: a tag, or PATH/ followed by a star. A star anywhere else is
+ * rejected, because it would match only a literal star. */
 bool tag_check_term(struct span term, const char **reason);
 
 #endif

@@ -18,8 +18,8 @@ bool terms_add(struct terms *terms, struct span term, const char **reason)
     return true;
 }
 
-/* PATH/star as a tag begins with the path, so it lies within the same term and within those above.
- */
+/* A `tag` of the form PATH/star needs no special case. It begins with PATH/, so it matches the
+ * identical term and the terms of all parent paths. */
 bool terms_cover(const struct terms *terms, struct span tag)
 {
     bool covered = terms->all;

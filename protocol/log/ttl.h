@@ -18,7 +18,7 @@ enum {
 /* Returns the TTL in seconds, or 0 if the change has none that is valid. */
 uint64_t ttl_of(const struct change *change);
 
-/* Returns a constant sentence that says what is wrong with the TTL of a change, or NULL. */
+/* Returns a static message that says what is wrong with the TTL of a change, or NULL. */
 const char *ttl_check(const struct change *change);
 
 #endif

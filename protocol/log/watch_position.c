@@ -2,7 +2,8 @@
 
 #include "protocol/log/change.h"
 
-/* The phase, the cluster id and five numbers. The key follows. */
+/* An encoded position is the phase, the cluster id and five numbers, followed by the key
+ * `after`. */
 enum { NUMBERS_AT = 1 + CLUSTER_ID_SIZE, FIXED_SIZE = NUMBERS_AT + 5 * 8 };
 
 void watch_position_encode(const struct watch_position *position, struct bytes *out)

@@ -1,9 +1,9 @@
-/* watch_position.h - PURE: how far a watch has come.
+/* watch_position.h - PURE: the progress of a watch.
  *
- * A node keeps nothing for a watch. Between two synced events the client gets the position as the
+ * A node keeps no state for a watch. Between two synced events the client gets the position as the
  * opaque `resume`, and sends it to any node. At each position, the client's copy agrees with the
  * state at `id` for every key that has not changed since, except for keys that a scan has yet to
- * reach. storage/reads/read_watch.c takes the steps. */
+ * reach. storage/reads/read_watch.c advances the position. */
 #ifndef PROTOCOL_LOG_WATCH_POSITION_H
 #define PROTOCOL_LOG_WATCH_POSITION_H
 
@@ -12,19 +12,22 @@
 
 enum watch_phase {
     WATCH_START,      /* the client has no state */
-    WATCH_SCAN,       /* it receives all keys */
-    WATCH_DIFFERENCE, /* it receives the keys that have changed after `since`, and deletions */
-    WATCH_LOG,        /* it receives the changes after `id` */
+    WATCH_SCAN,       /* the client receives all keys */
+    WATCH_DIFFERENCE, /* the client receives the keys changed after `since`, and deletions */
+    WATCH_LOG,        /* the client receives the changes after `id` */
 };
 
 struct watch_position {
     enum watch_phase phase;
     uint8_t cluster[CLUSTER_ID_SIZE];
     uint64_t history;
-    uint64_t id;       /* the log is read from here, after a scan if there is one */
-    uint64_t since;    /* of WATCH_DIFFERENCE */
-    uint64_t seen;     /* the copy may contain changes up to this id, so it is not synced earlier */
-    uint64_t target;   /* the end of a put, at which a busy prefix is synced; 0: none is chosen */
+    uint64_t id;    /* the log is read from here, after a scan if there is one */
+    uint64_t since; /* the id that WATCH_DIFFERENCE compares against */
+    /* The client's copy may contain changes up to this id, so it cannot be synced at a lower id. */
+    uint64_t seen;
+    /* The id, at the end of a put, at which the watch of a busy prefix will be synced; 0 if not
+     * chosen yet. */
+    uint64_t target;
     struct span after; /* borrowed: the last key that the scan has passed */
 };
 

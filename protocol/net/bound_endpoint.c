@@ -24,7 +24,7 @@ void bound_endpoint_close(struct bound_endpoint *bound)
 
 enum err bound_endpoint_attach(const struct bound_endpoint *bound, void *socket)
 {
-    int fd = fcntl(bound->fd, F_DUPFD_CLOEXEC, 0), none = -1; /* libzmq closes the one it gets */
+    int fd = fcntl(bound->fd, F_DUPFD_CLOEXEC, 0), none = -1; /* libzmq closes the duplicate */
     if (fd < 0)
         return ERR_SYSTEM;
     int rc = zmq_setsockopt(socket, ZMQ_USE_FD, &fd, sizeof fd);

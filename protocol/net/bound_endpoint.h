@@ -7,19 +7,20 @@
 
 #include "common/address.h"
 
-/* Zeroed is not bound. */
+/* A zeroed struct is not bound. */
 struct bound_endpoint {
-    char text[ADDRESS_TEXT_MAX]; /* with the port that the kernel chose; empty: not bound */
-    int fd;                      /* libzmq has a duplicate */
-    bool is_lost;                /* its path was removed, and could not be created again yet */
+    /* The endpoint, with the port that the kernel chose; empty if not bound. */
+    char text[ADDRESS_TEXT_MAX];
+    int fd;       /* the listening descriptor; libzmq gets a duplicate */
+    bool is_lost; /* its path was removed, and could not be created again yet */
 };
 
 /* Returns the errors of listener_open. */
 MUST_USE enum err bound_endpoint_open(struct bound_endpoint *bound, const char *endpoint);
 void bound_endpoint_close(struct bound_endpoint *bound);
 
-/* Makes the socket accept connections there, with the security options that it has at this moment.
- * Returns ERR_SYSTEM if no descriptor is free. */
+/* Makes the libzmq socket accept connections at this endpoint, with the socket's current security
+ * options. Returns ERR_SYSTEM if no descriptor is free. */
 MUST_USE enum err bound_endpoint_attach(const struct bound_endpoint *bound, void *socket);
 
 /* Binds an ipc:// path again if it was removed, as cleaners of /tmp do. Returns true if it did; the

@@ -41,7 +41,7 @@ static void encode_map(struct span *rest, uint32_t count, bool is_outermost, str
     bytes_free(pairs);
 }
 
-/* The check of the request has bounded the depth. */
+/* Encodes the next value recursively. wire_check_request has already limited the nesting depth. */
 static void encode_next(struct span *rest, bool is_outermost, struct bytes *out)
 {
     const uint8_t *begin = rest->data;

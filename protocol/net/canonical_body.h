@@ -7,8 +7,9 @@
 
 #include "common/bytes.h"
 
-/* Appends a value that wire_check_request has accepted, with the shortest heads. The keys of every
- * map are sorted by their bytes, except that `deadline` is the first key of the outermost one. */
+/* Appends a value that wire_check_request has accepted, using the shortest msgpack headers. The
+ * keys of every map are sorted by their bytes, except that `deadline` is the first key of the
+ * outermost map. */
 void canonical_body_encode(struct span body, struct bytes *out);
 
 #endif

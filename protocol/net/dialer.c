@@ -75,8 +75,9 @@ static void on_event(void *owner, enum channel_event event, int fd)
         dialer->is_rejected = true;
 }
 
-/* A server objects to a key immediately. One that is frozen ends the handshake at its timeout,
- * which is a second in earlier releases. */
+/* Returns true if the server seems to have aborted the handshake because of a key. A server does so
+ * immediately, whereas a frozen server aborts only at its handshake timeout, which is one second in
+ * earlier releases. */
 static bool has_objected(const struct dialer *dialer)
 {
     bool is_early = clock_now_ms() - dialer->began_ms < OBJECTION_MS + dialer->allowance_ms / 2;
@@ -94,7 +95,8 @@ static void on_settled(void *owner)
     dialer_hang_up(dialer);
 }
 
-/* A message can overtake the event that the handshake has succeeded. */
+/* Returns true if the connection is up. Reads pending events if necessary, because a message can
+ * arrive before the event that reports the successful handshake. */
 static bool is_up(struct dialer *dialer)
 {
     if (dialer->state != DIALER_UP)
@@ -154,7 +156,7 @@ static enum err begin_attempt(struct dialer *dialer)
     return ERR_NONE;
 }
 
-/* The addresses of a name are tried in turn. */
+/* Polls the lookup, and connects once it is done. Successive attempts use the addresses in turn. */
 static enum err check_lookup(struct dialer *dialer)
 {
     struct address found[ADDRESSES_MAX];
@@ -175,7 +177,8 @@ static enum err check_lookup(struct dialer *dialer)
     return connect_to(dialer, &found[dialer->attempts % count]);
 }
 
-/* After a pause of this process, the event that ends the wait may not have been read yet. */
+/* Returns ERR_TIMEOUT unless a pending event changes the state. If this process was paused, the
+ * awaited event may have arrived without being read. */
 static enum err check_progress(struct dialer *dialer)
 {
     enum dialer_state before = dialer->state;

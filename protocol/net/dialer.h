@@ -18,14 +18,15 @@ struct dialer_options {
     /* As in channel.h. */
     void (*message)(void *owner, struct span body);
     void (*ping)(void *owner);
-    /* The server has ended `dialer->unproven` handshakes in a row: 4, 8, 16 and so on. With
-     * `is_rejected` it said that it does not accept our key. May be NULL. */
+    /* Called when the server has aborted 4, 8, 16, ... handshakes in a row; `dialer->unproven` has
+     * the count. `is_rejected` is true if the server explicitly rejected our key. May be NULL. */
     void (*unproven)(void *owner, bool is_rejected);
     int read_ahead;
     uint32_t connect_ms;
-    /* The next two are extended by tcp_path_allowance_ms. To complete the handshake: */
+    /* The timeout of the handshake. tcp_path_allowance_ms() is added to it. */
     uint32_t handshake_ms;
-    /* For TCP to acknowledge what was sent; 0: no limit. */
+    /* The timeout for TCP to acknowledge sent data, or 0 for no limit. tcp_path_allowance_ms() is
+     * added to it. */
     uint32_t acknowledge_ms;
     /* The pause between attempts doubles up to the maximum. */
     uint32_t retry_ms, retry_max_ms;
@@ -40,7 +41,7 @@ enum dialer_state {
     DIALER_UP
 };
 
-/* Zeroed is closed. */
+/* A zeroed dialer is closed. */
 struct dialer {
     enum dialer_state state;
     struct channel channel;
@@ -52,28 +53,30 @@ struct dialer {
     const struct keys *keys; /* NULL: without CURVE */
     const uint8_t *server_key;
     struct address_lookup *lookup;
-    const char *lookup_failure; /* of the last lookup; NULL: it succeeded */
-    struct address address;     /* of this attempt */
-    struct tcp_path path;       /* of this attempt, once it is connected */
+    const char *lookup_failure; /* why the last lookup failed; NULL if it succeeded */
+    struct address address;     /* the address of the current attempt */
+    struct tcp_path path;       /* the current connection, once it is established */
     uint32_t allowance_ms;      /* tcp_path_allowance_ms, as last measured */
     uint32_t timer, retry_ms, attempts, unproven;
-    uint64_t began_ms; /* this attempt */
-    bool is_rejected;  /* in this attempt */
+    uint64_t began_ms; /* when the current attempt began */
+    bool is_rejected;  /* the server rejected our key in the current attempt */
 };
 
-/* The first attempt is made in the next turn. The options, the endpoint and the keys are borrowed
- * until the dialer is closed; both keys may be NULL. Returns ERR_CONFIG if `endpoint` is none. */
+/* The first attempt is made in the next turn of the event loop. The options, the endpoint and the
+ * keys are borrowed until the dialer is closed; both keys may be NULL. Returns ERR_CONFIG if
+ * `endpoint` is invalid. */
 MUST_USE enum err dialer_open(struct dialer *dialer, struct loop *loop, const char *endpoint,
                               const struct keys *keys, const uint8_t *server_key,
                               const struct dialer_options *options, void *owner);
 
-/* Does not call `down`. With `lingers`, what was flushed is still sent for a short time. */
+/* Closes the dialer without calling `down`. If `lingers` is true, flushed messages are still sent
+ * for a short time. */
 void dialer_close(struct dialer *dialer, bool lingers);
 
 /* If the dialer is pausing between two attempts, shortens that pause to the minimum. */
 void dialer_retry_soon(struct dialer *dialer);
 
-/* Updates `allowance_ms`, and the timeout of the connection with it. */
+/* Measures `allowance_ms` again, and adjusts the connection's TCP timeout accordingly. */
 void dialer_measure(struct dialer *dialer);
 
 /* Ends the connection, calls `down` if it was up, and connects again. */

@@ -7,11 +7,11 @@
 enum {
     CHECK_MS = 4,
     RECEIVED_BYTES_MAX = 4096, /* a peer sends about 600 */
-    /* libzmq does not say whose handshake has succeeded, but the bytes that it has written do
-     * (rfc.zeromq.org/spec/26): 234 for the greeting and WELCOME, and then either 12 for ERROR or
-     * more than 32 for READY. */
+    /* libzmq does not report which connection has completed its handshake, so we infer it from the
+     * bytes written (rfc.zeromq.org/spec/26): 234 for the greeting and WELCOME, and then either 12
+     * for ERROR or more than 32 for READY. */
     READY_BYTES = 260,
-    CROWD = 8, /* handshakes from one host */
+    CROWD = 8, /* a host with this many pending handshakes is evicted first */
 };
 
 union socket_name {
@@ -20,7 +20,7 @@ union socket_name {
     struct sockaddr_in6 v6;
 };
 
-/* Returns 0 if the socket has none. */
+/* Returns the local port in network byte order, or 0 if the socket has no port. */
 static uint16_t local_port(int fd)
 {
     union socket_name name = {0};
@@ -44,8 +44,9 @@ static void read_host(int fd, uint8_t host[16])
         memcpy(host, &name.v4.sin_addr, sizeof name.v4.sin_addr);
 }
 
-/* Ends the connection if it is over a limit. Returns true if it is still in its handshake. What a
- * peer sends after READY must not be held against it, so the written bytes are read last. */
+/* Shuts the connection down if it exceeds a limit. Returns true if it is still in its handshake.
+ * Bytes that a peer sends after READY must not count toward the limit, so the count of written
+ * bytes is read after the count of received bytes. */
 static bool check_one(const struct handshake *handshake, uint64_t now_ms)
 {
     struct tcp_path_facts facts;
@@ -56,7 +57,7 @@ static bool check_one(const struct handshake *handshake, uint64_t now_ms)
     bool is_late = now_ms >= due_ms && now_ms >= due_ms + tcp_path_allowance_ms(handshake->path);
     if (facts.received_bytes <= RECEIVED_BYTES_MAX && !is_late)
         return true;
-    if (tcp_path_written_bytes(handshake->path) < READY_BYTES) /* the first sum can be too low */
+    if (tcp_path_written_bytes(handshake->path) < READY_BYTES) /* the first count can be low */
         tcp_path_shut_down(handshake->path);
     return false;
 }
@@ -81,8 +82,8 @@ static uint32_t count_from(const struct handshakes *handshakes, const uint8_t ho
     return count;
 }
 
-/* The oldest handshake of a host that has many. The oldest of all is often that of a distant peer,
- * so it is chosen only if there is no such host. */
+/* Chooses the handshake to evict: the oldest one from a host with at least CROWD handshakes. The
+ * oldest overall often belongs to a distant peer, so it is chosen only if there is no such host. */
 static uint32_t choose_victim(const struct handshakes *handshakes)
 {
     for (uint32_t i = 0; i < handshakes->count; i++)
@@ -113,7 +114,8 @@ void handshakes_close(struct handshakes *handshakes)
     *handshakes = (struct handshakes){0};
 }
 
-/* The port shows that the descriptor does not belong to one of our own connections by now. */
+/* The local port is compared with the listener's, because the descriptor may have been reused for
+ * one of our outgoing connections. */
 void handshakes_add(struct handshakes *handshakes, int fd)
 {
     struct handshake added = {.path = tcp_path_of(fd), .began_ms = handshakes->loop->now_ms};

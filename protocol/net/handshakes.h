@@ -1,8 +1,10 @@
-/* handshakes.h - limits what connections without a key can take from a CURVE listener of libzmq.
+/* handshakes.h - limits the resources that unauthenticated connections can use at a CURVE listener
+ * of libzmq.
  *
  * libzmq allows a frame of the handshake to be as large as a message, and asks the ZAP handler only
- * afterwards. So each connection is watched until its key is accepted. It is ended if it sends more
- * than a handshake has, takes too long for its distance, or has to make room for a newer one. */
+ * afterwards. So each connection is watched until its key is accepted. It is closed if it sends
+ * more bytes than a handshake needs, takes too long given its round-trip time, or is evicted by a
+ * newer connection. */
 #ifndef PROTOCOL_NET_HANDSHAKES_H
 #define PROTOCOL_NET_HANDSHAKES_H
 
@@ -11,7 +13,7 @@
 
 enum {
     HANDSHAKES_MAX = 128,
-    HANDSHAKES_WAIT_MS = 5000, /* for one handshake, plus tcp_path_allowance_ms */
+    HANDSHAKES_WAIT_MS = 5000, /* the timeout of a handshake, plus tcp_path_allowance_ms */
 };
 
 struct handshake {
@@ -20,7 +22,7 @@ struct handshake {
     uint8_t host[16];
 };
 
-/* Zeroed is closed. */
+/* A zeroed struct is closed. */
 struct handshakes {
     struct loop *loop;
     struct handshake at[HANDSHAKES_MAX]; /* the oldest first */
@@ -32,7 +34,7 @@ struct handshakes {
 void handshakes_open(struct handshakes *handshakes, struct loop *loop, int listener);
 void handshakes_close(struct handshakes *handshakes);
 
-/* libzmq has accepted a connection with this descriptor. It may have closed it since. */
+/* Starts watching a connection that libzmq has accepted. libzmq may already have closed `fd`. */
 void handshakes_add(struct handshakes *handshakes, int fd);
 
 #endif

@@ -1,4 +1,5 @@
-/* pub_socket.c - libzmq gets listeners that are bound already, so they are bound as all others. */
+/* pub_socket.c - passes already bound descriptors to libzmq, so that these endpoints are bound in
+ * the same way as all others. */
 #include "protocol/net/pub_socket.h"
 
 #include "common/log.h"
@@ -16,8 +17,8 @@ static void set_int(void *socket, int option, int value)
     assert(rc == 0);
 }
 
-/* libzmq would send PING to all subscribers, also to those of ZMTP 3.0, which do not know it. So
- * TCP finds those that are gone. */
+/* Enables TCP keepalive to detect dead subscribers. libzmq's heartbeats are not used, because they
+ * would also send PING to ZMTP 3.0 subscribers, which do not support it. */
 static void keep_alive(void *socket)
 {
     set_int(socket, ZMQ_TCP_KEEPALIVE, 1);
@@ -86,13 +87,13 @@ void pub_socket_keep_paths(struct pub_socket *pub)
     keep_path(pub, &pub->keyed);
 }
 
-/* libzmq ends a single connection only with all others of its listener. The second descriptor keeps
- * the port, and whoever connects meanwhile. */
+/* libzmq cannot close a single connection, only a listener with all of its connections. Our own
+ * descriptor keeps the port bound, and queues the clients that connect in the meantime. */
 void pub_socket_disconnect_keyed(struct pub_socket *pub)
 {
     if (pub->keyed.bound.text[0] == '\0')
         return;
-    set_int(pub->socket, ZMQ_LINGER, 0); /* what waits for them is not sent any more */
+    set_int(pub->socket, ZMQ_LINGER, 0); /* discard the messages queued for these clients */
     int rc = zmq_unbind(pub->socket, pub->keyed.bound.text);
     set_int(pub->socket, ZMQ_LINGER, LINGER_MS);
     enum err err = rc == 0 ? attach(pub, &pub->keyed) : ERR_SYSTEM;

@@ -6,7 +6,8 @@
 
 enum { REQUEST_ADVICE_MAX = 512 };
 
-/* `err` and `notes` are those of message_decode_request. Returns a constant sentence, or `text`. */
+/* `err` and `notes` are the results of message_decode_request. Returns the advice, either as a
+ * static string or in `text`. */
 const char *request_advice(enum err err, const struct message_notes *notes,
                            char text[REQUEST_ADVICE_MAX]);
 

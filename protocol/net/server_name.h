@@ -1,4 +1,4 @@
-/* server_name.h - a name that stands for several servers, because it has the addresses of all. */
+/* server_name.h - a host name that resolves to the addresses of several servers. */
 #ifndef PROTOCOL_NET_SERVER_NAME_H
 #define PROTOCOL_NET_SERVER_NAME_H
 
@@ -13,12 +13,13 @@ struct server_name {
     uint32_t count;
 };
 
-/* Only a list with nothing but one name can mean that: where several are listed, each is one
- * server, whatever addresses that has. Copies its endpoint. False: it is another list. */
+/* Returns true, and copies the endpoint, if `servers` consists of exactly one host name. Only such
+ * a name can stand for several servers. In a longer list each item is one server, however many
+ * addresses it has. */
 bool server_name_find(const struct option_list *servers, char endpoint[SERVER_ADDRESS_MAX]);
 
-/* Prints what a lookup has found: the IPv4 addresses, else those of IPv6, since a server may have
- * both. */
+/* Fills `name` with the distinct IPv4 addresses in `found`, or with the IPv6 addresses if there is
+ * no IPv4 address. Only one family is used, because a server may have an address in both. */
 void server_name_fill(struct server_name *name, const struct address *found, uint32_t count);
 
 #endif

@@ -18,7 +18,7 @@ struct srv_lookup {
     struct lookup lookup;
     char name[NAME_MAX_SIZE];
     uint16_t fallback_port;    /* 0: there is no fallback */
-    struct sockaddr_in server; /* port 0: those of the machine */
+    struct sockaddr_in server; /* port 0: use the system's DNS servers */
     struct srv_answer answer;
     enum err err;
     const char *reason;
@@ -31,7 +31,7 @@ static uint32_t get_u16(const uint8_t *at)
     return (uint32_t)at[0] << 8 | at[1];
 }
 
-/* If there are too many, one with the worst priority is dropped. */
+/* Adds a target. If the list is full, a target with the worst priority is dropped. */
 static void add_target(struct srv_answer *answer, const struct srv_target *target)
 {
     if (answer->count < SRV_TARGETS_MAX) {
@@ -47,7 +47,8 @@ static void add_target(struct srv_answer *answer, const struct srv_target *targe
     answer->dropped++;
 }
 
-/* Skips a name and the `more` bytes behind it. False: the message ends before. */
+/* Skips a name and the `more` bytes after it. Returns false if the message is malformed or too
+ * short. */
 static bool skip(const uint8_t **at, const uint8_t *end, int more)
 {
     int size = dn_skipname(*at, end);
@@ -59,7 +60,7 @@ static bool skip(const uint8_t **at, const uint8_t *end, int more)
 
 struct record {
     const uint8_t *owner, *data;
-    uint32_t type, ttl_s, size; /* type 0: it is not of class IN */
+    uint32_t type, ttl_s, size; /* type is 0 if the record is not of class IN */
 };
 
 /* The records of a message, in order: answers, authorities, additional ones. */
@@ -138,8 +139,8 @@ enum err srv_answer_read(struct span message, struct srv_answer *answer)
     return ERR_NONE;
 }
 
-/* Adds `target` once for each address of `host` in the message, or with NULL for each address among
- * its answers. Returns false if there is none. */
+/* Adds `target` once for each address of `host` in the message. If `host` is NULL, uses every
+ * address in the answer section. Returns false if no address was found. */
 static bool add_addresses(struct span message, const char *host, const struct srv_target *target,
                           struct srv_answer *answer)
 {
@@ -176,7 +177,8 @@ struct queries {
     struct srv_answer named;
 };
 
-/* The resolver reports an error reply like a timeout, but leaves the reply in the buffer. */
+/* Maps a failed query to an error and a reason. The resolver reports an error reply as a timeout,
+ * but leaves the reply in the buffer, so the response code is read from there. */
 static enum err explain(int cause, const uint8_t *reply, const char **reason)
 {
     uint32_t code = reply[3] & 0xf;
@@ -189,7 +191,8 @@ static enum err explain(int cause, const uint8_t *reply, const char **reason)
     return cause == HOST_NOT_FOUND || cause == NO_DATA ? ERR_NOT_FOUND : ERR_TIMEOUT;
 }
 
-/* Asks for the addresses of a host. A target is a complete name; other names are searched. */
+/* Queries the addresses of a host. `searches` enables the search domains; it is false for SRV
+ * targets, which are fully qualified. */
 static enum err ask_addresses(struct queries *queries, const char *host, bool searches,
                               const struct srv_target *target, struct srv_answer *answer,
                               const char **reason)
@@ -209,8 +212,8 @@ static enum err ask_addresses(struct queries *queries, const char *host, bool se
     return ERR_NOT_FOUND;
 }
 
-/* Replaces the names of the targets by the addresses in the additional section, or else by those
- * that the server has (RFC 2782, "Usage rules"). */
+/* Replaces the names of the targets by the addresses in the additional section, or else queries the
+ * server for them (RFC 2782, "Usage rules"). */
 static enum err resolve_targets(struct srv_lookup *lookup, struct queries *queries,
                                 struct span reply)
 {

@@ -1,8 +1,8 @@
 /* srv_lookup.h - asks DNS where the servers of a cluster are: SRV records (RFC 2782) of
  * _changeagent._tcp.NAME.
  *
- * The resolver of the C library does it, with its search domains, and over TCP for long answers. It
- * blocks, so it runs in a thread of its own. */
+ * The lookup uses the resolver of the C library, with its search domains, and over TCP for long
+ * answers. It blocks, so it runs in a thread of its own. */
 #ifndef PROTOCOL_NET_SRV_LOOKUP_H
 #define PROTOCOL_NET_SRV_LOOKUP_H
 
@@ -19,22 +19,22 @@ struct srv_target {
 
 struct srv_answer {
     struct srv_target at[SRV_TARGETS_MAX];
-    uint32_t count;                    /* 0: DNS says that there are none */
-    uint32_t dropped;                  /* that did not fit; those of the best priorities are kept */
-    bool is_declined;                  /* the target "." says that there is no such service */
+    uint32_t count;   /* 0 if DNS lists no targets */
+    uint32_t dropped; /* the number of targets that did not fit; the best priorities are kept */
+    bool is_declined; /* the target "." says that there is no such service */
     char unresolved[ADDRESS_TEXT_MAX]; /* a target that has no address; empty: none */
     bool is_fallback;                  /* the targets are the addresses of the name itself */
-    uint32_t ttl_s;                    /* the smallest */
+    uint32_t ttl_s;                    /* the smallest TTL among the records */
 };
 
-/* Reads the answer of a DNS server. ERR_BAD_MESSAGE: it is none. */
+/* Parses the response of a DNS server. Returns ERR_BAD_MESSAGE if it is malformed. */
 MUST_USE enum err srv_answer_read(struct span message, struct srv_answer *answer);
 
 struct srv_lookup;
 
-/* Begins a lookup. `server` asks that one, IPV4:PORT, instead of those of the machine; NULL: none.
- * That server is then also asked for the addresses of the targets, which replace their names.
- * A name that begins with _ is taken as it is. If another name has no SRV record and
+/* Begins a lookup. `server` is the DNS server to query, as IPV4:PORT, or NULL for the system's DNS
+ * servers. An explicit server is also asked for the addresses of the targets, which replace their
+ * names. A name that begins with _ is taken as it is. If another name has no SRV record and
  * `fallback_port` is not 0, the targets are the addresses of the name itself with that port.
  * Returns NULL if the name or the server is invalid, or if there is no memory or thread. */
 struct srv_lookup *srv_lookup_open(const char *name, const char *server, uint16_t fallback_port);

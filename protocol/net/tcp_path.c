@@ -20,7 +20,8 @@ static bool is_open(struct tcp_path path)
     return path.inode != 0 && tcp_path_of(path.fd).inode == path.inode;
 }
 
-/* The socket is identified afterwards, because it may be closed at any moment. */
+/* Reads TCP_INFO. The inode is checked after the read, because the descriptor may be closed and
+ * reused at any moment. */
 static bool read_info(struct tcp_path path, struct tcp_info *info)
 {
     socklen_t size = sizeof *info;
@@ -29,7 +30,8 @@ static bool read_info(struct tcp_path path, struct tcp_info *info)
            is_open(path);
 }
 
-/* The smoothed value follows queues that build up on the way. */
+/* Returns the minimum round-trip time, or the smoothed one minus DELAYED_ACK_MS if that is higher.
+ * The smoothed value reflects queues that build up in the network. */
 static uint32_t round_trip_of(const struct tcp_info *info)
 {
     uint32_t least_ms = info->tcpi_min_rtt != UINT32_MAX ? info->tcpi_min_rtt / 1000 : 0;
@@ -38,7 +40,7 @@ static uint32_t round_trip_of(const struct tcp_info *info)
     return ms < ROUND_TRIP_MAX_MS ? ms : ROUND_TRIP_MAX_MS;
 }
 
-/* Returns a descriptor of our own for the same socket, or -1 if that has been closed. */
+/* Returns a duplicate of the path's descriptor, or -1 if the socket has been closed. */
 static int duplicate(struct tcp_path path)
 {
     int fd = path.inode != 0 ? fcntl(path.fd, F_DUPFD_CLOEXEC, 0) : -1;
@@ -79,7 +81,8 @@ uint32_t tcp_path_allowance_ms(struct tcp_path path)
     return ALLOWED_ROUND_TRIPS * tcp_path_round_trip_ms(path);
 }
 
-/* In this order, bytes that are acknowledged between the two calls are not counted twice. */
+/* The acknowledged bytes are read before the unacknowledged bytes, so that bytes acknowledged
+ * between the two calls are not counted twice. */
 uint64_t tcp_path_written_bytes(struct tcp_path path)
 {
     struct tcp_info info;
@@ -98,7 +101,8 @@ void tcp_path_set_timeout(struct tcp_path path, uint32_t timeout_ms)
     close(fd);
 }
 
-/* Without the reset, the kernel would keep the connection for a sender that waits for room. */
+/* A linger time of 0 makes close() reset the connection. Otherwise the kernel would keep the
+ * connection for a sender that is waiting for buffer space. */
 void tcp_path_shut_down(struct tcp_path path)
 {
     int fd = duplicate(path);

@@ -8,8 +8,9 @@
 #include "common/service.h"
 
 /* Returns `listen`, or `text` with the host [::] in place of `*` if the servers may use IPv6. The
- * IP addresses in `advertise`, node/address, node/server and node/join decide that. If there are
- * none, the addresses of this machine do. `listen` and `advertise` may be NULL. */
+ * IP addresses in `advertise`, node/address, node/server and node/join determine whether IPv6 is in
+ * use. If these options contain no IP address, this machine's own addresses are checked. `listen`
+ * and `advertise` may be NULL. */
 const char *wildcard_resolve(const struct service_base *base, const char *listen,
                              const char *advertise, char text[SERVER_ADDRESS_MAX]);
 

@@ -18,7 +18,8 @@ static bool is_plain(uint8_t byte)
            (byte >= '0' && byte <= '9') || byte == '_' || byte == '-';
 }
 
-/* `all`, or `tag-` and the scope, with a point and two digits for what may not stand in a path. */
+/* Writes the folder name of a scope: `all` for `*`, otherwise `tag-` and the scope. A byte that is
+ * not safe in a path is escaped as a dot and two hex digits. */
 static size_t print_folder(struct span scope, char *out)
 {
     size_t size = span_is(scope, "*") ? 3 : 4;

@@ -14,12 +14,14 @@ enum {
     CHECKPOINT_FULL_URL_MAX = CHECKPOINT_URL_MAX + 1 + CHECKPOINT_PATH_MAX,
 };
 
-/* Writes the place of a file below the URL of its store, and a NUL. It contains the digest of the
- * file, so that no file is ever replaced by another one. Returns the length. */
+/* Writes the NUL-terminated path of a checkpoint file, relative to the URL of its store. The path
+ * contains the file's digest, so that a file is never overwritten by a different one. Returns the
+ * length. */
 size_t checkpoint_path(const uint8_t cluster[CLUSTER_ID_SIZE], struct span scope, uint64_t newest,
                        const uint8_t sha256[32], char path[CHECKPOINT_PATH_MAX]);
 
-/* Returns how long the URL of a store may be, so that those of the files of this scope fit. */
+/* Returns the maximum length of a store's URL for which the URLs of this scope's files still fit in
+ * CHECKPOINT_FILE_URL_MAX. */
 size_t checkpoint_url_room(struct span scope);
 
 /* The log that the table belongs to. */
@@ -28,26 +30,28 @@ struct checkpoint_log {
     uint64_t history, first_id, ts;
 };
 
-/* Keeps the texts of a message. */
+/* Storage for the strings that a CHECKPOINT message points to. */
 struct checkpoint_texts {
     char cursor[CURSOR_TEXT_MAX], url[CHECKPOINT_FULL_URL_MAX];
 };
 
-/* Fills a message CHECKPOINT, which lends its texts from the arguments. */
+/* Fills a CHECKPOINT message. Its strings are borrowed from the arguments. */
 void checkpoint_fill(const struct checkpoint_scope *scope, const struct checkpoint *checkpoint,
                      const struct checkpoint_log *log, struct checkpoint_texts *texts,
                      struct message *out);
 
-/* Appends the array `checkpoints` of checkpoints_are: of each scope the newest one first. */
+/* Appends the array `checkpoints` of checkpoints_are. Within each scope, the newest checkpoint
+ * comes first. */
 void checkpoint_list_encode(const struct checkpoints *table, const struct checkpoint_log *log,
                             struct bytes *out);
 
-/* Appends the array `building`: who builds at log time `log->ts`. */
+/* Appends the array `building`, which lists the builds in progress at log time `log->ts`. */
 void checkpoint_list_encode_building(const struct checkpoints *table,
                                      const struct checkpoint_log *log, struct bytes *out);
 
-/* Finds the scope whose newest checkpoint a consumer with this filter starts from: the scope equal
- * to its only tag, else that of all changes. NULL: none is usable. */
+/* Returns the scope whose newest checkpoint a consumer with this filter starts from. If the filter
+ * is a single tag, that tag's scope is preferred; the fallback is the scope `*`. Returns NULL if
+ * neither has a usable checkpoint. */
 const struct checkpoint_scope *checkpoint_list_find(const struct checkpoints *table,
                                                     const struct filter *filter, uint64_t first_id);
 

@@ -37,8 +37,8 @@ static bool begins_with(struct span text, const char *start)
     return text.size > size && memcmp(text.data, start, size) == 0;
 }
 
-/* The names of the files are added to it, so it has no query. It is shown to every client, so it
- * has no password. */
+/* Validates the URL of a store. It must have no query, because file names are appended to it, and
+ * no password, because every client can see it. */
 static bool is_url(const struct wire_value *value)
 {
     struct span url = value->bytes;
@@ -66,13 +66,13 @@ static bool is_hash(const struct wire_value *value)
 
 enum { OF_START = 1, OF_END = 2, OF_DROP = 4, OF_ALL = 8 };
 
-/* `max`: of a number its value, of a text its bytes. */
+/* `min` and `max` limit the value of a number, or the length of a string in bytes. */
 struct field {
     const char *name;
     size_t offset;
-    uint32_t kinds; /* of records that have it */
+    uint32_t kinds; /* the kinds of record that have this field (OF_*) */
     uint64_t min, max;
-    bool (*is_valid)(const struct wire_value *value); /* NULL: a number */
+    bool (*is_valid)(const struct wire_value *value); /* NULL for a numeric field */
     const char *rule;
 };
 

@@ -18,7 +18,8 @@ static bool is_by(const char by[CHECKPOINT_NAME_MAX], struct span name)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* The log is needed from the older checkpoint on: somebody may have begun to load it. */
+/* Holds the log from the oldest listed checkpoint on, because a client may have begun to load that
+ * checkpoint. */
 static void update_hold(struct checkpoint_scope *scope)
 {
     const struct checkpoint *oldest = scope->older.id != 0 ? &scope->older : &scope->newest;
@@ -26,8 +27,9 @@ static void update_hold(struct checkpoint_scope *scope)
         scope->hold_from = oldest->id + 1;
 }
 
-/* The first start of a scope holds the whole log, because it is read. Later ones do not: a store
- * that stays broken would fill the disks. */
+/* Applies a start record. The first build of a scope holds the whole log, which it has to read.
+ * Later starts do not renew that hold, because a store that stays broken would then fill the
+ * disks. */
 static enum err start(struct checkpoints *table, const char *name, struct checkpoint_scope *scope,
                       const struct checkpoint_record *record, const struct table_context *log)
 {
@@ -68,8 +70,9 @@ static void list_checkpoint(struct checkpoint_scope *scope, const struct checkpo
     scope->build_id = scope->build_until = 0;
 }
 
-/* The first end of a build closes it, whoever sends it. A slower one is refused, else two in a row
- * would remove the older checkpoint from those who load it. */
+/* Applies an end record. The first end record completes the build, whichever builder sends it. A
+ * slower builder's checkpoint is rejected, because listing two in a row would evict the older
+ * checkpoint while clients are loading it. */
 static enum err end(struct checkpoint_scope *scope, const struct checkpoint_record *record,
                     const struct table_context *log)
 {
@@ -147,8 +150,8 @@ static void lower(uint64_t *floor, uint64_t from)
         *floor = from;
 }
 
-/* If retention.max_bytes has removed what the older checkpoint needs, the newest one can still be
- * used. */
+/* Lowers `*floor` to the first change that the scope holds. If retention.max_bytes has trimmed
+ * changes that the older checkpoint needs, the hold applies to the newest checkpoint instead. */
 static void lower_by_hold(uint64_t *floor, const struct checkpoint_scope *scope, uint64_t first_id)
 {
     if (scope->hold_from >= first_id)
@@ -157,8 +160,8 @@ static void lower_by_hold(uint64_t *floor, const struct checkpoint_scope *scope,
         lower(floor, scope->newest.id + 1);
 }
 
-/* The first change that a checkpoint, or one that is being built, needs. What needs changes below
- * `first_id` has lost them, and keeps nothing. */
+/* Returns the first change that a listed checkpoint or a build needs, or 0. A checkpoint or build
+ * that needs trimmed changes (below `first_id`) holds nothing. */
 static uint64_t first_needed(const void *checkpoints, uint64_t ts, uint64_t first_id)
 {
     const struct checkpoints *table = checkpoints;

@@ -1,9 +1,9 @@
-/* checkpoints.h - PURE: the replicated table of checkpoints: for each scope the two newest, who
- * builds the next one, and what of the log they need.
+/* checkpoints.h - PURE: the replicated table of checkpoints. For each scope it records the two
+ * newest checkpoints, the builder of the next one, and the part of the log that they need.
  *
  * A checkpoint is a file with the newest change of each key, made outside of the servers, from
- * which a consumer starts instead of reading the whole log. Here is only where it is and what it
- * contains. Entries change the table (checkpoint_record.h); clients get it as maps
+ * which a consumer starts instead of reading the whole log. The table stores only the file's
+ * location and metadata. Entries change the table (checkpoint_record.h); clients get it as maps
  * (checkpoint_list.h). How holds affect retention is decided in storage/apply/retention.h. */
 #ifndef PROTOCOL_TABLES_CHECKPOINTS_H
 #define PROTOCOL_TABLES_CHECKPOINTS_H
@@ -14,10 +14,10 @@
 
 enum { CHECKPOINTS_MAX = 64 };
 
-/* Texts are padded with zeros, and have no NUL if they are as long as allowed. */
+/* Strings are padded with zeros. A string of the maximum length has no terminating NUL. */
 struct checkpoint {
     char by[CHECKPOINT_NAME_MAX], url[CHECKPOINT_URL_MAX];
-    uint8_t sha256[32];      /* of the file */
+    uint8_t sha256[32];      /* the digest of the file */
     uint8_t hash[HASH_SIZE]; /* change hash at `id` */
     uint64_t id;             /* the state as of this change; 0: there is no checkpoint */
     uint64_t newest;         /* the newest change of the scope up to `id` */
@@ -27,10 +27,12 @@ struct checkpoint {
 
 struct checkpoint_scope {
     char name[CHECKPOINT_SCOPE_MAX];
-    char by[CHECKPOINT_NAME_MAX]; /* who builds */
-    uint64_t build_id,
-        build_until; /* up to which change; others wait until this log time; 0: nobody */
-    uint64_t hold_from, hold_until; /* the first change still needed, until this log time */
+    char by[CHECKPOINT_NAME_MAX]; /* the name of the current builder */
+    /* The build in progress covers the changes up to `build_id`, and other builders wait until log
+     * time `build_until`. Both are 0 if there is no build. */
+    uint64_t build_id, build_until;
+    /* The log is retained from change `hold_from` on, until log time `hold_until`. */
+    uint64_t hold_from, hold_until;
     struct checkpoint newest, older;
 };
 
@@ -43,7 +45,7 @@ struct checkpoints {
 
 extern const struct table_def checkpoints_table;
 
-/* True if the log still continues the checkpoint. */
+/* Returns true if the checkpoint exists and the log still has every change after it. */
 static inline bool checkpoint_is_usable(const struct checkpoint *checkpoint, uint64_t first_id)
 {
     return checkpoint->id != 0 && checkpoint->id + 1 >= first_id;

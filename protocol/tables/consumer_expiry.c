@@ -12,14 +12,15 @@ static const char *lockout_at(const struct consumer_expiry *at, const struct con
     return has_ended ? "its certificate has expired" : NULL;
 }
 
-/* One entry can change every row, which takes longer than a thread may be silent. */
+/* Signals that the thread is alive. One entry can change every row, which takes longer than a
+ * thread may go without such a signal. */
 static void show_alive(const struct consumer_set *set)
 {
     if (set->show_alive != NULL)
         set->show_alive();
 }
 
-/* Dropping the last row of a block removes the block. */
+/* Removes the expired rows of a block. Dropping its only remaining row also removes the block. */
 static void sweep_block(const struct consumer_expiry *at, struct consumer_set *set,
                         struct consumer_block *block, struct bytes *updates)
 {
@@ -37,7 +38,8 @@ static void sweep_block(const struct consumer_expiry *at, struct consumer_set *s
     }
 }
 
-/* Replacing a row does not move the blocks. */
+/* Restarts the expiry period of the rows that have used more than half of it. `block` stays valid,
+ * because replacing a row does not move the blocks. */
 static void reprieve_block(const struct consumer_expiry *at, uint64_t ts, struct consumer_set *set,
                            const struct consumer_block *block, struct bytes *updates)
 {

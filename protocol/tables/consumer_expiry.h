@@ -28,11 +28,13 @@ bool consumer_expiry_is_due(const struct consumer_expiry *at, const struct consu
 void consumer_expiry_sweep(const struct consumer_expiry *at, struct consumer_set *set,
                            struct bytes *updates);
 
-/* Must be called when the revocations have changed, because a row that was kept may be due now. */
+/* Must be called when the revocations have changed, because a row that was kept past its expiry
+ * time may now have to be removed. */
 void consumer_expiry_reconsider(struct consumer_set *set);
 
-/* Begins a term at log time `ts`; `at` describes the entry before it. Nobody may have been able to
- * report in between, so a row that has used up more than half of its time gets all of it again. */
+/* Begins a term at log time `ts`; `at` describes the preceding entry. Watchers may have been unable
+ * to report between the two entries, so the expiry period restarts for each row that has used more
+ * than half of it. */
 void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
                                 struct consumer_set *set, struct bytes *updates);
 

@@ -36,7 +36,7 @@ static struct consumer_slots slots_of(const struct consumer_set *set, struct spa
     return (struct consumer_slots){consumer_set_seek(set, stem), consumer_set_seek_end(set, stem)};
 }
 
-/* Stops at CONSUMERS_MAX + 1. */
+/* Counts the rows of `owner` that satisfy consumer_set_is_older_row(), up to CONSUMERS_MAX + 1. */
 static uint32_t count_older_rows(const struct consumer_set *set, struct span owner)
 {
     const struct consumer_slots owned = slots_of(set, owner);
@@ -68,7 +68,8 @@ static uint32_t encode_all(const struct consumer_set *set, struct span owner, st
     return count;
 }
 
-/* After a mismatch, only the last `*` needs to take one more character. */
+/* After a mismatch it is enough to backtrack to the last `*`, and let it match one more
+ * character. */
 bool consumer_listing_matches(struct span pattern, struct span name)
 {
     size_t at = 0, after_star = 0, star_end = 0;

@@ -1,5 +1,5 @@
-/* consumer_listing.h - PURE: which named consumers a client is shown, and what it is shown of them.
- */
+/* consumer_listing.h - PURE: selects and encodes the named consumers that are listed to a
+ * client. */
 #ifndef PROTOCOL_TABLES_CONSUMER_LISTING_H
 #define PROTOCOL_TABLES_CONSUMER_LISTING_H
 
@@ -9,7 +9,8 @@
  * empty pattern matches every name. */
 bool consumer_listing_matches(struct span pattern, struct span name);
 
-/* The same for a row. That of a rejection also matches by the names for which it stands. */
+/* Returns true if the row's name matches the pattern. A rejection row also matches if the pattern
+ * matches a consumer name that the row stands for. */
 bool consumer_listing_matches_row(struct span pattern, const struct consumer_row *row);
 
 /* Returns the part of a pattern before its first `*` or `?`. */
@@ -26,22 +27,23 @@ struct consumer_search {
 
 struct consumer_search consumer_listing_search(const struct consumer_set *set, struct span pattern);
 
-/* Returns the first of those slots from `slot` on, or UINT32_MAX. */
+/* Returns the first slot of `search` at or after `slot`, or UINT32_MAX. */
 uint32_t consumer_listing_next(const struct consumer_search *search, uint32_t slot);
 
-/* Appends a row of `consumer_page_is`. `lockout` is that of consumer_expiry.h. It and `state` may
- * be NULL. */
+/* Appends a row of `consumer_page_is`. `lockout` is the result of consumer_expiry_lockout().
+ * `lockout` and `state` may be NULL. */
 void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,
                              struct bytes *out);
 
 /* Appends the rows of `consumers_are`, without the header of their array, and returns their number.
- * With a name, that is at most one row. Otherwise these are the consumers of `owner` whose names
- * fit into struct ca_consumer, at most CONSUMERS_MAX. Watchers and long names are left out
- * first, because a follower of an earlier release looks for its position in this list. */
+ * If `name` is given, at most one row is appended. Otherwise the rows are the consumers of `owner`
+ * whose names fit into struct ca_consumer, at most CONSUMERS_MAX. Watchers and long names are left
+ * out first, because a follower of an earlier release looks for its position in this list. */
 uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
                                          struct span name, struct bytes *out);
 
-/* Returns false if that list leaves out a row that such a follower may be looking for. */
+/* Returns false if the unpaged list omits a row that a follower of an earlier release may be
+ * looking for. */
 bool consumer_listing_fits_older_rows(const struct consumer_set *set, struct span owner);
 
 #endif

@@ -9,7 +9,7 @@
 enum { NAME_SIZE = 2 * CONSUMER_LONG_NAME_MAX + 2 };
 
 struct census {
-    uint32_t all, named, shared; /* the last two are those of one client */
+    uint32_t all, named, shared; /* `named` and `shared` count only one client's rows */
 };
 
 static struct census count_rows(const struct consumer_set *set, struct span client)

@@ -11,8 +11,8 @@
 
 enum {
     CONSUMER_REJECTIONS_MAX = 10000,
-    /* Further names of one client share a row for each prefix, which stands for all that it owns.
-     */
+    /* Once a client has this many named rows, its further rejections share one row per prefix. A
+     * shared row stands for all names that the client owns. */
     CONSUMER_REJECTIONS_NAMED_MAX = 512,
     CONSUMER_REJECTIONS_SHARED_MAX = 16,
     CONSUMER_REJECTION_S = 600, /* the libraries repeat a rejected report every 180 s */
@@ -30,12 +30,13 @@ struct consumer_rejection {
 void consumer_rejections_add(struct consumer_set *set, const struct consumer_rejection *rejection,
                              struct bytes *updates);
 
-/* Removes the rejections of a consumer, and appends their updates. Returns false if it had none.
- * One of a client that does not own the name is removed only if it has the prefix of the consumer's
- * row, because that client must not learn of other rows. */
+/* Removes the rejections of a consumer, and appends their updates. Returns false if it had none. If
+ * the rejected client does not own the name, its rejection is removed only if the prefix equals
+ * that of the consumer's row, because that client must not learn of other rows. */
 bool consumer_rejections_remove(struct consumer_set *set, struct span name, struct bytes *updates);
 
-/* Return the parts of a name before and after its `@`. Without one, the client is empty. */
+/* These functions return the parts of a row's name before and after the `@`. If there is no `@`,
+ * the client is empty. */
 struct span consumer_rejections_name(struct span row_name);
 struct span consumer_rejections_client(struct span row_name);
 

@@ -58,7 +58,7 @@ static bool is_rejection(struct span name)
     return name.size > 0 && consumer_rejections_client(name).size > 0;
 }
 
-/* The row of a rejection can be named in order to remove it. */
+/* Parses a consumer name. Also accepts NAME@CLIENT, so that a rejection row can be removed. */
 static enum err parse_name(const struct wire_value *value, void *to)
 {
     struct span name = value->bytes;
@@ -97,8 +97,9 @@ static enum err parse_detail(const struct wire_value *value, void *to)
     return borrow_text(value, CONSUMER_DETAIL_MAX, to);
 }
 
-/* Other consumers count toward the limit of their name up to its first dot, so their reports name
- * the sender only if that is not the same. */
+/* Returns true if the report is not from a watcher, and its sender's name is long or contains a
+ * dot. Consumers other than watchers normally count toward the limit of their name up to the first
+ * dot, so their reports include the sender only for such names. */
 static bool names_follower(const struct consumer_report *report)
 {
     return report->prefix.data == NULL &&
@@ -156,8 +157,8 @@ struct step {
     struct consumer_report report;
     const struct table_context *log;
     const struct consumer_origin *origin;
-    struct span owner; /* as in `log`, or the name in the sender's certificate */
-    bool is_extended;  /* a watcher reports, from feature level 7 on */
+    struct span owner; /* `log->owner`, or else the name in the sender's certificate */
+    bool is_extended;  /* the report is from a watcher, and the feature level is at least 7 */
     struct bytes *updates;
 };
 
@@ -166,7 +167,8 @@ static bool is_removal(const struct consumer_report *report)
     return report->history.size == 0 && !report->starting;
 }
 
-/* The limit applies to this name and those below it. */
+/* Returns the name whose consumer limit applies. The limit counts that name and the names below
+ * it. */
 static struct span limited_name(const struct step *step)
 {
     struct span name = step->report.name;
@@ -199,7 +201,8 @@ static enum err reject(const struct step *step, enum err err, const char *cause)
     return err;
 }
 
-/* If the name has a row for this prefix, a rollout waits for that row in any case. */
+/* Returns ERR_DENIED, and records the rejection unless the name already has a row for this prefix.
+ * A rollout waits for such a row in any case. */
 static enum err deny(const struct step *step)
 {
     sweep(step);
@@ -220,7 +223,8 @@ static uint32_t cluster_limit(uint64_t feature_level)
                                                          : CONSUMER_SET_MAX;
 }
 
-/* The cause is stored in a row, so its text is part of the feature level. */
+/* Removes expired rows, and returns ERR_LIMIT if there is still no room for a new consumer. The
+ * cause is stored in a replicated row, so its wording must not change within a feature level. */
 static enum err make_room(const struct step *step)
 {
     char cause[CONSUMER_FAILURE_MAX];
@@ -239,7 +243,8 @@ static enum err make_room(const struct step *step)
     return reject(step, ERR_LIMIT, cause);
 }
 
-/* A position says nothing about another prefix. */
+/* Copies a watcher's prefix and failure into its row. A new prefix resets the position, which was
+ * valid only for the old prefix. */
 static void merge_watcher(struct consumer_row *row, const struct consumer_report *report,
                           uint64_t history)
 {
@@ -254,7 +259,8 @@ static void merge_watcher(struct consumer_row *row, const struct consumer_report
     row->failure_history = report->failure.size > 0 ? history : 0;
 }
 
-/* An older report that arrives late does not move the position back. */
+/* Merges a report into its row. An older report that arrives late does not move the position
+ * back. */
 static void merge(struct consumer_row *row, const struct consumer_report *report,
                   const struct table_context *log)
 {

@@ -21,45 +21,46 @@ struct consumer_report {
     struct span history; /* 16 hex digits; empty: removes the consumer, unless it is starting */
     uint64_t position, hold_s; /* CONSUMER_UNCHANGED: left out */
     bool move;                 /* the position may also go back */
-    struct span prefix;        /* without data: left out */
+    struct span prefix;        /* left out if `prefix.data` is NULL */
     struct span failure;       /* empty: left out, together with `failed_at` */
     uint64_t failed_at;
     uint64_t live, expire_s, until_s; /* as in struct consumer_row; 0: left out */
-    bool starting;                    /* instead of a history, a position and a failure */
+    bool starting;                    /* sent instead of a history, a position and a failure */
     struct span sender;               /* the name in the certificate; empty: left out */
     uint64_t flags;                   /* 0: left out */
     struct span detail;               /* empty: left out */
-    uint64_t feature_level;           /* set by consumer_reports_parse(): the level that it needs */
+    uint64_t feature_level; /* the level that the report needs; set by consumer_reports_parse() */
 };
 
 /* What apply knows about a report besides its body. */
 struct consumer_origin {
-    uint32_t limit;        /* of the sender's consumers */
-    const uint8_t *writer; /* of the entry */
+    uint32_t limit;        /* the maximum number of consumers for the sender */
+    const uint8_t *writer; /* the writer recorded in the log entry */
     const struct revocations *revocations;
 };
 
 /* True if a consumer can have this name. */
 bool consumer_reports_is_name(struct span name);
 
-/* Appends a body. */
+/* Encodes the report as the body of an entry, and appends it to `out`. */
 void consumer_reports_encode(const struct consumer_report *report, struct bytes *out);
 
 /* Returns the errors of table_check(). */
 MUST_USE enum err consumer_reports_parse(struct span body, struct consumer_report *report);
 
 /* True if `owner` may send the report. A client may only change the consumer of its own name and
- * those below it (`billing.eu`), and may hold nothing. An empty owner, which is an operator or a
- * client without a key, may change all. */
+ * those below it (`billing.eu`), and may not set a hold. An empty owner, which is an operator or a
+ * client without a key, may change every consumer. */
 bool consumer_reports_may_send(const struct consumer_report *report, struct span owner);
 
 /* The message for an error of consumer_reports_apply(), or NULL. */
 const char *consumer_reports_explain(enum err err, uint64_t feature_level);
 
 /* Applies the body of an entry, and appends the updates of the rows. A consumer is not added if its
- * sender has reached its limit. That counts the names that a watcher's sender owns, from feature
- * level 7 on, and otherwise those that are the same up to the first dot. Returns the errors of
- * table_check() and of consumers_table; ERR_DENIED and ERR_LIMIT can come with updates. */
+ * sender has reached its limit. For a watcher, from feature level 7 on, the limit counts the names
+ * that the sender owns. Otherwise it counts the names that are the same up to the first dot.
+ * Returns the errors of table_check() and of consumers_table; ERR_DENIED and ERR_LIMIT can come
+ * with updates. */
 MUST_USE enum err consumer_reports_apply(struct consumer_set *set, struct span body,
                                          const struct table_context *context,
                                          const struct consumer_origin *origin,

@@ -17,13 +17,13 @@ struct saved_row {
 
 enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2, SAVED_STATUS = 4 };
 
-/* The members of feature level 7. It is left out if all are zero. */
+/* The fields added by feature level 7. The struct is not saved if all of them are zero. */
 struct saved_extension {
     uint64_t kind, live, expire_s, reprieved, report_history, until_s;
     uint8_t writer[16];
 };
 
-/* The members of feature level 9. It is left out if both are zero. */
+/* The fields added by feature level 9. The struct is not saved if both are zero. */
 struct saved_status {
     uint64_t flags, detail_size;
 };
@@ -85,7 +85,7 @@ static uint32_t checksum_of(const struct consumer_row *row)
 /* ---- lists ----------------------------------------------------------------------------------- */
 
 /* A search finds the first row that does not sort before the name or, with `skips_stem`, the first
- * one after all that begin with it. */
+ * row after all rows that begin with the name. */
 struct target {
     struct span name;
     bool skips_stem;
@@ -111,7 +111,7 @@ static uint32_t list_seek(const struct consumer_order *list, struct target targe
     return low;
 }
 
-/* Returns the row that it has replaced, or NULL. */
+/* Inserts `pack`, or replaces the row with the same name. Returns the replaced row, or NULL. */
 static struct consumer_pack *list_store(struct consumer_order *list, struct consumer_pack *pack)
 {
     const struct span name = consumer_pack_name(pack);
@@ -139,7 +139,8 @@ static void list_remove(struct consumer_order *list, uint32_t at)
 
 /* ---- blocks ---------------------------------------------------------------------------------- */
 
-/* Returns the last block that begins before the target, or the first one. There must be one. */
+/* Returns the last block that begins before the target, or else the first block. The set must not
+ * be empty. */
 static struct consumer_block *block_before(const struct consumer_set *set, struct target target)
 {
     uint32_t low = 1, high = set->block_count;
@@ -182,7 +183,7 @@ static void insert_block(struct consumer_set *set, uint32_t at, struct consumer_
     set->blocks[at] = block;
 }
 
-/* Both halves keep the bounds of the whole. */
+/* Splits a full block in two. Both halves inherit its summary fields. */
 static void split_block(struct consumer_set *set, struct consumer_block *block)
 {
     enum { HALF = BLOCK_ROWS_MAX / 2 };
@@ -194,7 +195,8 @@ static void split_block(struct consumer_set *set, struct consumer_block *block)
     insert_block(set, (uint32_t)(block - set->blocks) + 1, upper);
 }
 
-/* Follows the addition (1) or removal (-1) of a row of this block. */
+/* Updates the slot numbers after a row was added to (1) or removed from (-1) this block. Splits the
+ * block if it is full, and removes it if it is empty. */
 static void resize_block(struct consumer_set *set, struct consumer_block *block, int change)
 {
     struct consumer_block *end = set->blocks + set->block_count;
@@ -333,7 +335,7 @@ void consumer_set_store(struct consumer_set *set, const struct consumer_row *row
     set->checksum += checksum_of(row);
     struct consumer_pack *old = list_store(&block->rows, pack);
     if (old != NULL)
-        free_row(set, old); /* `row` may have borrowed its strings */
+        free_row(set, old); /* the strings of `row` may point into `old` */
     else
         resize_block(set, block, 1);
     if (consumer_set_is_rejection(row))

@@ -18,29 +18,30 @@ enum {
     CONSUMER_DETAIL_MAX = 200,
 };
 
-/* The numbers are stored. */
+/* These values are stored on disk. */
 enum consumer_kind {
     CONSUMER_REPORTED = 0,
     CONSUMER_STARTING = 1, /* the watcher is running, and does not know yet which state it has */
-    CONSUMER_REJECTED = 2, /* consumer_rejections.h */
-    CONSUMER_REJECTED_MANY = 3, /* the same, for names that have no row of their own */
+    CONSUMER_REJECTED = 2, /* a rejected watcher; see consumer_rejections.h */
+    CONSUMER_REJECTED_MANY = 3, /* rejected watchers that have no row of their own */
 };
 
-/* The strings are borrowed. Those of a row in a set are valid until that row changes. */
+/* The strings are borrowed. For a row read from a set, they are valid until that row changes. */
 struct consumer_row {
     struct span name, prefix, failure; /* the failure is empty if there is none */
     bool has_prefix;                   /* the consumer is a watcher */
     uint64_t position, acked, hold_s;  /* as in struct consumer */
     uint64_t failed_at;                /* the id of the state that the consumer could not use */
-    uint64_t history, failure_history; /* in which `position` and `failed_at` were reported */
+    /* The histories in which `position` and `failed_at` were reported. */
+    uint64_t history, failure_history;
     /* From feature level 7 on, and only for watchers: */
     enum consumer_kind kind;
     uint64_t live;           /* with a failure: the id of the state that is in place, or 0 */
-    uint64_t expire_s;       /* consumer_expiry.h; 0: never */
+    uint64_t expire_s;       /* the expiry period (consumer_expiry.h); 0: never expires */
     uint64_t reprieved;      /* if later than `acked`, expire_s counts from this log time */
-    uint64_t report_history; /* in which the last report was stored */
-    uint64_t until_s;        /* the end of the certificate that sent it, or 0 */
-    uint8_t writer[16];      /* as in its entry */
+    uint64_t report_history; /* the history in which the last report was stored */
+    uint64_t until_s;        /* when the sender's certificate expires, or 0 */
+    uint8_t writer[16];      /* the writer in the log entry of the last report */
     /* From feature level 9 on: the status of a watcher, which the nodes do not interpret. */
     uint64_t flags;
     struct span detail;
@@ -64,11 +65,12 @@ struct consumer_order {
     uint32_t count, capacity;
 };
 
-/* Up to a few hundred adjacent rows, and at least one. Its bounds let a search skip it. They are
- * derived, and may be wider on one node than on another, so no result may depend on them. */
+/* A block holds between one and a few hundred adjacent rows. Its summary fields let a search skip
+ * the block. They are conservative and may differ between nodes, so no result may depend on
+ * them. */
 struct consumer_block {
     struct consumer_order rows;
-    uint64_t sweep_at;   /* no row is due before this log time, unless it is overdue */
+    uint64_t sweep_at;   /* no row expires before this log time, apart from overdue rows */
     uint64_t held_until; /* no row holds a change from this log time on */
     uint32_t first;      /* the slot of its first row */
     bool has_overdue;    /* a sweep has kept a row whose time was up */
@@ -80,8 +82,8 @@ struct consumer_set {
     struct consumer_block *blocks;
     uint32_t block_count, count;
     struct consumer_order rejections; /* borrowed from the blocks */
-    uint64_t swept_history;           /* in which the overdue rows were kept */
-    uint64_t checksum;        /* of all rows, whatever the order in which they were stored */
+    uint64_t swept_history;           /* the history at the time of the last sweep */
+    uint64_t checksum;        /* covers all rows, and is independent of the order of insertion */
     void (*show_alive)(void); /* may be NULL; called for each block that consumer_expiry.h visits */
 };
 
@@ -96,8 +98,9 @@ uint32_t consumer_set_seek(const struct consumer_set *set, struct span name);
 /* Returns the slot after the last row whose name begins with `stem` or sorts before it. */
 uint32_t consumer_set_seek_end(const struct consumer_set *set, struct span stem);
 
-/* These return the first slot from `slot` on with a row of consumer_set_is_older_row(), or with one
- * whose hold has not ended at log time `ts`. If there is none, they return set->count. */
+/* These functions return the first slot at or after `slot` whose row satisfies
+ * consumer_set_is_older_row(), or has an active hold at log time `ts`, respectively. They return
+ * set->count if there is no such slot. */
 uint32_t consumer_set_next_older_row(const struct consumer_set *set, uint32_t slot);
 uint32_t consumer_set_next_hold(const struct consumer_set *set, uint32_t slot, uint64_t ts);
 
@@ -120,7 +123,8 @@ void consumer_set_import(struct consumer_set *set, const struct consumers *table
 /* True if a follower of an earlier release can have stored this row. */
 bool consumer_set_is_older_row(const struct consumer_row *row);
 
-/* Copies those rows into an empty table. Returns false if they do not fit. */
+/* Copies the rows that satisfy consumer_set_is_older_row() into an empty table. Returns false if
+ * they do not fit. */
 bool consumer_set_export(const struct consumer_set *set, struct consumers *table);
 
 /* The first change that a consumer holds at log time `ts`, or 0. */

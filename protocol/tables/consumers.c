@@ -31,7 +31,7 @@ static enum err check(const struct table_request *parsed, const char **detail)
     if (request->row.hold_s > CONSUMER_HOLD_S_MAX)
         return table_reject(ERR_LIMIT, consumers_hold_rule, detail);
     bool has_more = has_history || table_given(parsed, HOLD_S) || request->move;
-    if (has_more && !has_position) /* it was forgotten: do not remove the consumer */
+    if (has_more && !has_position) /* a forgotten position must not remove the consumer */
         return table_reject(ERR_BAD_REQUEST, consumers_position_rule, detail);
     if (has_position && !has_history)
         return table_reject(ERR_BAD_REQUEST, consumers_history_rule, detail);
@@ -48,7 +48,8 @@ static bool is_owned(const char name[CONSUMER_NAME_MAX], struct span owner)
     return consumers_is_owned(text_of(name), owner);
 }
 
-/* One client must not fill the table: all that it may name begins alike. */
+/* Returns true if the table is full, or has too many names that equal `name` up to the first dot.
+ * All names of one client share that part, so one client cannot fill the table. */
 static bool is_full(const struct consumers *table, const char name[CONSUMER_NAME_MAX])
 {
     struct span root = text_of(name);
@@ -61,7 +62,7 @@ static bool is_full(const struct consumers *table, const char name[CONSUMER_NAME
     return table->count == CONSUMERS_MAX || alike >= CONSUMERS_ALIKE_MAX;
 }
 
-/* An older message that arrives late does not move the place back. */
+/* Stores a consumer's position. An older message that arrives late does not move it back. */
 static enum err set(struct consumers *table, const struct table_request *parsed,
                     const struct table_context *log)
 {
@@ -99,7 +100,8 @@ static enum err apply(void *table, const struct table_request *parsed,
     return table_remove(&consumers_table, table, parsed->values);
 }
 
-/* A consumer that has lost changes below `first_id` holds nothing. */
+/* Returns the first change that a consumer holds at log time `ts`, or 0. A consumer whose next
+ * change was already trimmed holds nothing. */
 static uint64_t first_needed(const void *consumers, uint64_t ts, uint64_t first_id)
 {
     const struct consumers *table = consumers;

@@ -1,7 +1,7 @@
-/* consumers.h - PURE: named consumers, which keep their place in the log in the cluster.
+/* consumers.h - PURE: named consumers, whose positions in the log are stored in the cluster.
  *
- * The table is replicated state: log entries move the places. A consumer may also hold the log from
- * its place on, for some time after each message; how that affects retention is decided in
+ * The table is replicated state: log entries move the positions. A consumer may also hold the log
+ * from its position on, for some time after each message; how that affects retention is decided in
  * storage/apply/retention.h. The body of such an entry, and of the request for it, is a msgpack map
  * {name, position, history, hold_s, move}; a name alone removes the consumer.
  *
@@ -13,7 +13,7 @@
 
 enum {
     CONSUMERS_MAX = 1024,
-    CONSUMERS_ALIKE_MAX = 64, /* whose names are the same up to the first point */
+    CONSUMERS_ALIKE_MAX = 64, /* consumers whose names are the same up to the first dot */
     CONSUMER_NAME_MAX = 32,
     CONSUMER_HOLD_S_MAX = 30 * 86400,
     CONSUMERS_BODY_MAX = 256,
@@ -23,7 +23,7 @@ struct consumer {
     char name[CONSUMER_NAME_MAX]; /* padded with zeros */
     uint64_t position;            /* everything up to this change is done; 0: nothing */
     uint64_t acked;               /* log time of its last message */
-    uint64_t hold_s;              /* so long after it, the log is kept from the place on */
+    uint64_t hold_s; /* the log after `position` is retained for this long after `acked` */
 };
 
 /* Sorted by name; unused rows are zero. */

@@ -38,7 +38,8 @@
 /* Tables that are kept like those with FEED, but have no flag, because only nodes write them. */
 #define NODE_TABLES(X) X(WRITERS, writers, none)
 
-/* Selections. The settings and the erasure are in the mark too, but they have no rows. */
+/* Subsets of the tables. The settings and the erasure are also kept in the mark, but have no
+ * rows. */
 #define TABLE_SKIP(NAME, name, flag)
 #define SINGLE_VALUES(X) X(SETTINGS, settings, settings) X(ERASURE, erasure, erase)
 #define ALL_TABLES(X)    SINGLE_VALUES(X) ROW_TABLES(X, X, X)
@@ -49,7 +50,7 @@
 /* Declares the table as a member of a struct. */
 #define TABLE_MEMBER(NAME, name, flag) struct name name;
 
-/* Where a struct has a table. */
+/* The definition of a table, and the table's offset in an enclosing struct. */
 struct table_member {
     const struct table_def *def;
     size_t offset;
@@ -58,7 +59,7 @@ struct table_member {
 /* Returns the table that entries of this kind change, or NULL. */
 const struct table_def *table_of_kind(enum entry_kind kind);
 
-/* Returns the table that this put changes, or NULL if it contains changes. */
+/* Returns the table that this put modifies, or NULL for an ordinary put of changes. */
 const struct table_def *table_of_put(const struct message_put *put);
 
 /* The number of tables whose flag is set. A valid put has at most one. */

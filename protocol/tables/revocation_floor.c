@@ -1,4 +1,5 @@
-/* revocation_floor.c - the row of the floor sorts first; see revocation_floor.h. */
+/* revocation_floor.c - the floor is stored in the table's first row, because its all-zero key sorts
+ * first; see revocation_floor.h. */
 #include "protocol/tables/revocation_floor.h"
 
 #include <assert.h>
@@ -38,14 +39,15 @@ static void find_earliest(const struct revocations *table, uint64_t *first, uint
     }
 }
 
-/* Lower levels drop rows only when they add one, so an empty table has lost none. */
+/* Lower feature levels drop rows only when they add a row, so an empty table needs no floor. */
 bool revocation_floor_begin(struct revocations *table, uint64_t now_s)
 {
     uint64_t first, second;
     find_earliest(table, &first, &second);
     if (table->count == 0 || (table->count == REVOCATIONS_MAX && first > now_s))
         return false;
-    /* Every row but the one added last expires after all that were dropped. */
+    /* Every row, except the one added last, expires later than all dropped rows. The second
+     * earliest expiry therefore covers the dropped rows. */
     raise_floor(table, second <= now_s ? second : now_s);
     return true;
 }
@@ -58,7 +60,7 @@ bool revocation_floor_make_room(struct revocations *table, uint64_t now_s)
         second = table->at[0].until;
     if (second > now_s)
         return false;
-    raise_floor(table, second); /* two rows go, and that of the floor is added */
+    raise_floor(table, second); /* drops at least two rows, and adds the floor's row */
     return true;
 }
 

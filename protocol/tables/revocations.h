@@ -1,8 +1,8 @@
-/* revocations.h - PURE: the replicated table of keys that lost all rights before the certificate
- * for them ended.
+/* revocations.h - PURE: the replicated table of keys that were revoked before their certificates
+ * expired.
  *
  * The body of an entry that changes it, and of the request for it, is a msgpack map {writer,
- * until}: the first 16 bytes of the public key, and the end of its last certificate in seconds
+ * until}: the first 16 bytes of the public key, and the expiry of its last certificate in seconds
  * since 1970. Below feature level 4 the next entry after that time removes the row; for later
  * levels see revocation_floor.h. */
 #ifndef PROTOCOL_TABLES_REVOCATIONS_H
@@ -25,10 +25,10 @@ struct revocations {
 
 extern const struct table_def revocations_table;
 
-/* True for a key that is revoked, or its first 16 bytes. */
+/* Returns true if the key is revoked. Only the first 16 bytes of `key` are read. */
 bool revocations_has(const struct revocations *table, const uint8_t *key);
 
-/* Appends a body. */
+/* Encodes the revocation as the body of an entry, and appends it to `out`. */
 void revocations_encode_body(const struct revocation *revocation, struct bytes *out);
 
 #endif

@@ -20,8 +20,9 @@ bool selector_matches(struct span selector, const struct change *change);
 
 /* ---- the columns `tag` and `prefix`, which share one member of SELECTOR_SIZE bytes ----------- */
 
-/* An empty prefix gives the empty selector. Returns ERR_LIMIT above SELECTOR_PREFIX_MAX, and
- * ERR_BAD_REQUEST for one that key_prefix_check rejects. */
+/* Parses a key prefix into a selector. An empty prefix gives the empty selector. Returns ERR_LIMIT
+ * if the prefix is longer than SELECTOR_PREFIX_MAX, and ERR_BAD_REQUEST if key_prefix_check rejects
+ * it. */
 MUST_USE enum err selector_parse_prefix(const struct wire_value *value, void *to);
 
 /* The tag of a selector that is a key prefix is empty. */

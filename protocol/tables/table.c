@@ -267,7 +267,8 @@ static bool has_long_text(const struct table_def *def, const void *table)
     return false;
 }
 
-/* Returns the part of a row that lies before extension `i`, or for the last `i` after all. */
+/* Returns the part of a row between extension `i` and the previous extension. If `i` is one past
+ * the last extension, returns the rest of the row. */
 static struct table_extension short_part(const struct table_def *def, size_t i)
 {
     const struct table_extension *at = def->growth->extensions;
@@ -302,7 +303,8 @@ static void split_short_rows(const struct table_def *def, void *table, const uin
     }
 }
 
-/* Makes them depend on the rows alone, so that equal tables have equal bytes. */
+/* Rebuilds the buffer of short rows from the current rows, so that equal tables have equal
+ * bytes. */
 static void refresh_short_rows(const struct table_def *def, void *table)
 {
     if (def->growth == NULL)

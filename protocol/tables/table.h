@@ -25,7 +25,7 @@ enum { TABLE_COLUMNS_MAX = 32, TABLE_REQUEST_MAX = 1024 };
 
 enum column_type {
     COLUMN_NAME, /* a char array, padded with zeros; see table_parse_name() */
-    COLUMN_TEXT, /* the same; see table_parse_text() */
+    COLUMN_TEXT, /* a char array, padded with zeros; see table_parse_text() */
     COLUMN_BIN,  /* a byte array that the value fills exactly */
     COLUMN_U64,
     COLUMN_FLAG, /* a bool; only in requests, because it would leave padding in a row */
@@ -40,7 +40,7 @@ enum column_use {
 struct column {
     const char *name;
     enum column_type type;
-    size_t offset, size; /* in the request struct of the table, which starts with a row */
+    size_t offset, size; /* the location in the table's request struct, which starts with a row */
     const char *rule;    /* the error message for an invalid value */
     uint64_t max;        /* COLUMN_U64: a larger value is ERR_LIMIT; 0: no limit */
     enum column_use use;
@@ -89,17 +89,18 @@ struct table_extension {
     size_t offset, size;
 };
 
-/* Those of `member`, which had `short_size` bytes. */
+/* The extension of `member`, which has `short_size` bytes below feature level 9. */
 #define TABLE_EXTENSION(row, member, short_size) \
     {offsetof(row, member) + (short_size), sizeof(((row *)0)->member) - (short_size)}
 
-/* A table with such texts is saved without their extensions while all of those are zero, so that
- * earlier releases can read it. Otherwise it is saved with them, and with one more byte, by which
- * the size tells the two formats apart. */
+/* Describes a table whose strings have extensions. While all extensions are zero, the table is
+ * saved without them ("short rows"), so that earlier releases can read it. Otherwise the full rows
+ * are saved, plus one byte, so that an odd size identifies this format. */
 struct table_growth {
     struct table_extension extensions[2]; /* in the order of the row; unused ones are zero */
-    size_t short_rows_offset;             /* of the member in which table_save() joins the rows */
-    bool (*is_long)(const struct table_request *request); /* true if it needs feature level 9 */
+    size_t short_rows_offset; /* the offset of the buffer in which table_save() builds short rows */
+    /* Returns true if the request needs feature level 9. */
+    bool (*is_long)(const struct table_request *request);
 };
 
 struct table_def {
@@ -151,7 +152,7 @@ extern const char table_name_rule[], table_needs_level_2[];
  * if it is invalid, and then sets `detail` to a constant message. */
 MUST_USE enum err table_check(const struct table_def *def, struct span body, const char **detail);
 
-/* The same, and returns the parsed body in `request`. */
+/* Like table_check(), but also returns the parsed body in `request`. */
 MUST_USE enum err table_parse(const struct table_def *def, struct span body,
                               struct table_request *request, const char **detail);
 
@@ -193,8 +194,8 @@ MUST_USE enum err table_parse_text(const struct wire_value *value, char *text, s
 /* Returns the row with this key, or NULL. Rows move when others are inserted or removed. */
 void *table_find(const struct table_def *def, const void *table, const void *key);
 
-/* The same, but inserts a row that is zero except for its key if there is none. Returns NULL if the
- * table is full. */
+/* Returns the row with this key. If there is no such row, inserts one that is zero except for its
+ * key, or returns NULL if the table is full. */
 void *table_upsert(const struct table_def *def, void *table, const void *key);
 
 /* Inserts a row, or replaces the one with its key. Returns ERR_LIMIT if the table is full. */
@@ -212,9 +213,10 @@ void table_merge(const struct table_def *def, const struct table_request *reques
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-/* The rows as they are stored on disk and sent between processes, which is as they are in memory
- * (little-endian, see bytes.h). They are borrowed until the table changes. A table with `growth`
- * must be in writable memory, because its short rows are joined there. */
+/* Returns the rows in the format that is stored on disk and sent between processes, which is their
+ * layout in memory (little-endian, see bytes.h). The bytes are borrowed until the table changes. A
+ * table with `growth` must be in writable memory, because its short rows are built inside the
+ * table. */
 struct span table_save(const struct table_def *def, const void *table);
 
 /* Replaces all rows by saved ones. Returns ERR_BAD_MESSAGE, and leaves the table empty, if the size
@@ -239,7 +241,8 @@ static inline struct wire_value table_number(uint64_t number)
     return (struct wire_value){.kind = WIRE_U64, .number = number};
 }
 
-/* The same, but nil if `text` has no data, or if `number` is TABLE_UNCHANGED. */
+/* Like table_text() and table_number(), but return nil if `text.data` is NULL or `number` is
+ * TABLE_UNCHANGED. */
 static inline struct wire_value table_optional_text(struct span text)
 {
     return text.data != NULL ? table_text(text) : (struct wire_value){0};

@@ -14,7 +14,7 @@ enum validator_failure {
     VALIDATOR_FAILURE_TIMEOUT = 4,
     VALIDATOR_FAILURE_CERTIFICATE = 5,
     VALIDATOR_FAILURE_SECRET = 6,
-    VALIDATOR_FAILURE_STATUS_MIN = 100, /* from here on, it is the HTTP status of the reply */
+    VALIDATOR_FAILURE_STATUS_MIN = 100, /* values from 100 up are the HTTP status of the reply */
 };
 
 enum { VALIDATOR_FAILURE_TEXT_MAX = 96 };

@@ -16,7 +16,8 @@ static const char timeout_rule[] = "timeout_ms: 50 to 3000";
 
 enum { NAME, URL, TAG, SECRET, TIMEOUT_MS, ON_FAILURE, PREFIX };
 
-/* Only what can stand in a request line. The host is looked up when it is called. */
+/* Accepts an http or https URL whose characters are valid in an HTTP request line. The host is not
+ * resolved until the validator is called. */
 static bool is_url(struct span text)
 {
     const char *at = (const char *)text.data;

@@ -1,10 +1,10 @@
 /* validators.h - PURE: the replicated table of validators, programs that the leader asks before it
  * logs a put.
  *
- * When they are asked is decided in consensus/raft/checks.h, how in validator/. The body of an
- * entry that changes the table, and of the request for it, is a msgpack map {name, url, tag,
- * secret, timeout_ms, on_failure}. Fields that are missing stay as they are; a name alone removes
- * the validator. From feature level 4 on, `prefix` can take the place of `tag`. */
+ * consensus/raft/checks.h decides when validators are called, and validator/ makes the calls. The
+ * body of an entry that changes the table, and of the request for it, is a msgpack map {name, url,
+ * tag, secret, timeout_ms, on_failure}. Fields that are missing stay as they are; a name alone
+ * removes the validator. From feature level 4 on, `prefix` can take the place of `tag`. */
 #ifndef PROTOCOL_TABLES_VALIDATORS_H
 #define PROTOCOL_TABLES_VALIDATORS_H
 
@@ -22,7 +22,7 @@ enum {
     VALIDATORS_BODY_MAX = 896,
 };
 
-enum { VALIDATOR_FAILURE_REFUSES, VALIDATOR_FAILURE_ACCEPTS }; /* on_failure */
+enum { VALIDATOR_FAILURE_REFUSES, VALIDATOR_FAILURE_ACCEPTS }; /* the values of on_failure */
 
 /* Texts are padded with zeros. */
 struct validator {
@@ -42,7 +42,7 @@ struct validators {
 
 extern const struct table_def validators_table;
 
-/* Lends a text without its padding. */
+/* These functions return a field without its padding, borrowed from the row. */
 static inline struct span validator_name(const struct validator *validator)
 {
     return SPAN(validator->name, strnlen(validator->name, VALIDATOR_NAME_MAX));
@@ -52,7 +52,8 @@ static inline struct span validator_tag(const struct validator *validator)
     return SPAN(validator->tag, strnlen(validator->tag, VALIDATOR_TAG_MAX));
 }
 
-/* What a client sets. A text without data and a number that is VALIDATOR_UNCHANGED are left out. */
+/* The fields that a client sets. A string whose data is NULL and a number equal to
+ * VALIDATOR_UNCHANGED are left out of the body. */
 #define VALIDATOR_UNCHANGED TABLE_UNCHANGED
 struct validator_change {
     struct span name, url, tag, secret;

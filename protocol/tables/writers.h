@@ -1,11 +1,12 @@
 /* writers.h - PURE: the replicated table of the names of the keys that have written changes.
  *
- * No client can write this table. The node that accepts a put proposes a row before it, with the
- * name from the writer's certificate or from the list of clients. The body of such an entry is a
- * msgpack map {writer, name, operator}.
+ * No client can write this table. The node that accepts a put proposes a row ahead of the put, with
+ * the name from the writer's certificate or from the list of clients. The body of such an entry is
+ * a msgpack map {writer, name, operator}.
  *
  * A row is renewed at most once a day. In a full table, a new row replaces the one that was renewed
- * longest ago, unless that one is fresh too. So a row costs at most one entry a day. */
+ * longest ago, unless even that row is less than a day old. So a row costs at most one entry a
+ * day. */
 #ifndef PROTOCOL_TABLES_WRITERS_H
 #define PROTOCOL_TABLES_WRITERS_H
 
@@ -29,7 +30,7 @@ struct writers {
 
 extern const struct table_def writers_table;
 
-/* Returns the row of a key, or of its first 16 bytes, or NULL. */
+/* Returns the row of a public key, or NULL. Only the first 16 bytes of `key` are read. */
 const struct writer *writers_find(const struct writers *table, const uint8_t *key);
 
 /* Returns the name without its padding, borrowed from the row. */
@@ -38,7 +39,7 @@ struct span writers_name(const struct writer *row);
 /* Returns true if an entry for this key would add or renew its row at log time `ts`. */
 bool writers_is_due(const struct writers *table, const uint8_t *key, uint64_t ts);
 
-/* Appends a body. */
+/* Appends the body of an entry that adds or renews the row of `key`. */
 void writers_encode_body(const uint8_t *key, struct span name, bool is_operator, struct bytes *out);
 
 #endif

@@ -7,7 +7,8 @@
 
 #include "common/cpu_budget.h"
 
-/* A connection with fewer bytes of an incomplete message is never closed for them. */
+/* A connection whose incomplete message is smaller than this is never closed for exceeding
+ * `incomplete_max`. */
 enum { CONN_GROUP_INCOMPLETE_MIN = 16384 };
 
 /* When the owner rejects a request at a limit, this many slices of the group count as rejected.
@@ -19,14 +20,14 @@ struct conn;
 /* How the group takes turns with the others; see conn_turns.h. */
 struct conn_group_turns {
     struct cpu_share share;
-    uint64_t loop_turn, used_us; /* the time that it has used in that turn of the loop */
+    uint64_t loop_turn, used_us; /* the group has used `used_us` in turn `loop_turn` of the loop */
     uint32_t rejected_slices;    /* this many of the next slices count as rejected work */
     struct conn *first, *last;   /* the paused connections */
-    struct conn_group *next;     /* among the groups that have some */
+    struct conn_group *next;     /* the next group that has paused connections */
 };
 
 struct conn_group {
-    uint64_t cpu_percent; /* its share while another group is active; 0: no limit */
+    uint64_t cpu_percent; /* the group's CPU share while another group is active; 0: no limit */
     struct conn_group_turns turns;
     uint64_t count;
     /* Bytes that the peers have not read. At the maximum, connections that have such bytes are not
@@ -35,9 +36,10 @@ struct conn_group {
     /* Bytes of messages that have arrived in part. A connection that exceeds the maximum is closed.
      */
     uint64_t incomplete, incomplete_max;
-    uint64_t closed; /* for that reason; the owner may reset it */
+    uint64_t closed; /* connections closed for exceeding `incomplete_max`; the owner may reset it */
     uint64_t queued; /* the memory of messages that wait for subscribers; not part of `unsent` */
-    uint64_t publish_paid_us; /* when its share will have made up for the time spent on those */
+    /* The time at which the group's CPU share will have paid off the time spent publishing. */
+    uint64_t publish_paid_us;
 };
 
 #endif

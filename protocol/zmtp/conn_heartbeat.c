@@ -1,5 +1,5 @@
-/* conn_heartbeat.c - pings a connection that is up, and ends it after a silence in which no bytes
- * were travelling. */
+/* conn_heartbeat.c - pings an established connection, and closes it if the peer stays silent while
+ * no bytes are in transit. */
 #include "protocol/zmtp/conn.h"
 
 #include "protocol/zmtp/zmtp_frame.h"
@@ -28,15 +28,15 @@ static void ping(struct conn *conn, uint64_t now_ms)
     conn_flush_later(conn);
 }
 
-/* Returns true if the connection stays although its silence is over. A peer whose kernel has taken
- * everything is frozen or overloaded. A new connection would not help, and the handshakes of a
- * whole fleet would keep it overloaded. */
+/* Returns true if the connection should stay open although its silence timeout has expired. A
+ * silent peer whose kernel has acknowledged all our bytes is frozen or overloaded. Reconnecting
+ * would not help, and the handshakes of a whole fleet would keep the peer overloaded. */
 static bool stays_while_silent(struct conn *conn, uint64_t now_ms)
 {
     struct tcp_sample counters;
     int unread = 0;
     if (conn->accepted)
-        return ioctl(conn->fd, FIONREAD, &unread) == 0 && unread > 0; /* the delay is ours */
+        return ioctl(conn->fd, FIONREAD, &unread) == 0 && unread > 0; /* we are behind on reads */
     conn->is_silent = conn->socket->is_patient && !conn->is_arriving && conn->unsent == 0 &&
                       now_ms < conn_silence_end_due_ms(conn) + SILENT_MS &&
                       tcp_sample_read(conn->fd, &counters) && counters.unacknowledged == 0;
@@ -46,13 +46,15 @@ static bool stays_while_silent(struct conn *conn, uint64_t now_ms)
 void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
 {
     if (!conn->zmtp.knows_ping && !conn->blocked)
-        conn->heard_ms = now_ms; /* it owes no reply; see conn_keep_alive */
+        conn->heard_ms = now_ms; /* a peer without PING need not reply; see conn_keep_alive */
     if (conn_silence_needs_sample(conn))
         sample(conn, now_ms);
     uint64_t ping_ms = conn_silence_ping_due_ms(conn);
-    /* A PING that is due for other reasons than the silence takes no time from the peer. */
+    /* A PING that is due early, for a reason other than silence, does not shorten the time that the
+     * peer has to reply. */
     uint64_t ask_ms = max_u64(ping_ms, conn->heard_ms + conn->socket->handlers->heartbeat_ms);
-    if (conn->pinged_ms <= conn->heard_ms && now_ms > ask_ms) /* we are late, not the peer */
+    /* Our PING is late. Do not count that delay as the peer's silence. */
+    if (conn->pinged_ms <= conn->heard_ms && now_ms > ask_ms)
         conn->heard_ms = min_u64(conn->heard_ms + (now_ms - ask_ms), now_ms - 1);
     if (now_ms >= conn_silence_end_due_ms(conn) && !conn->is_paused) {
         if (stays_while_silent(conn, now_ms))

@@ -9,10 +9,11 @@
 #include <netinet/tcp.h>
 
 enum {
-    WAITING_MAX = 1 << 20,  /* for one subscriber */
-    QUEUED_MAX = 64 << 20,  /* for all; a group may use as much as remains free */
-    KERNEL_MAX = 128 << 10, /* that the kernel keeps beyond what is in flight */
-    SHORT_BYTES = 2048,     /* always sent to a subscriber for which nothing waits */
+    WAITING_MAX = 1 << 20, /* bytes queued for one subscriber */
+    /* Bytes queued for all subscribers. A group may use at most as much as remains free. */
+    QUEUED_MAX = 64 << 20,
+    KERNEL_MAX = 128 << 10, /* unsent bytes that the kernel buffers, beyond those in flight */
+    SHORT_BYTES = 2048,     /* a message up to this size is always sent if the queue is empty */
     FLUSH_BYTES = 16 << 10,
     BURST_US = 400000, /* a group may use its share of this much time without a pause */
 };
@@ -23,7 +24,8 @@ static bool has_room(const struct conn *conn, size_t size)
            conn->group->queued + size <= sub_or_zero(QUEUED_MAX, conn->socket->queued);
 }
 
-/* One turn of the loop can bring more than the queue holds, even for a subscriber that is fast. */
+/* Returns true if a message of `size` bytes may be queued. Flushes first if necessary, because one
+ * turn of the loop can produce more than the queue holds, even for a fast subscriber. */
 static bool make_room(struct conn *conn, size_t size)
 {
     if (!conn->blocked && (conn->waiting >= FLUSH_BYTES || !has_room(conn, size)))
@@ -34,13 +36,14 @@ static bool make_room(struct conn *conn, size_t size)
 static void append(struct conn *conn, struct span frame, bool more)
 {
     enum err err = zmtp_frame_append(&conn->zmtp, frame, more);
-    assert(err == ERR_NONE); /* its memory is not soft */
+    assert(err == ERR_NONE); /* the buffer is not `soft`, so allocation returns no error */
     conn_flush_later(conn);
 }
 
 void conn_publish_welcome(struct conn *conn, struct span frame)
 {
-    static const int kernel_max = KERNEL_MAX; /* fails for ipc://, whose buffer is small */
+    /* Setting this option fails for ipc://, whose buffer is small anyway. */
+    static const int kernel_max = KERNEL_MAX;
     setsockopt(conn->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kernel_max, sizeof kernel_max);
     append(conn, frame, false);
 }

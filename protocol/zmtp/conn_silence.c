@@ -1,17 +1,18 @@
-/* conn_silence.c - when a connection that is up needs a PING, a look at the kernel's counters, or
- * its end. conn_heartbeat.c acts on that. */
+/* conn_silence.c - computes when an established connection must be pinged, have its TCP counters
+ * sampled, or be closed. conn_heartbeat.c performs these actions. */
 #include "protocol/zmtp/conn.h"
 
 #include "common/clock.h"
 
-enum { SAMPLE_BYTES_MIN = 2048 }; /* fewer cannot keep a link busy */
+enum { SAMPLE_BYTES_MIN = 2048 }; /* fewer bytes cannot keep a link busy */
 
 static bool is_resting(const struct conn *conn)
 {
     return conn->is_quiet && conn->unsent == 0 && !conn->is_arriving;
 }
 
-/* A peer that is slow to answer is pinged less, or a fleet would overload a busy node further. */
+/* Returns the heartbeat interval. It is longer for a peer that is slow to answer, because a fleet's
+ * pings would otherwise add to the load of a busy node. */
 static uint32_t heartbeat_of(const struct conn *conn)
 {
     return conn->socket->handlers->heartbeat_ms + motion_allowance_ms(&conn->motion) / 2;
@@ -22,8 +23,9 @@ static uint32_t interval_ms(const struct conn *conn)
     return is_resting(conn) ? conn->socket->handlers->quiet_ms : heartbeat_of(conn);
 }
 
-/* A peer that only receives must still be heard: nodes of earlier releases cannot see that their
- * bytes are travelling. These pings also keep the round trip of a busy connection up to date. */
+/* Returns when the next PING is due. The connecting side also pings while it is only receiving,
+ * because nodes of earlier releases cannot detect that their bytes are in transit. These pings also
+ * keep the round-trip time of a busy connection up to date. */
 uint64_t conn_silence_ping_due_ms(const struct conn *conn)
 {
     uint64_t due_ms = max_u64(conn->heard_ms, conn->pinged_ms) + interval_ms(conn);
@@ -35,8 +37,8 @@ uint64_t conn_silence_ping_due_ms(const struct conn *conn)
     return due_ms;
 }
 
-/* A peer that does not take what we have for it occupies memory, so it gets less time than one
- * whose bytes may be in a proxy. */
+/* Returns when the connection times out. A peer that does not read our unsent bytes ties up memory,
+ * so it gets less time than a peer whose bytes may be buffered in a proxy. */
 uint64_t conn_silence_end_due_ms(const struct conn *conn)
 {
     const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
@@ -57,8 +59,8 @@ bool conn_silence_needs_sample(const struct conn *conn)
            motion->written + conn->unsent >= motion->acknowledged + SAMPLE_BYTES_MIN;
 }
 
-/* Ticks of accepted connections are rounded up to eighths of the heartbeat, so that many share
- * one. */
+/* Schedules the next tick. For accepted connections the time is rounded up to an eighth of the
+ * heartbeat interval, so that many connections share a tick. */
 void conn_silence_schedule(struct conn *conn, uint64_t now_ms)
 {
     uint32_t heartbeat_ms = conn->socket->handlers->heartbeat_ms, grid_ms = heartbeat_ms / 8 + 1;
@@ -80,7 +82,7 @@ void conn_silence_on_pong(struct conn *conn)
     uint32_t round_trip_ms = (uint32_t)conn->received_ms - conn->zmtp.pong;
     conn->zmtp.has_pong = false;
     if (round_trip_ms > conn->received_ms - conn->began_ms)
-        return; /* not a stamp of ours */
+        return; /* we cannot have sent this timestamp */
     conn->confirmed_ms = conn->received_ms - round_trip_ms;
     conn->pong_ms = round_trip_ms;
     motion_note_round_trip(&conn->motion, round_trip_ms);

@@ -1,5 +1,6 @@
-/* conn_timers.c - when each connection of a socket needs its next tick: a binary heap, so that a
- * tick visits only those that are due. Position N of the heap is stored in slot N. */
+/* conn_timers.c - a binary heap of a socket's connections, ordered by the time of their next tick,
+ * so that a tick visits only the connections that are due. Position N of the heap is stored in slot
+ * N. */
 #include "protocol/zmtp/conn.h"
 
 #include "common/clock.h"

@@ -24,8 +24,8 @@ static uint64_t time_left_us(const struct zmtp_socket *socket, struct conn_group
     return slice_us - turns->used_us;
 }
 
-/* Receives at most once. Returns ERR_NONE if the time is over while a message is left, and
- * ERR_NOT_FOUND if all are handled. */
+/* Passes messages to the handler, reading from the socket at most once. Returns ERR_NONE if the
+ * time slice ends while a message is pending, and ERR_NOT_FOUND if all messages were handled. */
 static enum err deliver(struct conn *conn)
 {
     struct zmtp_socket *socket = conn->socket;
@@ -60,11 +60,12 @@ static void charge(struct conn_group *group, uint64_t cost_us, uint64_t now_us)
         cpu_share_charge(&group->turns.share, cost_us, group->cpu_percent, now_us);
 }
 
-/* The slice is measured by the clock, which is cheap to read. The share is charged with CPU time,
- * so that a client does not pay for the time in which another process was running. */
+/* Handles a connection's messages for one time slice. The slice is measured by the clock, which is
+ * cheap to read. The share is charged with CPU time, so that a client does not pay for the time in
+ * which another process was running. */
 static void serve(struct conn *conn, uint64_t began_us, uint64_t left_us)
 {
-    struct conn_group *group = conn->group; /* a handler may move the connection to another */
+    struct conn_group *group = conn->group; /* saved, because a handler may change conn->group */
     bool is_charged = group->cpu_percent > 0 && is_contended(conn->socket, group);
     uint64_t cpu_us = is_charged ? clock_thread_us() : 0;
     conn->turn_end_us = began_us + left_us;

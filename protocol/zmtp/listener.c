@@ -1,4 +1,4 @@
-/* listener.c - from an endpoint to a socket that listens. */
+/* listener.c - resolves an endpoint and opens a listening socket for it. */
 #include "protocol/zmtp/listener.h"
 
 #include "common/endpoint.h"
@@ -24,7 +24,7 @@ static const struct address *prefer_ipv4(const struct address *found, uint32_t c
     return &found[0];
 }
 
-/* Waits for the lookup: this is done once, when the process starts. */
+/* Resolves a host name. Blocking is acceptable, because this is done once, at startup. */
 static enum err look_up(const char *endpoint, struct address *address)
 {
     struct address found[ADDRESSES_MAX];
@@ -48,7 +48,8 @@ static enum err look_up(const char *endpoint, struct address *address)
     return ERR_NONE;
 }
 
-/* tcp://eth0:7600, which libzmq takes: the first IPv4 address of an interface. */
+/* Resolves an endpoint that names an interface, such as tcp://eth0:7600, to the interface's first
+ * IPv4 address. libzmq accepts this form too. */
 static bool find_interface(const char *endpoint, struct address *address)
 {
     char name[IF_NAMESIZE] = "", numbers[ADDRESS_TEXT_MAX];
@@ -88,7 +89,8 @@ static bool bind_to(int fd, const struct address *address)
     return bind(fd, (const struct sockaddr *)&address->at, address->size) == 0;
 }
 
-/* As ip(7) has it, the address need not exist yet: networks may come up after this process. */
+/* Binds to an address that this machine does not have yet (IP_FREEBIND, see ip(7)), because the
+ * network may come up after this process. */
 static bool bind_early(int fd, const struct address *address)
 {
     static const int on = 1;
@@ -155,7 +157,7 @@ void listener_endpoint(int fd, char text[ADDRESS_TEXT_MAX])
         address_print(&own, text);
 }
 
-/* Only the address matters: a running node may have the port. */
+/* Binds port 0 to test only the address, because a running node may be using the port. */
 enum err listener_check(const char *option, const char *endpoint)
 {
     struct address address;

@@ -7,19 +7,20 @@
 
 #include "common/address.h"
 
-/* Gives a descriptor that listens. If this machine does not have the address yet, that is logged,
- * and clients can connect as soon as it does. errno has the details of an error.
- * ERR_CONFIG: no such endpoint.  ERR_SYSTEM: in use. */
+/* Opens a listening descriptor. If this machine does not have the address yet, a warning is logged,
+ * and clients can connect as soon as the address appears. Returns ERR_CONFIG if the endpoint is
+ * invalid, or ERR_SYSTEM if it is in use; errno has the details. */
 MUST_USE enum err listener_open(const char *endpoint, int *fd);
 
-/* Another one at the place where `fd` is or was bound: for a path that was removed. */
+/* Opens a new listener at the address of `fd`. Used when the socket file of `fd` was removed. */
 MUST_USE enum err listener_open_again(int fd, int *again);
 
-/* Where it is bound, with the port that the kernel chose; empty if that is not known. */
+/* Writes the endpoint that `fd` is bound to, with the port that the kernel chose, or an empty
+ * string if it is unknown. */
 void listener_endpoint(int fd, char text[ADDRESS_TEXT_MAX]);
 
-/* ERR_CONFIG: this machine does not have the address now; `option` and the remedy were written to
- * stderr. NULL endpoints are fine. */
+/* Returns ERR_CONFIG if this machine does not currently have the address, and then writes `option`
+ * and a remedy to stderr. A NULL endpoint is accepted. */
 MUST_USE enum err listener_check(const char *option, const char *endpoint);
 
 #endif

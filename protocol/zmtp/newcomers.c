@@ -11,7 +11,8 @@ static void end_oldest(struct newcomers *newcomers, const struct zmtp_socket *so
         conn_end(conn, ERR_DENIED);
 }
 
-/* A connection that is paused may have sent its certificate, which we have not read yet. */
+/* Returns when the oldest newcomer times out. A paused connection always gets the full timeout,
+ * because it may have sent a certificate that we have not read yet. */
 static uint64_t oldest_due_ms(const struct newcomers *newcomers, const struct zmtp_socket *socket)
 {
     const struct newcomer *oldest = &newcomers->at[newcomers->first];

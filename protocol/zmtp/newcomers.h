@@ -1,5 +1,6 @@
 /* newcomers.h - connections that are not admitted yet, because their key is unknown or has too many
- * connections. Their number and their time are limited; the oldest one is closed first. */
+ * connections. Their number and their lifetime are limited; the oldest connection is closed
+ * first. */
 #ifndef PROTOCOL_ZMTP_NEWCOMERS_H
 #define PROTOCOL_ZMTP_NEWCOMERS_H
 
@@ -9,25 +10,25 @@
  * their way. */
 enum { NEWCOMERS_MAX = 16384, NEWCOMERS_MS = 10000 };
 
-/* Beyond this number, they have less time. */
+/* With more than NEWCOMERS_CROWD newcomers, the timeout drops to NEWCOMERS_CROWDED_MS. */
 enum { NEWCOMERS_CROWD = 1024, NEWCOMERS_CROWDED_MS = 5000 };
 
 struct newcomer {
     uint64_t conn, began_ms;
 };
 
-/* A ring. Zeroed is empty. */
+/* A ring buffer. A zeroed struct is empty. */
 struct newcomers {
     struct newcomer at[NEWCOMERS_MAX];
     uint32_t first, count;
-    bool (*admit)(void *owner, struct conn *conn); /* returns true if it may stay */
+    bool (*admit)(void *owner, struct conn *conn); /* returns true if `conn` may stay open */
     void *owner;
 };
 
 void newcomers_add(struct newcomers *newcomers, const struct zmtp_socket *socket, struct conn *conn,
                    uint64_t now_ms);
 
-/* Ends those whose time is over and that are still not admitted. Call it now and then. */
+/* Closes the connections that have timed out and are still not admitted. Call it periodically. */
 void newcomers_expire(struct newcomers *newcomers, const struct zmtp_socket *socket,
                       uint64_t now_ms);
 

@@ -6,7 +6,7 @@
 
 #include "common/hash_table.h"
 
-/* Zeroed is empty. It must exist until its last payload is released. */
+/* A zeroed struct is empty. It must outlive all of its payloads. */
 struct payloads {
     struct hash_table by_content;
     size_t bytes;

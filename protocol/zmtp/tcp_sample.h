@@ -6,11 +6,12 @@
 #include <stdint.h>
 
 struct tcp_sample {
-    uint32_t unacknowledged;                        /* bytes in the send buffer */
-    uint32_t segments_delivered, segments_received; /* with data, also out of order */
+    uint32_t unacknowledged; /* bytes in the send buffer */
+    /* Counts of data segments, including those that arrived out of order. */
+    uint32_t segments_delivered, segments_received;
     uint32_t round_trip_ms;
     uint32_t least_round_trip_ms;
-    uint32_t segments_sent, segments_resent; /* the first includes the second */
+    uint32_t segments_sent, segments_resent; /* `segments_sent` includes the retransmissions */
     uint32_t segments_in_flight;
     uint32_t peer_window; /* in bytes */
 };

@@ -13,7 +13,8 @@ static struct bytes *begin_frame(struct zmtp *zmtp, size_t head_space)
     return &zmtp->out;
 }
 
-/* A frame of any size may have the long head, so space for it is taken before the size is known. */
+/* Fills in the frame header. ZMTP allows the long header for a frame of any size, so its space can
+ * be reserved before the size is known. */
 static void fill_head(struct zmtp *zmtp, uint8_t flags)
 {
     uint8_t *at = zmtp->out.data + zmtp->frame_begin;
@@ -22,7 +23,7 @@ static void fill_head(struct zmtp *zmtp, uint8_t flags)
     save_u64(at + 1, __builtin_bswap64(size));
 }
 
-/* A message that did not fit into memory is removed. */
+/* If an allocation has failed, removes the whole unfinished message and returns ERR_NOMEM. */
 static enum err check_built(struct zmtp *zmtp)
 {
     if (!zmtp->out.failed)
@@ -102,7 +103,7 @@ void zmtp_ping(struct zmtp *zmtp)
 
 void zmtp_ping_stamped(struct zmtp *zmtp, uint32_t stamp)
 {
-    uint8_t body[2 + sizeof stamp] = {0}; /* no time to live, and the context */
+    uint8_t body[2 + sizeof stamp] = {0}; /* a TTL of 0, followed by the stamp as the context */
     save_u32(body + 2, stamp);
     zmtp_command_append(zmtp, "PING", SPAN(body, sizeof body));
 }

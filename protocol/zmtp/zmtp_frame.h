@@ -1,6 +1,6 @@
-/* zmtp_frame.h - writes the frames and commands of ZMTP, in place behind what waits to be sent.
+/* zmtp_frame.h - writes the frames and commands of ZMTP, directly at the end of the output buffer.
  *
- * With CURVE a frame is encrypted when it ends. Frames that arrive are parsed by zmtp.c. */
+ * With CURVE a frame is encrypted when it is complete. Frames that arrive are parsed by zmtp.c. */
 #ifndef PROTOCOL_ZMTP_ZMTP_FRAME_H
 #define PROTOCOL_ZMTP_ZMTP_FRAME_H
 
@@ -15,26 +15,28 @@ enum {
     ZMTP_SHORT_HEAD = 2,
 };
 
-/* Between the two calls the body of the frame is appended to the bytes that zmtp_frame_begin lends.
- * Only when the connection is ZMTP_READY. ERR_NOMEM, only with soft memory: the whole message is
- * dropped. */
+/* zmtp_frame_begin returns a borrowed buffer. The caller appends the body of the frame to it, and
+ * then calls zmtp_frame_end. The connection must be ZMTP_READY. ERR_NOMEM is possible only if the
+ * buffer is `soft` (bytes.h), and means that the whole message was dropped. */
 struct bytes *zmtp_frame_begin(struct zmtp *zmtp);
 MUST_USE enum err zmtp_frame_end(struct zmtp *zmtp, bool more);
 
-/* Both calls in one: copies the body. */
+/* Writes a whole frame: calls zmtp_frame_begin, copies the body, and calls zmtp_frame_end. */
 MUST_USE enum err zmtp_frame_append(struct zmtp *zmtp, struct span body, bool more);
 
-/* A command when the connection is ZMTP_READY. Without memory it is not sent: the peer notices the
- * silence. */
+/* Appends a command. The connection must be ZMTP_READY. If memory runs out, the command is dropped,
+ * and the peer notices the resulting silence. */
 void zmtp_command_append(struct zmtp *zmtp, const char *name, struct span body);
 
-/* The peer answers with a PONG. */
+/* Appends a PING, which the peer answers with a PONG. */
 void zmtp_ping(struct zmtp *zmtp);
 
-/* The PONG repeats the stamp, which then appears in zmtp->pong. */
+/* Appends a PING with a stamp. The peer echoes the stamp in its PONG, and it is then stored in
+ * zmtp->pong. */
 void zmtp_ping_stamped(struct zmtp *zmtp, uint32_t stamp);
 
-/* A command of the handshake, which is not encrypted here. It is ended, or dropped. */
+/* These functions write a handshake command, without encrypting it. zmtp_command_begin must be
+ * followed by zmtp_command_end or zmtp_command_drop. */
 struct bytes *zmtp_command_begin(struct zmtp *zmtp);
 MUST_USE enum err zmtp_command_end(struct zmtp *zmtp);
 void zmtp_command_drop(struct zmtp *zmtp);

@@ -4,16 +4,18 @@
 
 #include <assert.h>
 
-enum { SPARE_BYTES_MAX = 32 << 10 }; /* that `out` keeps after a cut, besides room to grow */
+/* The spare capacity that `out` may keep after a cut, beyond twice its size. */
+enum { SPARE_BYTES_MAX = 32 << 10 };
 
 struct zmtp_gap {
     struct zmtp_gap *next;
-    size_t own_bytes; /* of `out` that are sent after the previous gap, and before this one */
+    size_t own_bytes; /* the bytes of `out` to send between the previous gap and this gap */
     struct zmtp_gap_source source;
-    struct curve_position position; /* of its first byte */
+    struct curve_position position; /* the cipher position of the gap's first byte */
 };
 
-/* A new allocation lets the next large frame reuse the old one as a whole. */
+/* Moves an oversized buffer to a smaller allocation. The old allocation is freed as a whole, so
+ * that the next large frame can reuse it. */
 static void shrink(struct bytes *out)
 {
     struct bytes smaller = {0};

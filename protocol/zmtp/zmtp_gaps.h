@@ -3,7 +3,7 @@
  * A frame is written and encrypted as usual, which gives it its nonce and its MAC. A range of it
  * that equals a shared payload is then cut out, and is copied and encrypted again when its turn
  * comes. That yields the same bytes, so the peer sees no difference, and other frames can follow in
- * the meantime. This is only for connections whose memory is not soft. */
+ * the meantime. This is only for connections whose output buffer is not `soft` (bytes.h). */
 #ifndef PROTOCOL_ZMTP_ZMTP_GAPS_H
 #define PROTOCOL_ZMTP_ZMTP_GAPS_H
 
@@ -12,7 +12,7 @@
 
 struct zmtp_gap_source {
     struct payload *payload;
-    size_t at, size; /* in the payload */
+    size_t at, size; /* a byte range of the payload */
 };
 
 /* Cuts a range out of the frame that has just been ended. Its plain text must equal the source, and
