@@ -1,4 +1,4 @@
-/* man-page.c - prints changeagent.1 from the table of verbs. */
+/* man-page.c - prints changeagent.1 from the table of commands. */
 #include "cmd/changeagent/help.h"
 #include "cmd/changeagent/verb_table.h"
 #include "common/version.h"
@@ -6,7 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Prints text as man(7) shows it. At the beginning of a line a dot would be a command. */
+/* Prints text escaped for man(7). A leading dot or apostrophe is escaped too, because it would
+ * start a roff request. */
 static void print_escaped(const char *text)
 {
     static const char ellipsis[] = "…";
@@ -77,7 +78,8 @@ static void print_examples(const struct verb_row *section)
     printf("%s", any ? ".EE\n.RE\n" : "");
 }
 
-/* A verb without actions, or one action: its arguments, what it does, flags and examples. */
+/* Prints the arguments, description, flags and examples of a command, or of its subcommand `action`
+ * if that is not NULL. */
 static void print_command(const char *macro, const struct verb_row *verb,
                           const struct verb_row *action)
 {

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The end of the name, and the beginning of the description. */
+/* Each metric type expands to a suffix for the metric's name and a prefix for its description. */
 #define GAUGE     "", ""
 #define COUNTER   "_total", ""
 #define HISTOGRAM "", "histogram: "
@@ -93,7 +93,7 @@ static void print_metrics(void)
 #define KEYS  "keys"
 #define ALL   "all"
 
-/* What # and * stand for. */
+/* Prints the path of a route, replacing the placeholder # with ID, and * with NAME or KEY. */
 static void print_path(const char *path)
 {
     const char *rest = strcmp(path, "/consumers/*") == 0 ? "NAME" : "KEY";
