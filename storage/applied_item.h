@@ -9,11 +9,13 @@
 #include "storage/log/work_item.h"
 #include "storage/flush/state_buffer.h"
 
-/* Gives an item for the entries from `first` up to the last one applied. */
+/* Returns a new item for the entries from `first` up to the last applied entry. The caller owns
+ * it. */
 struct work_item *applied_item_new(const struct apply *apply, uint64_t first, struct span configs,
                                    struct span consumers, struct blob *effects);
 
-/* Adds all but the effects to the buffer. ERR_BAD_MESSAGE: a table is damaged. */
+/* Adds the content of the item, except for its effects, to the buffer. Returns ERR_BAD_MESSAGE if a
+ * table is corrupt. */
 MUST_USE enum err applied_item_take(const struct work_item *item, struct state_buffer *buffer);
 
 #endif

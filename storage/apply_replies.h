@@ -10,7 +10,8 @@ MUST_USE enum err apply_replies_send(const struct apply *apply, struct state_sou
                                      const struct message *request, struct link *link,
                                      uint32_t neighbour);
 
-/* Replies to READ_CONSUMERS, unless a follower would not find its position in the reply. */
+/* Replies to READ_CONSUMERS. Sends nothing if the consumers do not all fit in the reply, because a
+ * following client might then not find its position. */
 void apply_replies_send_consumers(const struct apply *apply, const struct message *request,
                                   struct link *link, uint32_t neighbour);
 

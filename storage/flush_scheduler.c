@@ -24,7 +24,8 @@ static uint32_t waiting_files(const struct flush_scheduler *scheduler)
            segment_purge_backlog(scheduler->segments, scheduler->writer);
 }
 
-/* The indexes of unsealed segments are in memory, so writes must not outrun the sealer. */
+/* Returns true if background work must wait for the index job. The indexes of unsealed segments are
+ * in memory, so writes must not outrun the sealer. */
 static bool waits_for_index(const struct flush_scheduler *scheduler)
 {
     return index_job_is_running(&scheduler->segments->job) &&
@@ -132,8 +133,9 @@ enum err flush_scheduler_end_job(struct flush_scheduler *scheduler)
     return ERR_NONE;
 }
 
-/* What waits for the next flush counts as still in the queue, so the apply thread waits when the
- * disk cannot keep up. A full disk must not stop it: the entry that frees space may be next. */
+/* Data that waits for the next flush counts as still in the queue, so the apply thread waits when
+ * the disk cannot keep up. A full disk must not stop the apply thread, because the entry that frees
+ * space may be next. */
 void flush_scheduler_hold_unwritten(const struct flush_scheduler *scheduler)
 {
     const struct state_buffer *buffer = &scheduler->writer->buffer;

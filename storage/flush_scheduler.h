@@ -10,7 +10,7 @@
 #include "storage/flush/flush_pace.h"
 
 struct flush_scheduler {
-    const struct storage_context *context; /* borrowed, like the next five */
+    const struct storage_context *context; /* all pointers in this struct are borrowed */
     struct loop *loop;
     struct state_writer *writer;
     struct segment_set *segments;
@@ -19,7 +19,7 @@ struct flush_scheduler {
     struct erasure_service *erasure;
     struct flush_pace pace;
     uint32_t pace_timer;
-    uint32_t steps_due; /* of other work, before the next flush */
+    uint32_t steps_due; /* steps of other work to do before the next flush */
 };
 
 /* The caller has set the borrowed members; the others are zero. */

@@ -6,14 +6,16 @@
 #include "storage/keys/deleted_keys.h"
 #include "storage/keys/expiries.h"
 
-/* Any entry makes apply forget them, but an idle cluster or one with a low disk appends none. */
+/* Returns true if tags are due to be forgotten. Applying any entry forgets them, but a cluster that
+ * is idle or low on disk space appends no entries. */
 static bool has_forgettable_tags(const struct apply_mark *at, uint64_t now_ts)
 {
     return at->settings.tags_s > 0 && at->tags.forgotten_id < at->tags.trimmed_id &&
            now_ts >= at->tags.trimmed_ts + at->settings.tags_s * TABLE_NS_PER_S;
 }
 
-/* Adds forgotten_id to the trim in `body`, or to one that removes nothing. */
+/* If deletions or tags can be forgotten, adds forgotten_id to the trim in `body`. If `body` is
+ * empty, creates a trim that removes no log entries. */
 static enum err plan_forgetting(struct state_writer *writer, uint64_t now_ts, struct bytes *body)
 {
     const struct apply_mark *at = &writer->buffer.at;

@@ -14,10 +14,11 @@ struct removal_service {
     struct segment_set *segments;
     struct link *link;
     struct retention_tags tags;
-    struct applied_times applied; /* the caller adds to it */
+    struct applied_times applied; /* the caller updates this with applied_times_add() */
 };
 
-/* Replies to MAY_CUT with all that could be decided. Returns the first error, which is logged. */
+/* Replies to MAY_CUT. If planning one kind of removal fails, the reply still contains the others.
+ * Logs the errors, and returns the first. */
 MUST_USE enum err removal_service_reply(struct removal_service *service, uint32_t neighbour,
                                         const struct message_may_cut *request);
 

@@ -23,12 +23,13 @@ static enum err find_newest(const struct apply *apply, const struct apply_source
 
 /* ---- the limit on keys, below SETTINGS_LEVEL_LARGE_PREFIXES ---------------------------------- */
 
-/* Nodes differ in which keys are in memory, and in which forgotten deletions still have a row. So
- * the result must not depend on the order of the keys, and forgotten deletions do not count. */
+/* Counts the keys under a prefix. Nodes differ in which keys are in memory, and in which forgotten
+ * deletions still have a row. So the result must not depend on the order of the keys, and forgotten
+ * deletions do not count. */
 struct prefix_walk {
     const struct apply *apply;
     struct span prefix;
-    uint32_t key_count; /* of all prefixes of the put */
+    uint32_t key_count; /* the total over all prefixes of the put */
 };
 
 static bool add_key(void *owner, struct span key, struct key_version version)
@@ -59,14 +60,15 @@ static enum err count_keys(const struct apply_source *source, struct span prefix
 
 /* ---- a prefix -------------------------------------------------------------------------------- */
 
-/* An id above the head would accept changes that the client cannot have seen. */
+/* Returns true if a prefix condition must fail because its id is above the newest change. Such an
+ * id would accept changes that the client cannot have seen. */
 static bool is_above_head(const struct apply_mark *at, uint64_t id)
 {
     return id > at->last_id && at->settings.feature_level >= SETTINGS_LEVEL_PREFIX_BOUND;
 }
 
-/* *id is exact only if the condition fails. A forgotten deletion may have been under the prefix, so
- * it is at least forgotten_id. */
+/* Finds the newest change under the condition's prefix. *id is exact only if the condition fails.
+ * It is at least forgotten_id, because a forgotten deletion may have been under the prefix. */
 static enum err find_newest_in_prefix(struct apply *apply, const struct apply_source *source,
                                       const struct condition *condition, uint64_t *id)
 {
@@ -84,8 +86,8 @@ static enum err find_newest_in_prefix(struct apply *apply, const struct apply_so
 
 /* ---- the put --------------------------------------------------------------------------------- */
 
-/* Returns true if the id means the change that the client has read. Only the last restore is known,
- * so an id from before an earlier one does not count. */
+/* Returns true if the condition's id still refers to the change that the client has read. Only the
+ * last restore is recorded, so an id from before an earlier restore is not accepted. */
 static bool is_in_history(const struct apply_mark *at, const struct condition *condition)
 {
     return condition->history == 0 || condition->history == at->history ||

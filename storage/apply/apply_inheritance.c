@@ -8,9 +8,10 @@ static bool has_marks(const struct apply *apply)
     return apply->at.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS;
 }
 
-/* Finds the tags of the newest change of a key, even if that change is a deletion: it hides the
- * older ones from a reader who asks for the latest changes only. Each node removes a forgotten
- * deletion in its own time, so that one has neither tags nor the private mark. */
+/* Finds the tags of the newest change of a key, even if that change is a deletion: a deletion hides
+ * the older changes from a reader who asks for the latest changes only. Each node removes a
+ * forgotten deletion at a different time, so a forgotten deletion is treated as having neither tags
+ * nor the private mark. */
 static enum err find_tags(const struct apply *apply, const struct apply_source *source,
                           struct span key, struct texts *tags, bool *is_private)
 {
@@ -34,7 +35,8 @@ static bool has_tag(const struct texts *tags, struct span tag)
     return false;
 }
 
-/* `earlier` has the keys that the same put changes before. */
+/* Marks the effect as stale if the change lacks a tag or private mark that it should have
+ * inherited. `earlier` holds the keys written by earlier changes of the same put. */
 static enum err check_change(const struct apply *apply, const struct apply_source *source,
                              const struct key_tags *earlier, const struct change *change,
                              bool is_heir, bool keeps_mark, struct effect *effect)
@@ -72,8 +74,9 @@ static enum err check_changes(const struct apply *apply, const struct entry *ent
             effect->err = ERR_LIMIT;
         else if (is_heir || keeps_mark)
             TRY(check_change(apply, source, &earlier, &change, is_heir, keeps_mark, effect));
-        bool is_irrelevant =
-            keeps_mark && inheritance->body_size == 0; /* no heirs, the same mark */
+        /* A change that keeps its private mark need not be recorded if nothing in the put inherits
+         * tags. */
+        bool is_irrelevant = keeps_mark && inheritance->body_size == 0;
         if (change.key.size == 0 || walk.left == 0 || is_irrelevant)
             continue;
         key_tags_set(&earlier, change.key, &change.tags);

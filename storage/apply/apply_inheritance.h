@@ -1,5 +1,5 @@
 /* apply_inheritance.h - PURE: verifies the tags and private marks that changes have inherited, and
- * lists those of keys for the api.
+ * looks up the current tags and marks of keys for the api.
  *
  * The api looks the tags up before it proposes the put (protocol/log/inheritance.h), so they can be
  * out of date when the entry is applied. Such an entry is stale: it has no effect and no outcome,
@@ -10,7 +10,8 @@
 #include "protocol/log/inheritance.h"
 #include "storage/apply/apply.h"
 
-/* Reads the mark of a put. Returns false if it has none, or the feature level does not know it. */
+/* Reads the inheritance mark of a put. Returns false if the put has none, or the feature level does
+ * not support inheritance. */
 static inline bool apply_inheritance_find(const struct apply *apply, const struct entry *entry,
                                           struct inheritance *inheritance)
 {
@@ -19,12 +20,13 @@ static inline bool apply_inheritance_find(const struct apply *apply, const struc
            inheritance_find(entry->body, inheritance);
 }
 
-/* Returns the limits for a body with the mark. The settings limit only what the client sent. */
+/* Returns the limits for a body with an inheritance mark. They are wider than the settings, which
+ * limit only what the client sent. */
 struct change_limits apply_inheritance_limits(const struct apply *apply);
 
-/* Checks a valid put that has this mark (zeroed if it has none), and sets effect->err if it must
- * not take effect: to EFFECT_STALE, or to ERR_LIMIT if what the client sent is over a limit. Errors
- * are those of the source. */
+/* Checks a valid put against its `inheritance` mark (zeroed if the put has none), and sets
+ * effect->err if the put must not take effect: to EFFECT_STALE, or to ERR_LIMIT if what the client
+ * sent is over a limit. Errors are those of the source. */
 MUST_USE enum err apply_inheritance_check(const struct apply *apply, const struct entry *entry,
                                           const struct inheritance *inheritance,
                                           const struct apply_source *source, struct effect *effect);

@@ -1,7 +1,7 @@
 /* apply_outcomes.c - the functions of apply.h that record and find the outcomes of requests. */
 #include "storage/apply/apply.h"
 
-/* Takes the fingerprint that apply_prefetch() computed, if there is one. */
+/* Returns the fingerprint of a txid, reusing the result of apply_prefetch() if there is one. */
 static uint64_t fingerprint_of(const struct apply *apply, const uint8_t txid[TXID_SIZE])
 {
     for (size_t i = 0; i < COUNT_OF(apply->prefetched); i++) {
@@ -39,7 +39,8 @@ static bool has_body(const struct outcome *outcome, uint64_t body_hash)
     return outcome->err != ERR_ABORTED && outcome->body_hash == body_hash;
 }
 
-/* The order of the hash table differs between nodes, so it must not decide (I19). */
+/* Returns true if outcome `a` takes precedence over `b`. The choice must not depend on the order of
+ * the hash table, which differs between nodes (I19). */
 static bool is_preferred(const struct outcome *a, const struct outcome *b, uint64_t body_hash)
 {
     if (has_body(a, body_hash) != has_body(b, body_hash))

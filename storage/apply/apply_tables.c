@@ -15,8 +15,8 @@ static enum apply_table table_of(enum entry_kind kind)
     return (enum apply_table)table;
 }
 
-/* The node that accepted the entry has put the limit of its sender there, unless that node was
- * still below feature level 5. */
+/* Returns the sender's limit on consumers. The node that accepted the entry stored the limit in
+ * change_count, unless that node was still below feature level 5. */
 static uint32_t consumer_limit(const struct entry *entry)
 {
     return entry->change_count > 0 ? entry->change_count : CONSUMERS_ALIKE_MAX;
@@ -49,7 +49,8 @@ enum err apply_tables_change(struct apply_tables *tables, const struct entry *en
     if (table == APPLY_TABLE_CONSUMERS && context->feature_level >= SETTINGS_LEVEL_CONSUMER_SET)
         return consumer_reports_apply(&tables->consumer_set, entry->body, context, &origin,
                                       &tables->consumer_updates);
-    /* Otherwise a revocation would bring back the expired names of its key. */
+    /* Remove expired consumers before a revocation is applied. Consumers of a revoked key do not
+     * expire, so the revocation would otherwise bring them back. */
     const struct consumer_expiry expiry = {context->ts, context->history, &tables->revocations};
     if (table == APPLY_TABLE_REVOCATIONS) {
         consumer_expiry_sweep(&expiry, &tables->consumer_set, &tables->consumer_updates);

@@ -1,8 +1,8 @@
 /* apply_tables.h - PURE: the replicated tables that are stored beside the mark of the state.
  *
- * They are large, so they are not copied with each commit, as the tables in struct apply_mark are.
- * The other threads get a table as bytes after it has changed. Their records come often, so they do
- * not make a cut void that is under way (apply.h). */
+ * They are large, so unlike the tables in struct apply_mark they are not copied with each commit.
+ * The other threads get a table as bytes after it has changed. Entries for these tables are
+ * frequent, so they do not invalidate a trim that is in flight (apply.h). */
 #ifndef STORAGE_APPLY_APPLY_TABLES_H
 #define STORAGE_APPLY_APPLY_TABLES_H
 
@@ -17,7 +17,7 @@ struct apply_tables {
     LARGE_TABLES(TABLE_MEMBER)
     uint64_t changed[APPLY_TABLE_COUNT]; /* log index of the last change since the start; 0: none */
     struct consumer_set consumer_set;    /* replaces `consumers` from feature level 5 on */
-    struct bytes consumer_updates;       /* what the last entry has changed in that set */
+    struct bytes consumer_updates; /* the changes that the last entry made to `consumer_set` */
 };
 
 /* Frees the memory of the tables, and leaves them empty. */
@@ -29,7 +29,7 @@ enum entry_kind apply_tables_kind(enum apply_table table);
 /* True if entries of this kind change one of these tables. */
 bool apply_tables_has(enum entry_kind kind);
 
-/* Applies such an entry. Errors: those of table_apply(). */
+/* Applies an entry for which apply_tables_has() is true. Returns the errors of table_apply(). */
 MUST_USE enum err apply_tables_change(struct apply_tables *tables, const struct entry *entry,
                                       const struct table_context *context);
 
@@ -41,13 +41,15 @@ void apply_tables_move_consumers(struct apply_tables *tables, uint64_t index);
 const struct consumer_set *apply_tables_consumers(const struct apply_tables *tables,
                                                   struct consumer_set *copy);
 
-/* Lends a table as bytes, until it changes. */
+/* Returns a table in its saved format. The bytes are borrowed until the table changes. */
 struct span apply_tables_save(const struct apply_tables *tables, enum apply_table table);
-/* ERR_BAD_MESSAGE: the bytes are not this table. */
+/* Replaces a table with saved bytes. Returns ERR_BAD_MESSAGE if they are not valid for this
+ * table. */
 MUST_USE enum err apply_tables_load(struct apply_tables *tables, enum apply_table table,
                                     struct span saved);
 
-/* The first change that something in the tables needs at log time `ts`; 0: nothing does. */
+/* Returns the first change that any table needs to have retained at log time `ts`, or 0 if there is
+ * none. */
 uint64_t apply_tables_floor(const struct apply_tables *tables, uint64_t ts, uint64_t first_id);
 
 #endif

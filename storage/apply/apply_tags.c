@@ -10,7 +10,8 @@ enum err apply_tags_find(const struct apply *apply, const struct apply_source *s
     return ERR_NONE;
 }
 
-/* A tag that is not known may be a forgotten one. A follower must then see a gap. */
+/* *previous is at least forgotten_id, because an unknown tag may have been forgotten. A client that
+ * follows the tag must then see a gap. */
 enum err apply_tags_use(struct apply *apply, const struct apply_source *source, struct span tag,
                         uint64_t *previous)
 {

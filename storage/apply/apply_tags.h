@@ -11,14 +11,14 @@
 MUST_USE enum err apply_tags_find(const struct apply *apply, const struct apply_source *source,
                                   struct span tag, uint64_t *id);
 
-/* Records that the newest change has this tag. No earlier change above *previous has it. Returns
- * the errors of the source. */
+/* Records that the newest change has this tag. Sets *previous so that no change between *previous
+ * and the newest change has the tag. Returns the errors of the source. */
 MUST_USE enum err apply_tags_use(struct apply *apply, const struct apply_source *source,
                                  struct span tag, uint64_t *previous);
 
-/* Advances at->tags after each entry. Times of trimmed changes are not kept, so it notes how far
- * the log is trimmed, waits for retention.tags_s, forgets the tags up to there, and starts again.
- */
+/* Advances at->tags after each entry. Times of trimmed changes are not kept, so the function
+ * records how far the log is trimmed, waits for retention.tags_s, forgets the tags last used up to
+ * that point, and starts again. */
 void apply_tags_forget(struct apply_mark *at);
 
 #endif

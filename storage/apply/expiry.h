@@ -5,7 +5,7 @@
  * unchanged, so every node applies it alike, and a renewal that precedes it in the log wins.
  *
  * A key is due when its log time has passed, and the leader's monotonic clock has also run for the
- * TTL, or for TTL_GUARANTEED_S, since it applied the change and since it took office. The second
+ * TTL, or for TTL_GUARANTEED_S, since it applied the change and since it became leader. The second
  * rule keeps a jump of the clocks from ending a lock early, and gives holders time to renew after
  * an election. The keys are listed in storage/keys/expiries.h. */
 #ifndef STORAGE_APPLY_EXPIRY_H
@@ -13,9 +13,10 @@
 
 #include "protocol/log/change.h"
 
-enum { EXPIRY_STEP_MS = 100, EXPIRY_STEPS = 320 }; /* together more than TTL_GUARANTEED_S */
+/* The steps together must span more than TTL_GUARANTEED_S. */
+enum { EXPIRY_STEP_MS = 100, EXPIRY_STEPS = 320 };
 
-/* When changes were applied here, by the monotonic clock. Zeroed is empty. */
+/* Records when this node applied changes, by the monotonic clock. A zeroed struct is empty. */
 struct applied_times {
     struct {
         uint64_t before_ms, last_id;
@@ -42,20 +43,21 @@ struct expiry expiry_of(const struct change *change, uint64_t id, uint64_t ts);
 
 bool expiry_is_due(const struct expiry *expiry, const struct expiry_clocks *clocks);
 
-/* Returns true if a key must stay although it is due. As in Consul, a new leader gives each session
- * its whole time again. */
+/* Returns true if a key must stay although it is due. As in Consul, a new leader restarts the full
+ * TTL of each session. */
 bool expiry_is_restarted(struct span key, uint64_t ttl_s, const struct expiry_clocks *clocks);
 
-/* Collects deletions into the bodies of entries. Zeroed is empty. */
+/* Collects deletions into the bodies of entries. A zeroed batch is empty. */
 struct expiry_batch {
     struct bytes bodies; /* msgpack bins, one after the other */
     struct bytes conditions, changes;
-    uint32_t count; /* of deletions that are in no body yet */
+    uint32_t count; /* the number of deletions not yet moved into a body */
 };
 
 void expiry_batch_close(struct expiry_batch *batch);
 
-/* Adds the deletion of the key that `change`, with this id, has written. */
+/* Adds a deletion of the key of `change`, on the condition that `id` is still the key's newest
+ * change. */
 void expiry_batch_add(struct expiry_batch *batch, const struct change *change, uint64_t id);
 
 /* Moves the remaining deletions into a body. */

@@ -27,7 +27,8 @@ static void insert(struct key_ranges *ranges, uint32_t slot, struct key_range ra
     ranges->count++;
 }
 
-/* Makes a range start at the key, and returns its slot. Either part may have the newest change. */
+/* Splits a range so that one starts at the key, and returns its slot. Both parts become inexact,
+ * because either may contain the newest change. */
 static uint32_t split_at(struct key_ranges *ranges, struct span key)
 {
     uint32_t slot = slot_of(ranges, key);
@@ -74,7 +75,8 @@ static bool add_recent_key(void *ranges, struct span key, struct key_version ver
     return true;
 }
 
-/* Afterwards each range from `first` up to `end` is exact or has no recent key. */
+/* Updates the ranges first..end - 1 from the recent keys. Afterwards, each of these ranges is
+ * either exact or contains no recent key. */
 static void read_recent_keys(struct key_ranges *ranges, const struct key_search *search,
                              uint32_t first, uint32_t end)
 {
@@ -120,7 +122,8 @@ static enum err read_stored_keys(struct key_ranges *ranges, const struct key_sea
     return search->walk(search->owner, blob_span(ranges->at[slot].start), add_stored_key, &reading);
 }
 
-/* Raises *newest to the exact ids in these ranges. Returns true if no bound is higher. */
+/* Raises *newest to the highest exact id in the ranges first..end - 1. Returns true if no inexact
+ * range has a higher bound. */
 static bool take_exact(const struct key_ranges *ranges, uint32_t first, uint32_t end,
                        uint64_t *newest)
 {

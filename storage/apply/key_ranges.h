@@ -13,7 +13,7 @@
 #include "storage/apply/recent_keys.h"
 
 enum {
-    KEY_RANGES_STRIDE = 64, /* keys in a range that has just been read */
+    KEY_RANGES_STRIDE = 64, /* the number of keys per range when a read divides a range */
     KEY_RANGES_MAX = 8192,  /* above this, neighboring ranges are merged */
 };
 
@@ -27,7 +27,7 @@ struct key_range {
     bool is_exact; /* otherwise `newest` is an upper bound */
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct key_ranges {
     struct key_range *at;
     uint32_t count, capacity;
@@ -36,7 +36,7 @@ struct key_ranges {
 struct key_search {
     struct span prefix;
     uint64_t above;   /* changes up to this id do not matter */
-    uint64_t last_id; /* of the log */
+    uint64_t last_id; /* the id of the newest change in the log */
     const struct recent_keys *recent;
     key_walk *walk; /* NULL if `recent` has all keys */
     void *owner;

@@ -4,7 +4,8 @@
 
 enum { BLOCK_ROWS = 256 };
 
-/* A number is written seven bits at a time, the lowest first. The high bit announces more. */
+/* Numbers are varints: seven bits per byte, lowest first. The high bit is set if more bytes
+ * follow. */
 enum { DIGIT_BITS = 7, HAS_MORE = 0x80, NUMBER_SIZE_MAX = 10 };
 
 static void append_number(struct bytes *out, uint64_t number)

@@ -14,17 +14,19 @@ struct outcome_time {
 
 struct outcome_times_block {
     struct outcome_time first;
-    struct bytes differences; /* of each later row from the one before it */
+    struct bytes differences; /* for each later row, its difference from the previous row */
 };
 
-/* Zeroed is empty. Rows are numbered from 0, in the order in which they were added. */
+/* A zeroed queue is empty. Rows are numbered from 0, in the order in which they were added. */
 struct outcome_times {
-    uint64_t first, end; /* rows first..end - 1 are here */
+    uint64_t first, end; /* the queue contains the rows first..end - 1 */
     struct outcome_time oldest, newest;
-    size_t next_offset;                 /* of the row after the oldest one, in its block */
+    size_t next_offset;                 /* the offset of the second oldest row in `differences` */
     struct outcome_times_block *blocks; /* a ring */
     size_t block_count;                 /* a power of two */
-    struct outcome_time recent[64];     /* by row; an ordered put asks for the one before it */
+    /* A cache of the newest rows, indexed by row number, because an ordered put looks up the
+     * outcome of its predecessor. */
+    struct outcome_time recent[64];
 };
 
 void outcome_times_close(struct outcome_times *times);

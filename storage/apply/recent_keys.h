@@ -1,9 +1,9 @@
 /* recent_keys.h - PURE: the newest change of each key that is applied and not yet in state.db.
  *
- * Conditions on keys and the tags that deletions inherit are decided by this and, for all other
- * keys, by state.db. There are two generations: when all of the older one is written, it is emptied
- * and takes the next keys. Apply has a second table of this kind for the newest change of each tag.
- */
+ * Conditions on keys and the tags that deletions inherit are looked up in this table first, and
+ * then in state.db. There are two generations: once the older one is completely written to
+ * state.db, it is emptied and reused for new keys. Apply has a second table of this kind for the
+ * newest change of each tag. */
 #ifndef STORAGE_APPLY_RECENT_KEYS_H
 #define STORAGE_APPLY_RECENT_KEYS_H
 
@@ -12,9 +12,9 @@
 
 /* The newest change of a key. */
 struct key_version {
-    uint64_t id; /* 0: the key has none */
+    uint64_t id; /* 0 if the key has no change */
     bool removed;
-    bool is_private; /* a source sets it only if it is asked for the tags too */
+    bool is_private; /* an apply_source sets this only if the tags are requested too */
 };
 
 /* Returns false to end a walk. */
@@ -22,26 +22,26 @@ typedef bool key_visitor(void *owner, struct span key, struct key_version versio
 
 struct recent_key {
     struct key_version version;
-    size_t tags_at;                    /* in `tags` of the generation */
+    size_t tags_at;                    /* an offset into the generation's `tags` */
     uint32_t tag_count, tags_capacity; /* the capacity is in bytes */
 };
 
 struct recent_generation {
     struct string_table names;
-    struct recent_key *keys; /* by the number of the name */
+    struct recent_key *keys; /* indexed by the key's number in `names` */
     uint32_t capacity;
-    struct bytes tags;   /* each after its size, which has two bytes */
-    uint64_t first_id;   /* of the first change that was added */
-    uint64_t last_index; /* of the newest entry with a key in it */
+    struct bytes tags;   /* each tag is preceded by its size in two bytes */
+    uint64_t first_id;   /* the id of the first change that was added */
+    uint64_t last_index; /* the log index of the newest entry that added a key */
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct recent_keys {
     struct recent_generation generations[2]; /* the younger one first */
-    uint64_t new_keys; /* counter of those that were in neither when they were added */
+    uint64_t new_keys; /* counts the added keys that were in neither generation */
 };
 
-/* `key` is random, as for string_table.h. */
+/* `key` is the random hash key for the string tables (string_table.h). */
 void recent_keys_open(struct recent_keys *recent, const uint8_t key[16]);
 void recent_keys_close(struct recent_keys *recent);
 
@@ -49,21 +49,23 @@ void recent_keys_close(struct recent_keys *recent);
 void recent_keys_add(struct recent_keys *recent, struct span key, struct key_version version,
                      const struct texts *tags, uint64_t index);
 
-/* False: it is not here, so state.db has it, or nobody ever used it. */
+/* Finds the newest change of a key. Returns false if the key is not in this table, which means that
+ * it is in state.db or was never written. */
 bool recent_keys_find(const struct recent_keys *recent, struct span key,
                       struct key_version *version);
 
-/* The same for the tags of that change, which are borrowed until a key is added. */
+/* Like recent_keys_find(), but returns the tags of the change. They are borrowed until a key is
+ * added. */
 bool recent_keys_find_tags(const struct recent_keys *recent, struct span key, struct texts *tags);
 
 /* Visits each key with this prefix once, in no particular order. */
 void recent_keys_walk(const struct recent_keys *recent, struct span prefix, key_visitor *visit,
                       void *owner);
 
-/* Returns an id such that all keys that have changed after it are here, and no others. */
+/* Returns an id such that this table contains exactly the keys that have changed after that id. */
 uint64_t recent_keys_stored_id(const struct recent_keys *recent, uint64_t last_id);
 
-/* state.db has all keys up to the entry at `index`. */
+/* Tells the table that state.db has all keys up to the entry at `index`. */
 void recent_keys_written(struct recent_keys *recent, uint64_t index);
 
 #endif

@@ -1,25 +1,26 @@
-/* disk_io.h - writes outside of SQLite, and what it means that the disk refuses.
+/* disk_io.h - file writes that bypass SQLite, and the classification of disk errors.
  *
- * A quota is as full a disk as any, but statvfs does not show it: what is left of it is known only
- * from refusals. */
+ * An exhausted quota is treated as a full disk. statvfs does not report quotas, so the remaining
+ * quota is known only from failed writes. */
 #ifndef STORAGE_FILE_DISK_IO_H
 #define STORAGE_FILE_DISK_IO_H
 
 #include "common/bytes.h"
 #include "common/err.h"
 
-/* For an errno. ERR_NOSPACE: the disk is full, or the quota is used up.  ERR_IO: all else. */
+/* Maps an errno to ERR_NOSPACE if the disk is full or the quota is used up, and to ERR_IO
+ * otherwise. */
 MUST_USE enum err disk_io_error(int cause);
 
-/* The same, and logs `event` with the path and the cause. */
+/* Like disk_io_error(), but also logs `event` with the path and the cause. */
 MUST_USE enum err disk_io_refused(int cause, const char *event, const char *path);
 
-/* Writes all of `data` at this offset. Returns 0 or errno: after a write that ended early, only the
- * next one tells why. */
+/* Writes all of `data` at offset `at`. Returns 0 or an errno. A short write is continued, because
+ * only the next write reports the cause. */
 MUST_USE int disk_io_write(int fd, struct span data, uint64_t at);
 
-/* What is left of the quota, as far as this process knows; UINT64_MAX: it has met none. For any
- * thread. */
+/* Get and set the remaining quota, as far as this process knows it. UINT64_MAX means that no quota
+ * has been hit. Both functions are thread-safe. */
 uint64_t disk_io_quota_left(void);
 void disk_io_set_quota_left(uint64_t bytes);
 

@@ -27,12 +27,12 @@ struct run {
 
 struct joined_file {
     sqlite3_file base;
-    sqlite3_file *inner; /* follows this struct */
+    sqlite3_file *inner; /* the underlying file, allocated directly after this struct */
     bool is_wal;
     bool joins;                  /* writes are held back */
     bool has_shm;                /* a database with a WAL index in shared memory */
     bool ends_commit;            /* the next write is the page of a commit frame */
-    sqlite3_int64 commit_offset; /* of the latest commit frame */
+    sqlite3_int64 commit_offset; /* the file offset of the latest commit frame */
     struct run unwritten;
 };
 
@@ -62,7 +62,8 @@ static sqlite3_int64 end_of(const struct run *run)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* After a failure the bytes are dropped: SQLite gives up the transaction or the checkpoint. */
+/* Writes the buffered bytes. They are dropped even on failure, because SQLite then aborts the
+ * transaction or the checkpoint. */
 static int flush(sqlite3_file *file)
 {
     struct run *run = &joined_of(file)->unwritten;
@@ -116,7 +117,8 @@ static int on_file_size(sqlite3_file *file, sqlite3_int64 *size)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Reads nothing if any of the bytes are unreadable, because SQLite may not need those. */
+/* Fills the read-ahead buffer from the WAL. An error only leaves the buffer empty, because SQLite
+ * may not need the unreadable bytes. */
 static void read_ahead(sqlite3_file *wal, sqlite3_int64 offset)
 {
     struct run *run = &checkpoint.ahead;
@@ -156,7 +158,8 @@ static int on_read(sqlite3_file *file, void *data, int size, sqlite3_int64 offse
 
 /* ---- checkpoints ----------------------------------------------------------------------------- */
 
-/* A checkpoint that a reader keeps from copying the whole WAL ends without a sync. */
+/* Returns true if the running checkpoint will copy the whole WAL. If a reader prevents that, the
+ * checkpoint ends without a sync, so its writes must not be held back. */
 static bool copies_whole_wal(const struct joined_file *database)
 {
     volatile void *region = NULL;
@@ -187,7 +190,8 @@ static int on_shm_map(sqlite3_file *file, int number, int size, int extend, vola
     return result;
 }
 
-/* Only a checkpoint that has failed still has unwritten pages when it releases its locks. */
+/* The result of the flush can be ignored: a checkpoint that still has unwritten pages when it
+ * releases its locks has already failed. */
 static int on_shm_lock(sqlite3_file *file, int offset, int count, int flags)
 {
     (void)flush(file);
@@ -275,7 +279,8 @@ static int on_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int f
     return result;
 }
 
-/* The other methods of the unix VFS do not depend on the struct that they are called with. */
+/* Registers a copy of the default VFS with xOpen replaced. The other methods of the unix VFS do not
+ * depend on the struct that they are called with. */
 static void register_vfs(void)
 {
     static sqlite3_vfs vfs;

@@ -9,8 +9,8 @@
 #ifndef STORAGE_FILE_JOINED_IO_H
 #define STORAGE_FILE_JOINED_IO_H
 
-/* Returns the name of the VFS. The first call registers it on top of the default one. It is for the
- * only connection that writes to a file. */
+/* Returns the name of the VFS. The first call registers it on top of the default one. Use it only
+ * for a connection that is the sole writer of its database. */
 const char *joined_io_vfs(void);
 
 #endif

@@ -56,7 +56,8 @@ static enum err set_number(sqlite3 *db, const char *name, int64_t number)
     return set_pragma(db, set, get, wanted);
 }
 
-/* SQLite can set these only before the first page is written. */
+/* Sets the page size and auto_vacuum of an empty database. SQLite can set them only before the
+ * first page is written. */
 static enum err set_layout(sqlite3 *db, const struct schema *schema)
 {
     char pages[32];
@@ -120,7 +121,7 @@ enum err pragma_set_cache(sqlite3 *db, int64_t cache_kib)
     return set_number(db, "cache_size", -cache_kib);
 }
 
-/* While spilling is on, SQLite reports its threshold instead of 1. */
+/* ON is not verified, because SQLite then reports the spill threshold instead of 1. */
 enum err pragma_set_spill(sqlite3 *db, bool spills)
 {
     char value[32];

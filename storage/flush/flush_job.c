@@ -6,8 +6,8 @@
 #include "storage/state/prefetch.h"
 #include "storage/state/state_shrink.h"
 
-/* With so much waiting for the next flush, or while the apply thread waits for room, this one stops
- * yielding the processor. */
+/* The running job stops yielding the processor when more than this many bytes wait for the next
+ * flush, or while the apply thread waits for room in the queue. */
 #define URGENT_BYTES MiB(16)
 
 static void update_urgency(void *owner)
@@ -15,7 +15,8 @@ static void update_urgency(void *owner)
     worker_set_urgent(queue_load(owner) > URGENT_BYTES || queue_is_full(owner));
 }
 
-/* Only what is read back counts as durable. */
+/* Checkpoints state.db, and then reads the mark and the first value reference from it. Only what is
+ * read back counts as durable. */
 static enum err run_checkpoint(struct flush_job *job)
 {
     TRY(store_checkpoint(&job->state->store));

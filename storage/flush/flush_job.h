@@ -1,7 +1,7 @@
 /* flush_job.h - the slow part of one flush or checkpoint of state.db.
  *
- * It can run in a thread of its own, so that the state thread keeps serving reads. That thread uses
- * nothing but this struct and what it points to. state_writer.h prepares the job and takes its
+ * It can run in a thread of its own, so that the state thread keeps serving reads. The job's thread
+ * uses nothing but this struct and what it points to. state_writer.h prepares the job and takes its
  * results. */
 #ifndef STORAGE_FLUSH_FLUSH_JOB_H
 #define STORAGE_FLUSH_FLUSH_JOB_H
@@ -13,7 +13,7 @@ enum flush_job_kind {
     FLUSH_JOB_NONE,
     FLUSH_JOB_FLUSH,
     FLUSH_JOB_CHECKPOINT,
-    FLUSH_JOB_REWRITE, /* this and the next are the steps of an erasure */
+    FLUSH_JOB_REWRITE, /* REWRITE and EMPTY_WAL are the two steps of an erasure */
     FLUSH_JOB_EMPTY_WAL,
 };
 
@@ -21,22 +21,23 @@ struct flush_job {
     enum flush_job_kind kind;
     struct state *state;               /* no other thread uses it while the job runs */
     const struct state_buffer *buffer; /* what a flush writes; others may read it */
-    uint64_t keep_index;               /* of a flush */
-    struct past_base past;             /* of a rewrite */
-    _Atomic bool is_cold;              /* the flush reads from the disk; may be read at any time */
+    uint64_t keep_index;               /* an input of FLUSH_JOB_FLUSH */
+    struct past_base past;             /* an input of FLUSH_JOB_REWRITE */
+    _Atomic bool is_cold; /* the flush has to read pages from disk; any thread may read this */
     struct queue *state_queue;
     struct worker worker;
     /* the results */
     enum err err;
-    struct apply_mark mark; /* of a checkpoint */
-    uint64_t first_ref;     /* of a checkpoint */
+    struct apply_mark mark; /* the mark read back after a checkpoint */
+    uint64_t first_ref;     /* the result of log_values_first() after a checkpoint */
 };
 
 /* Runs the job in the calling thread. */
 void flush_job_run(struct flush_job *job);
 
 /* Runs the job in a new thread, which then pushes WORK_FLUSHED to the queue. If no thread can be
- * started, it does both before it returns. The caller joins job->worker. */
+ * started, the job is run and WORK_FLUSHED is pushed before this function returns. The caller joins
+ * job->worker. */
 void flush_job_start(struct flush_job *job, struct queue *state_queue);
 
 #endif

@@ -1,9 +1,9 @@
-/* flush_pace.h - PURE: how much may wait for the next flush of state.db.
+/* flush_pace.h - PURE: limits how many bytes may be queued for the next flush of state.db.
  *
- * A flush of scattered keys can take seconds. If all the room were available as soon as it begins,
- * fast writers would fill it immediately, and then all writes would stop until the flush ends. So
- * the room is released gradually, at a rate that follows from the duration of the previous flush.
- * The rate falls if this flush takes longer, but never reaches zero. */
+ * A flush of scattered keys can take seconds. If all the room were available as soon as a flush
+ * begins, fast writers would fill it immediately, and then all writes would stop until the flush
+ * ends. So the room is released gradually, at a rate that follows from the duration of the previous
+ * flush. The rate falls if this flush takes longer, but never reaches zero. */
 #ifndef STORAGE_FLUSH_FLUSH_PACE_H
 #define STORAGE_FLUSH_FLUSH_PACE_H
 
@@ -11,29 +11,30 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* In bytes as the state thread's queue counts them (work_item.h). The first part is available
- * immediately, so moderate loads are never delayed. */
+/* In bytes as the state thread's queue counts them (work_item.h). FLUSH_PACE_FIRST_BYTES are
+ * available immediately, so moderate loads are never delayed. */
 enum { FLUSH_PACE_FIRST_BYTES = 4 << 20, FLUSH_PACE_ALL_BYTES = 48 << 20 };
 
-/* Zeroed, it has seen no flush. */
+/* A zeroed struct is the state before the first flush. */
 struct flush_pace {
-    uint64_t begun_ms;      /* of the latest flush */
+    uint64_t begun_ms;      /* when the latest flush began */
     uint64_t pause_end_ms;  /* see flush_pace_end() */
-    uint64_t previous_ms;   /* how long the last complete one took */
-    bool is_cold, was_cold; /* the latest flush reads from the disk; the one before it did */
+    uint64_t previous_ms;   /* the duration of the last completed flush */
+    bool is_cold, was_cold; /* whether the latest and the previous flush read from disk */
     bool is_replay;
 };
 
-/* `is_replay`: the node is still applying the log that it found at its start. No writer waits for
- * that, and the node is ready sooner if all the room is available. */
+/* Records the start of a flush. `is_replay` is true while the node is still applying the log that
+ * it found at startup. A replay is not paced, because no writer waits for it, and the node is ready
+ * sooner if all the room is available. */
 void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms, bool is_replay);
 
 /* Sets `pause_end_ms`: other work may delay the next flush for half as long as this one took, but
  * at most half a second. A snapshot needs this share of the time to finish under full load. */
 void flush_pace_end(struct flush_pace *pace, uint64_t now_ms);
 
-/* The running flush has to read its pages from the disk. If the previous one did not, its duration
- * says nothing, and a long one is assumed. */
+/* Records that the running flush has to read its pages from disk. If the previous flush did not,
+ * its duration is no useful estimate, so a long duration is assumed. */
 void flush_pace_set_cold(struct flush_pace *pace);
 
 /* Returns the bytes that may wait while a flush, or a checkpoint after it, is running. */

@@ -13,7 +13,8 @@ static bool is_checkpoint_due(const struct flush_facts *facts)
            facts->now_ms - facts->checkpoint_ms >= FLUSH_CHECKPOINT_MS;
 }
 
-/* On a full disk the buffer stays small, because the journal accepts no entries either. */
+/* No flush is due while the disk is full. The buffer stays small in that case, because the journal
+ * accepts no entries either. */
 static bool is_flush_due(const struct flush_facts *facts)
 {
     bool is_growing = facts->now_ms - facts->added_ms < FLUSH_PAUSE_MS;

@@ -19,8 +19,8 @@ struct flush_facts {
     uint64_t now_ms;
     bool is_disk_full;
 
-    bool is_dirty, is_full; /* of the buffer */
-    bool has_ttl;           /* a key in the buffer expires, which only state.db can report */
+    bool is_dirty, is_full; /* the state of the buffer */
+    bool has_ttl;           /* a buffered key has a TTL, and expiries are found only in state.db */
     uint64_t added_ms;      /* when the buffer last grew */
     uint64_t flushed_ms;    /* when the last flush began, or the buffer became dirty */
 
@@ -30,22 +30,23 @@ struct flush_facts {
     bool seal_waits;        /* a full segment can be sealed after a checkpoint */
     bool purge_waits;       /* a trimmed segment can be deleted after a checkpoint */
     uint64_t checkpoint_ms; /* when the last checkpoint ended */
-    uint64_t not_before_ms; /* of the next checkpoint, after one that has failed */
+    uint64_t not_before_ms; /* the earliest time to retry after a failed checkpoint */
 
-    uint32_t steps_due;    /* of other work before the next flush: maintenance_steps() */
+    uint32_t steps_due; /* steps of other work due before the next flush; see maintenance_steps() */
     bool is_snapshot_due;  /* a snapshot has a step to do */
     uint64_t pause_end_ms; /* a snapshot may delay the flush until then: flush_pace.h */
 };
 
 enum flush_action {
     FLUSH_ACTION_STEP,          /* do a step of other work, if there is one */
-    FLUSH_ACTION_STEP_OR_FLUSH, /* the same, but flush if there is none */
+    FLUSH_ACTION_STEP_OR_FLUSH, /* do a step of other work, or flush if there is none */
     FLUSH_ACTION_FLUSH,
     FLUSH_ACTION_CHECKPOINT,
 };
 
 /* Returns what to do while no job is running. A full disk never turns FLUSH_ACTION_STEP into
- * another action, so the caller needs to measure the free space only after another result. */
+ * another action, so the caller needs to measure the free space only if the result is not
+ * FLUSH_ACTION_STEP. */
 enum flush_action flush_policy_decide(const struct flush_facts *facts);
 
 #endif

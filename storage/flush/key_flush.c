@@ -6,11 +6,12 @@ struct flush {
     const struct collection *collection;
     struct key_tables *tables;
     const struct past_base *base;
-    size_t large_bytes, small_bytes; /* what may still be kept */
+    size_t large_bytes, small_bytes; /* the remaining budgets for keeping replaced values */
     bool has_expiries;
 };
 
-/* The change of this row is no longer in the log, so reads of the past need a copy. */
+/* Copies a replaced row, or records its loss if it cannot be kept. The row's change is no longer in
+ * the log, so reads of past states need the copy. */
 static enum err keep_value(struct flush *flush, struct span key, struct span row)
 {
     uint64_t next_id = collection_entry_of(flush->collection, key)->first_id;
@@ -25,7 +26,8 @@ static enum err keep_value(struct flush *flush, struct span key, struct span row
     return key_tables_write(flush->tables, KEY_REPLACED_ADD, &kept);
 }
 
-/* A copy needs room in the WAL. Without room, the flush that frees space would fail every time. */
+/* Reduces the budget for copies to fit the free disk space. Copies need room in the WAL, and
+ * without that room the flush that frees space would fail every time. */
 static void set_budget(struct flush *flush)
 {
     size_t bytes = KEY_FLUSH_KEPT_BYTES_MAX;

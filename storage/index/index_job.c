@@ -7,7 +7,7 @@
 
 #include <assert.h>
 
-/* All other background work waits for the job, so after this time it stops yielding the
+/* All other background work waits for the job, so after this time the job stops yielding the
  * processor. */
 enum { YIELDING_MS = 500 };
 

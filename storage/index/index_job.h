@@ -26,8 +26,8 @@ struct index_job {
     const struct index_task *task; /* NULL while the job is idle */
     struct segment_handle *handle;
     void *owner;
-    struct segment_index index; /* for `work`; it is freed in the job's thread */
-    struct index_summary draft; /* of the file that index_job_write has written */
+    struct segment_index index; /* scratch space for `work`; freed in the job's thread */
+    struct index_summary draft; /* the summary of the file written by index_job_write */
     struct worker worker;
     uint64_t began_ms;
     enum err err;

@@ -1,7 +1,8 @@
-/* index_remains.h - what a corrupt .index file still says about which log entries took effect.
+/* index_remains.h - recovers from a corrupt .index file which log entries took effect.
  *
- * The file says it twice, in its runs and in its change hashes. The pages are read without SQLite,
- * so a corrupt header, schema or inner page hides nothing. */
+ * The file has this information twice: in its runs and in its change hashes. The pages are read
+ * without SQLite, so rows are found even if the header, the schema or an interior page is
+ * corrupt. */
 #ifndef STORAGE_INDEX_INDEX_REMAINS_H
 #define STORAGE_INDEX_INDEX_REMAINS_H
 

@@ -8,7 +8,7 @@
 enum {
     BLOCK_BYTES = 3840,
     RECORD_FIXED = 2 + 2 + 4,
-    BLOOM_LEVELS = 4, /* of slashes in a key */
+    BLOOM_LEVELS = 4, /* a key's prefixes are added up to this many slashes */
     RECORDS_PER_CLOCK = 1024,
 };
 
@@ -27,8 +27,8 @@ static size_t shared_size(struct span a, struct span b)
 
 /* ---- the Bloom filter ------------------------------------------------------------------------ */
 
-/* Adds a key, and those of its paths that the previous key does not have. Returns their number;
- * with NULL it only counts. */
+/* Adds a key to the filter, along with its slash-terminated prefixes that the previous key does not
+ * share. Returns the number of items. If `bloom` is NULL, it only counts them. */
 static uint32_t add_to_bloom(struct bytes *bloom, struct span key, struct span previous)
 {
     size_t shared = shared_size(key, previous);
@@ -81,7 +81,7 @@ struct block_writer {
     sqlite3_stmt *insert;
     uint64_t count;
     struct bytes block, offsets;
-    struct span previous; /* key in this block */
+    struct span previous; /* the previous key in the current block */
 };
 
 static enum err write_row(struct store *store, sqlite3_stmt *insert, uint64_t number,
@@ -193,13 +193,14 @@ static enum err read_block(struct key_cursor *cursor, uint64_t block)
     return cursor->block == block ? read_record(cursor) : ERR_CORRUPT;
 }
 
-/* `step` numbers the steps of a binary search like the nodes of a heap. */
+/* Sets *is_below if the first key of the block sorts before `key`. `step` is the index into the
+ * cache of probes; the steps of the binary search are numbered like the nodes of a heap. */
 static enum err is_block_below(struct key_cursor *cursor, uint64_t block, uint64_t step,
                                struct span key, bool *is_below)
 {
     struct key_probe *probe = step < KEY_SECTION_PROBES ? &cursor->section->probes[step] : NULL;
     struct span first = probe != NULL ? SPAN(probe->bytes, probe->size) : (struct span){0};
-    if (span_starts_with(key, first)) { /* it is not known, or the rest of it decides */
+    if (span_starts_with(key, first)) { /* the probe is empty, or too short to decide */
         TRY(read_block(cursor, block));
         first = cursor->key;
     }
@@ -280,7 +281,8 @@ void key_cursor_close(struct key_cursor *cursor)
 enum err key_cursor_seek(struct key_cursor *cursor, struct span key)
 {
     uint64_t low = 0, high = cursor->section->block_count;
-    for (uint64_t step = 1; high - low > 1;) { /* it is in block `low`, or begins the next one */
+    /* The search ends with the wanted record in block `low`, or first in the next block. */
+    for (uint64_t step = 1; high - low > 1;) {
         uint64_t middle = low + (high - low) / 2;
         bool is_below;
         TRY(is_block_below(cursor, middle, step, key, &is_below));

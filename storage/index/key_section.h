@@ -15,12 +15,13 @@
 #include "storage/index/query_timer.h"
 #include "storage/index/segment_keys.h"
 
-/* What stays in memory. */
+/* The part of the key section that is kept in memory. */
 struct key_summary {
     bool exists;
-    bool is_corrupt; /* then it does not exist either, and is built again from the segment */
+    bool is_corrupt; /* if set, `exists` is false and the section is rebuilt from the segment */
     uint64_t block_count;
-    struct bytes bloom; /* of the keys, and of their first few prefixes that end with a slash */
+    /* A Bloom filter of the keys, and of their first few prefixes that end with a slash. */
+    struct bytes bloom;
 };
 
 void key_summary_close(struct key_summary *summary);
@@ -50,7 +51,8 @@ struct key_section {
     struct store *store; /* borrowed; NULL: the file has no section */
     uint64_t block_count, change_count;
     sqlite3_stmt *read;
-    struct key_probe probes[KEY_SECTION_PROBES]; /* the first steps of every binary search */
+    /* Caches the blocks' first keys for the first steps of the binary search. */
+    struct key_probe probes[KEY_SECTION_PROBES];
 };
 
 void key_section_close(struct key_section *section);
@@ -58,11 +60,11 @@ void key_section_close(struct key_section *section);
 /* A position among the records. To open it, zero it and set `section`. */
 struct key_cursor {
     struct key_section *section;
-    struct span key; /* of the present record; empty at the end */
+    struct span key; /* the key of the current record; empty at the end */
     uint32_t offset;
     uint64_t block;
-    struct bytes content; /* of that block */
-    size_t next;          /* in `content` */
+    struct bytes content; /* the content of the current block */
+    size_t next;          /* the offset of the next record in `content` */
     uint8_t key_bytes[CHANGE_KEY_MAX];
 };
 
@@ -77,7 +79,7 @@ MUST_USE enum err key_cursor_next(struct key_cursor *cursor);
 MUST_USE enum err key_section_find(struct key_section *section, struct key_filter filter,
                                    const struct query_timer *timer, struct bytes *offsets);
 
-/* Reads all records, and so checks them. */
+/* Reads all records into `keys`, which also verifies them. */
 MUST_USE enum err key_section_load(struct key_section *section, struct segment_keys *keys);
 
 #endif

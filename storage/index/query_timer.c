@@ -4,8 +4,9 @@
 
 #include <stddef.h>
 
-/* A slice has a short limit only to let other queries run. Without its lists, it and the slices
- * after it would have to read every change of the segment, so it gets more time for them. */
+/* The grace periods for loading lists of ids. A slice of a long query gets the longer one: its time
+ * limit only serves to let other queries run, and without the lists, this slice and the following
+ * ones would have to read every change of the segment. */
 enum { LISTS_GRACE_US = 1000, SLICE_LISTS_GRACE_US = 12000 };
 
 void query_timer_start(struct query_timer *timer, uint64_t (*now_us)(void), uint64_t limit_us)

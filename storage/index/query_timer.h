@@ -17,14 +17,16 @@ struct query_timer {
 
 void query_timer_start(struct query_timer *timer, uint64_t (*now_us)(void), uint64_t limit_us);
 
-/* Returns true if the query must end with what it has. The first call leaves at least half of the
- * limit, so that a query makes progress even if its lists of ids took all the time. */
+/* Returns true if the query must stop and return its partial result. The first call moves the
+ * deadline so that at least half of the limit remains. A query thus makes progress even if loading
+ * its lists of ids took all the time. */
 bool query_timer_is_late(struct query_timer *timer);
 
 /* Returns true if the limit has passed. For use after the query. */
 bool query_timer_has_expired(const struct query_timer *timer);
 
-/* Returns true if loading lists of ids must be given up. That loses work, so it happens later. */
+/* Returns true if the query must stop loading lists of ids. Stopping wastes the work done so far,
+ * so a grace period is added to the deadline. */
 bool query_timer_stops_lists(const struct query_timer *timer);
 
 #endif

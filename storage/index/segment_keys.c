@@ -8,9 +8,9 @@
 
 enum { NONE = UINT32_MAX, YIELD_COMPARISONS = 1 << 14 };
 
-/* A search for a prefix skips the groups in which no key has its first byte and its paths, and
- * those whose keys all sort before or after it. The latter finds a file in a published directory.
- */
+/* Offsets are divided into groups. A prefix search skips a group if its Bloom filter lacks the
+ * first byte of the prefix or one of its slash-terminated paths. It also skips a group whose keys
+ * all sort before or after the prefix, which helps to find one file in a published directory. */
 enum { GROUP_OFFSETS = 256, GROUP_BITS = 512, PATH_BYTES_MAX = 64 };
 
 struct path_filter {
@@ -35,7 +35,7 @@ static uint32_t *newest_of(const struct segment_keys *keys)
     return (uint32_t *)(void *)keys->newest.data;
 }
 
-/* Fills the new part with NONE. */
+/* Grows the array to `size` bytes, and fills the new part with NONE. */
 static void extend(struct bytes *array, size_t size)
 {
     if (size <= array->size)

@@ -1,14 +1,14 @@
 /* segment_keys.h - the keys of the changes of one segment, in memory.
  *
- * A change is named by its offset: its id less the first id of the segment. When the segment is
- * sealed, key_section.h writes the keys into its .index file. */
+ * A change is identified by its offset: its id minus the first id of the segment. When the segment
+ * is sealed, key_section.h writes the keys into its .index file. */
 #ifndef STORAGE_INDEX_SEGMENT_KEYS_H
 #define STORAGE_INDEX_SEGMENT_KEYS_H
 
 #include "common/string_table.h"
 #include "protocol/log/key_filter.h"
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. `names` assigns a number to each distinct key. */
 struct segment_keys {
     struct string_table names;
     struct bytes newest; /* the last offset of each name, as uint32_t */
@@ -26,7 +26,7 @@ void segment_keys_add(struct segment_keys *keys, struct span key, uint32_t offse
 void segment_keys_offsets(const struct segment_keys *keys, uint32_t number, uint32_t from,
                           struct bytes *offsets);
 
-/* The same for all keys that match the filter. */
+/* Like segment_keys_offsets(), but for all keys that match the filter. */
 void segment_keys_find(const struct segment_keys *keys, struct key_filter filter, uint32_t from,
                        struct bytes *offsets);
 

@@ -3,7 +3,7 @@
 #include "common/worker.h"
 #include "storage/keys/tombstones.h"
 
-enum { DELAY_SHARE = 8 }; /* of retention.deleted_s */
+enum { DELAY_SHARE = 8 }; /* forgetting is delayed by retention.deleted_s / DELAY_SHARE */
 
 static enum err read_by_id(struct key_tables *tables, enum key_statement statement, uint64_t id,
                            struct key_row *row)
@@ -28,8 +28,9 @@ static enum err remove_listed(struct key_tables *tables, uint64_t forgotten_id, 
     return tombstones_remove(tables->store, *done ? forgotten_id : row.id);
 }
 
-/* Deletions from below feature level 4 are not listed, but are older than all that are. So one pass
- * over the collection removes them. The note has the rowid below which it continues. */
+/* Removes deletions made below feature level 4. They are not in the table `deletions`, but are
+ * older than all listed deletions, so a single pass over the collection removes them. The row
+ * KEY_NOTE_SWEEP stores the rowid below which the pass continues. */
 static enum err remove_unlisted(struct key_tables *tables, uint64_t forgotten_id, bool *done)
 {
     struct key_row note;
@@ -48,7 +49,8 @@ static enum err remove_unlisted(struct key_tables *tables, uint64_t forgotten_id
                             &(struct key_row){.id = KEY_NOTE_SWEEP, .ts = below});
 }
 
-/* Forgotten changes are below first_id, so no read needs the values that they replaced. */
+/* Prunes the replaced values first, and then the deletions. Forgotten changes are below first_id,
+ * so no read needs the values that they replaced. */
 static enum err remove_some(struct key_tables *tables, uint64_t forgotten_id, bool *done)
 {
     TRY(key_tables_create(tables));
@@ -63,7 +65,7 @@ static enum err remove_some(struct key_tables *tables, uint64_t forgotten_id, bo
 
 /* ---- public, in header order ----------------------------------------------------------------- */
 
-/* The time of arrival rises with the ids, so this is a binary search. */
+/* Uses a binary search, because arrival times increase with the ids. */
 enum err deleted_keys_find_forgettable(struct key_tables *tables, const struct apply_mark *at,
                                        uint64_t now_ts, uint64_t *id)
 {

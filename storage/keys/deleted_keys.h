@@ -2,17 +2,17 @@
  *
  * A deleted key keeps its row in the collection, so that a watch that returns after a trim learns
  * of the deletion. Once the deletion is trimmed and older than retention.deleted_s, the leader
- * raises forgotten_id with a trim entry. From that entry on it counts as absent on every node, and
- * each node removes the row in its own time. */
+ * raises forgotten_id with a trim entry. From that entry on the deletion counts as absent on every
+ * node, and each node removes the row independently. */
 #ifndef STORAGE_KEYS_DELETED_KEYS_H
 #define STORAGE_KEYS_DELETED_KEYS_H
 
 #include "storage/apply/apply.h"
 #include "storage/state/key_tables.h"
 
-/* Finds the newest deletion that can be forgotten at the time `now_ts`. *id is 0 if there is none,
- * or if the oldest has only just become old enough, so that one entry covers many. Returns
- * ERR_CORRUPT or ERR_IO. */
+/* Finds the newest deletion that can be forgotten at the time `now_ts`. *id is 0 if there is none.
+ * It is also 0 if the oldest deletion has only just become old enough; this delay lets one trim
+ * entry cover many deletions. Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err deleted_keys_find_forgettable(struct key_tables *tables,
                                                 const struct apply_mark *at, uint64_t now_ts,
                                                 uint64_t *id);

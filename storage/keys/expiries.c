@@ -4,8 +4,8 @@
 
 enum {
     DELETIONS_MAX = 4096,
-    BYTES_MAX = 2 << 20, /* of their bodies, and of the rows that are read for them */
-    /* Keys that are renewed or deleted stay listed until the next flush. */
+    BYTES_MAX = 2 << 20, /* the limit on the rows read and the bodies built for the deletions */
+    /* The limit on the rows scanned. Renewed or deleted keys stay listed until the next flush. */
     ROWS_MAX = 32768,
 };
 
@@ -63,7 +63,9 @@ static enum err search_rows(struct search *search, const struct expiry_clocks *c
         if (count % YIELD_ROWS == 0)
             worker_yield();
     }
-    *again_ms = search->deletions > 0; /* else it would read all these rows again too soon */
+    /* Continue immediately only if something was found. Otherwise the same rows would be scanned
+     * again too soon. */
+    *again_ms = search->deletions > 0;
     return ERR_NONE;
 }
 

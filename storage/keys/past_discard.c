@@ -16,7 +16,8 @@ static const struct {
     {NEXT_SIZE("replaced"), KEY_REPLACED_FIND, KEY_REPLACED_REMOVE, KEY_REPLACED_ADD},
 };
 
-/* The row is deleted first, because SQLite does not merge pages after an update. */
+/* Discards one value and records its loss. The row is deleted rather than updated, because SQLite
+ * does not merge pages after an update. */
 static enum err discard(const struct past_discard *pass, const struct past_base *base,
                         struct key_tables *tables, uint64_t last_id)
 {

@@ -1,6 +1,6 @@
 /* past_discard.h - measures the values that past_values.h has kept, or discards them to free space.
  *
- * A pass goes through both tables in short steps. */
+ * A pass goes through the tables `purged` and `replaced` in short steps. */
 #ifndef STORAGE_KEYS_PAST_DISCARD_H
 #define STORAGE_KEYS_PAST_DISCARD_H
 
@@ -10,8 +10,8 @@
 struct past_discard {
     uint64_t wanted_bytes; /* the pass ends when it has discarded this much; 0: it only measures */
     bool only_large;
-    uint64_t bytes; /* measured or discarded */
-    bool has_large; /* one of these values is large */
+    uint64_t bytes; /* the bytes measured or discarded so far */
+    bool has_large; /* the pass has seen a value of at least PAST_VALUES_LARGE_BYTES */
     bool done;
     uint32_t table;
     uint64_t rowid;

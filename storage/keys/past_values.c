@@ -40,7 +40,8 @@ static enum err write_base(struct key_tables *tables, const struct past_base *ba
         &(struct key_row){.id = KEY_NOTE_PAST, .content = SPAN(content, sizeof content)});
 }
 
-/* A flush raises only the stored one. */
+/* Reads the higher of the stored and the in-memory `earliest_id`, because a flush raises only the
+ * stored value. */
 static enum err read_earliest(const struct past_values *past, struct key_tables *tables,
                               uint64_t *id)
 {
@@ -68,7 +69,8 @@ static const uint8_t *hash_before(const struct segment_set *segments,
                                  : segments->last_hash;
 }
 
-/* The base after the oldest segment. A corrupt last change only leaves its time unknown. */
+/* Returns the base that follows the oldest segment. If the segment's last change is corrupt, the
+ * only consequence is that `ts` is 0. */
 static struct past_base base_after(const struct past_values *past, struct segment_set *segments)
 {
     const struct segment_handle *oldest = segments->handles[0];
@@ -177,8 +179,8 @@ static enum err copy_values(struct copying *copying, struct span from, uint64_t 
     return ERR_NONE;
 }
 
-/* The changes of this segment are below first_id, so no read needs the values that they replaced.
- */
+/* Removes some of the values replaced by changes before `next_id`. These changes are below
+ * first_id, so no read needs the values that they replaced. */
 static enum err prune(struct past_values *past, struct key_tables *tables, uint64_t next_id)
 {
     TRY(key_tables_write(tables, KEY_REPLACED_PRUNE, &(struct key_row){.id = next_id}));
@@ -238,8 +240,8 @@ void past_values_update(struct past_values *past, struct segment_set *segments,
         past->base.earliest_id = segments->last_id;
 }
 
-/* A stored base lags only after values were given up. Then the rows of `purged` may be out of date,
- * and none of them is needed any more. */
+/* The stored base lags behind `base` only after values were given up. In that case `purged` is
+ * cleared, because its rows may be out of date and are no longer needed. */
 enum err past_base_store(const struct past_base *base, struct key_tables *tables)
 {
     struct past_base stored;

@@ -19,21 +19,22 @@
 #include "storage/state/state.h"
 
 enum {
-    PAST_VALUES_LEVEL_MARKS = 6,          /* earlier releases would take a mark for an absent key */
-    PAST_VALUES_LOW_DISK_BYTES = 1 << 20, /* kept of one flush or segment on a low disk */
-    PAST_VALUES_LARGE_BYTES = 64 << 10,   /* such rows are the first to be given up */
+    PAST_VALUES_LEVEL_MARKS = 6, /* earlier releases would mistake a mark for an absent key */
+    /* The bytes kept per flush or segment while disk space is low. */
+    PAST_VALUES_LOW_DISK_BYTES = 1 << 20,
+    PAST_VALUES_LARGE_BYTES = 64 << 10, /* rows at least this large are discarded first */
 };
 
-/* The start of the log as far as these tables are complete. */
+/* The base: the position in the log up to which past values have been copied or given up. */
 struct past_base {
     uint64_t next_id, next_index; /* all segments before this change and entry are accounted for */
-    uint64_t ts;                  /* of the change before next_id; 0: not known */
-    uint8_t hash[HASH_SIZE];      /* of that change */
+    uint64_t ts;                  /* the time of the change before next_id; 0 if unknown */
+    uint8_t hash[HASH_SIZE];      /* the hash of the change before next_id */
     uint64_t earliest_id; /* a change up to this id may have replaced a value that is lost */
-    /* These are not stored. */
+    /* The following fields are not stored. */
     uint64_t keep_below; /* a flush copies rows below this id */
     uint64_t low_bytes;  /* below this much free space the disk is low; set by the owner */
-    bool has_marks;      /* the feature level allows them */
+    bool has_marks;      /* the feature level allows marks for lost values */
 };
 
 struct past_values {
@@ -41,7 +42,7 @@ struct past_values {
     uint64_t durable_index; /* base.next_index as of the last checkpoint */
     /* The progress in the oldest segment. */
     bool is_pruned, has_lost;
-    size_t kept_bytes; /* while the disk is low */
+    size_t kept_bytes; /* the bytes copied while disk space was low */
     size_t next_key_size;
     uint8_t next_key[CHANGE_KEY_MAX];
 };
@@ -58,30 +59,33 @@ void past_values_update(struct past_values *past, struct segment_set *segments,
 MUST_USE enum err past_base_store(const struct past_base *base, struct key_tables *tables);
 
 /* Like past_base_store, and also removes all values that were replaced before the base. Such rows
- * remain when the past of a segment is given up. */
+ * remain when the past values of a segment are given up. */
 MUST_USE enum err past_base_prune(const struct past_base *base, struct key_tables *tables);
 
-/* Returns true if the disk of `tables` would not be low with `bytes` more. */
+/* Returns true if `bytes` can be written to the disk of `tables` without leaving it low on
+ * space. */
 bool past_base_has_room(const struct past_base *base, const struct key_tables *tables,
                         uint64_t bytes);
 
 /* Records that a value is not kept, inside a transaction. `add` is the statement that would have
- * stored `row`, and the value was replaced by change `next_id` or earlier. Errors as above. */
+ * stored `row`, and the value was replaced by change `next_id` or earlier. Returns the errors of
+ * key_tables.h. */
 MUST_USE enum err past_base_lose(const struct past_base *base, struct key_tables *tables,
                                  enum key_statement add, struct key_row row, uint64_t next_id);
 
 /* ---- before the oldest segment is deleted ---------------------------------------------------- */
 
-/* Returns true if its values are copied, or given up. */
+/* Returns true if the values of the oldest segment have been copied or given up. */
 static inline bool past_values_has_passed(const struct past_values *past,
                                           const struct segment_handle *oldest)
 {
     return past->base.next_index > oldest->last;
 }
 
-/* Copies some of its values, in a transaction of its own. The values of the collection must have
- * been copied out of it first (log_values.h). After ERR_NOSPACE, ERR_CORRUPT or ERR_NOT_FOUND (the
- * segment has no key section) the caller gives up. Also returns ERR_IO. */
+/* Copies some values of the oldest segment, in a transaction of its own. The values of the
+ * collection must have been copied out of the segment first (log_values.h). After ERR_NOSPACE,
+ * ERR_CORRUPT or ERR_NOT_FOUND (the segment has no key section) the caller gives up. Also returns
+ * ERR_IO. */
 MUST_USE enum err past_values_copy(struct past_values *past, const struct collection *collection,
                                    struct state *state, struct segment_set *segments);
 
@@ -89,13 +93,13 @@ void past_values_give_up(struct past_values *past, struct segment_set *segments)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Finds the value that the change `next_id` has replaced, which must be the first change of its key
- * in any segment. The row is empty if the key was absent, and is borrowed until `state` is used
- * again. Returns ERR_TRUNCATED if it is not known, ERR_CORRUPT or ERR_IO. */
+/* Finds the value that the change `next_id` has replaced. That change must be the first change of
+ * its key in any segment. The row is empty if the key was absent, and is borrowed until `state` is
+ * used again. Returns ERR_TRUNCATED if the value is not known, ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err past_values_find(const struct past_values *past, struct state *state,
                                    struct span key, uint64_t next_id, struct span *row);
 
-/* Finds the point from which past_values_find() always succeeds. Errors as above. */
+/* Finds the point from which past_values_find() always succeeds. Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err past_values_earliest(const struct past_values *past, struct key_tables *tables,
                                        uint64_t *id);
 

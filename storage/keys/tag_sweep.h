@@ -1,23 +1,23 @@
 /* tag_sweep.h - removes the rows of forgotten tags from state.db.
  *
  * Apply decides which tags are forgotten (apply_tags.h), and from then on their rows have no
- * effect. Each node removes them in its own time, in one pass over all tags. */
+ * effect. Each node removes them independently, in one pass over all tags. */
 #ifndef STORAGE_KEYS_TAG_SWEEP_H
 #define STORAGE_KEYS_TAG_SWEEP_H
 
 #include "storage/state/state.h"
 
-/* Zeroed is ready for use. */
+/* A zeroed struct is ready for use. */
 struct tag_sweep {
-    uint64_t done_id;   /* no tag whose newest change is at most this has a row */
+    uint64_t done_id;   /* all tags whose newest change is at most this id have been removed */
     uint64_t pass_id;   /* what done_id will be after the current pass */
     struct bytes after; /* the last tag that the pass has read; empty between passes */
 };
 
 void tag_sweep_close(struct tag_sweep *sweep);
 
-/* Continues the pass, in a transaction of its own. `forgotten_id` is that of the mark in the file.
- * Returns ERR_NOSPACE, after which the step can be repeated, ERR_CORRUPT or ERR_IO. */
+/* Continues the pass, in a transaction of its own. `forgotten_id` comes from the mark stored in
+ * state.db. Returns ERR_NOSPACE, after which the step can be repeated, ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err tag_sweep_step(struct tag_sweep *sweep, struct state *state,
                                  uint64_t forgotten_id);
 

@@ -3,7 +3,7 @@
 #include "common/worker.h"
 #include "storage/file/columns.h"
 
-enum { BACKLOG_ROWS = 4096 }; /* that a flush moves in addition to its own deletions */
+enum { BACKLOG_ROWS = 4096 }; /* rows that a flush moves in addition to its own deletions */
 
 struct update {
     struct state *state;
@@ -32,7 +32,8 @@ static enum err update_open(struct update *update)
                          &update->copy);
 }
 
-/* The row is verified first, because a corrupt index could lead to that of another key. */
+/* Removes the tombstone of a key, if it has one. The row is verified first, because a corrupt index
+ * could point to the row of another key. */
 static enum err drop_tombstone(struct update *update, struct span key)
 {
     struct state *state = update->state;

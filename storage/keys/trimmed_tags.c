@@ -2,8 +2,8 @@
 
 #include "storage/file/columns.h"
 
-/* Tags that a proof reads for all its terms. With more, it gives up rather than stall other reads.
- */
+/* The most tags that one proof reads for all of its terms. Beyond this limit the proof gives up,
+ * rather than stall other reads. */
 enum { PROOF_TAGS_MAX = 1 << 19 };
 
 static uint32_t row_crc(struct span key, uint64_t id)
@@ -28,7 +28,7 @@ static enum err write_range(struct store *store, uint64_t from, uint64_t to)
 /* Some tags of one segment. */
 struct slice {
     struct index_lookup index;
-    uint64_t first_id; /* of the segment */
+    uint64_t first_id; /* the first id of the segment */
     uint64_t end_tag;
     bool is_index_corrupt;
 };
@@ -66,7 +66,8 @@ static enum err write_tags(const struct trimmed_tags *trimmed, struct store *sto
     return ERR_NONE;
 }
 
-/* The range grows in the transaction that writes the last tag. */
+/* Writes the next tags of a segment. The transaction that writes the last tag also extends the
+ * range. */
 static enum err write_slice(struct trimmed_tags *trimmed, struct store *store, struct slice *slice)
 {
     uint64_t count = index_lookup_tag_count(&slice->index);
@@ -88,8 +89,9 @@ static enum err write_slice(struct trimmed_tags *trimmed, struct store *store, s
     return ERR_NONE;
 }
 
-/* state.db can have recorded a trim that it has not applied yet. After a restore from such a copy,
- * other changes get those ids. The rows may stay: an id that is too high only prevents a proof. */
+/* Shortens the range so that it ends at first_id. state.db can have recorded a trim that it has not
+ * applied yet, and after a restore from such a copy, different changes get the same ids. The rows
+ * of the tags may stay, because an id that is too high only prevents a proof. */
 static enum err shorten_range(struct trimmed_tags *trimmed, struct store *store,
                               const struct segment_set *segments)
 {
@@ -101,7 +103,8 @@ static enum err shorten_range(struct trimmed_tags *trimmed, struct store *store,
 
 /* ---- proving --------------------------------------------------------------------------------- */
 
-/* `rows` has the tags from that of the term on, in order. */
+/* Sets *is_clear if no trimmed change above `since` matches the term. `rows` yields the tags in
+ * order, starting at the term's tag or path. */
 static enum err check_rows(struct store *store, sqlite3_stmt *rows, struct span term,
                            uint64_t since, uint32_t *budget, bool *is_clear)
 {
@@ -141,9 +144,9 @@ static enum err count_clear(struct store *store, const struct texts *terms, uint
     return err;
 }
 
-/* The terms of `all` that lie within a term of `any`, or all of them if `any` is empty. A tenant
- * may name any tag in `all`, but only its own in `any`. A proof from the others would tell it
- * whether, and up to which id, another tenant has used a tag. */
+/* Returns the terms of `all` that lie within a term of `any`, or all of them if `any` is empty. A
+ * tenant may name any tag in `all`, but only its own in `any`. A proof based on the other terms
+ * would tell the tenant whether, and up to which id, another tenant has used a tag. */
 static struct texts own_terms(const struct filter *filter)
 {
     struct texts own = {0};

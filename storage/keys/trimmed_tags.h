@@ -5,8 +5,9 @@
  * copied into state.db after each trim.
  *
  * The table is not replicated state. It is complete for one range of ids, which starts over when a
- * trim could not be recorded: on a full disk, or by an earlier version. Outside of that range
- * nothing is proved. The SQL tables are created by the first trim; earlier versions ignore them. */
+ * trim could not be recorded: on a full disk, or by an earlier version. Outside of that range the
+ * table cannot prove that a reader has missed nothing. The SQL tables are created by the first
+ * trim; earlier versions ignore them. */
 #ifndef STORAGE_KEYS_TRIMMED_TAGS_H
 #define STORAGE_KEYS_TRIMMED_TAGS_H
 
@@ -18,11 +19,13 @@ enum { TRIMMED_TAGS_STEP = 1024 }; /* tags that one step looks at */
 
 struct trimmed_tags {
     uint64_t from, to; /* the table is complete for the ids from..to - 1 */
-    uint64_t walk_to;  /* to..walk_to - 1, all in one segment, are being recorded; 0: none */
-    uint64_t next_tag; /* of that segment */
+    /* The ids to..walk_to - 1, which are all in one segment, are being recorded; 0 if none are. */
+    uint64_t walk_to;
+    uint64_t next_tag; /* the number of the next tag to record in the segment */
 };
 
-/* Reads the range. One that is missing or corrupt is empty. ERR_CORRUPT: the file is.  ERR_IO. */
+/* Reads the stored range. A missing or corrupt range is treated as empty. Returns ERR_CORRUPT if
+ * state.db itself is corrupt, or ERR_IO. */
 MUST_USE enum err trimmed_tags_open(struct trimmed_tags *trimmed, struct store *store);
 
 /* Returns true if there are trimmed changes to record, or if the range includes changes that are
@@ -30,15 +33,17 @@ MUST_USE enum err trimmed_tags_open(struct trimmed_tags *trimmed, struct store *
 bool trimmed_tags_due(const struct trimmed_tags *trimmed, const struct segment_set *segments);
 
 /* Records some tags, in a transaction of its own. If the disk is full or an index is corrupt, it
- * skips the rest as trimmed_tags_skip() does. ERR_CORRUPT: state.db is corrupt.  ERR_IO. */
+ * skips the rest as trimmed_tags_skip() does. Returns ERR_CORRUPT if state.db is corrupt, or
+ * ERR_IO. */
 MUST_USE enum err trimmed_tags_step(struct trimmed_tags *trimmed, struct store *store,
                                     struct segment_set *segments);
 
-/* Gives up on all changes that are trimmed so far, without writing. */
+/* Skips recording all changes trimmed so far, and starts an empty range after them. Writes
+ * nothing. */
 void trimmed_tags_skip(struct trimmed_tags *trimmed, const struct segment_set *segments);
 
-/* Sets *clear_to to an id such that no change above `since` and up to it matches the filter. It is
- * `since` if nothing can be proved. ERR_CORRUPT, ERR_IO. */
+/* Sets *clear_to so that no change after `since` and up to *clear_to matches the filter. *clear_to
+ * is `since` if nothing can be proved. Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err trimmed_tags_prove(const struct trimmed_tags *trimmed, struct store *store,
                                      const struct filter *filter, uint64_t since,
                                      uint64_t *clear_to);

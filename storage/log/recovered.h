@@ -1,7 +1,8 @@
-/* recovered.h - what recovery found at the start.
+/* recovered.h - the results of recovery at startup.
  *
- * `struct recovered` describes it to all threads and does not change afterwards. `struct recovery`
- * holds what recovery opened; the journal takes that over. How it is found is in recovery.h. */
+ * `struct recovered` describes the log and the state to all threads, and does not change
+ * afterwards. `struct recovery` holds the files that recovery opened, which the journal then takes
+ * over. The recovery procedure is in recovery.h. */
 #ifndef STORAGE_LOG_RECOVERED_H
 #define STORAGE_LOG_RECOVERED_H
 
@@ -13,7 +14,7 @@
 struct recovered_segment {
     char *path;
     uint32_t number;
-    uint64_t first, last; /* 0 and 0: empty, as only the newest can be */
+    uint64_t first, last; /* log indexes; both 0 if empty, which only the newest segment can be */
     bool sealed;          /* it has left WAL mode: open it by segment_open_sealed only */
     bool indexed;         /* its .index file is beside it */
     bool damaged;         /* it is sealed and cannot be read; only its .index describes it */
@@ -25,11 +26,11 @@ struct recovered {
     struct recovered_segment *segments; /* oldest first, without a gap */
     uint32_t segment_count;
     uint64_t incarnation;
-    uint64_t first_index, last_index; /* of the log; 1 and 0 if it is empty */
+    uint64_t first_index, last_index; /* the bounds of the log; 1 and 0 if it is empty */
     uint64_t applied_index;           /* durable in state.db; never above last_index */
-    bool state_lost;    /* the state cannot be rebuilt: the beginning of the log is cut */
-    bool may_vote;      /* false: the directory is damaged, copied or restored (I18) */
-    const char *damage; /* the reason, for people; NULL: none */
+    bool state_lost;    /* the state cannot be rebuilt, because the log has been trimmed */
+    bool may_vote;      /* false if the directory is corrupt, copied or restored (I18) */
+    const char *damage; /* a human-readable description of the damage, or NULL */
 };
 
 struct recovery {
@@ -38,15 +39,17 @@ struct recovery {
     int lock_fd; /* holds the lock of the data directory (S11); 0: none */
     struct segment_dir dir;
     struct ballot ballot;
-    struct segment **writers; /* of the unsealed segments, oldest first */
+    struct segment **writers; /* the open unsealed segments, oldest first */
     uint32_t writer_count;
     struct recovered found;
     struct high_water high_water;
-    uint64_t base_index, base_term; /* of the last entry before the oldest writer; 0: none */
+    /* The index and term of the last entry before the oldest unsealed segment; 0 if there is
+     * none. */
+    uint64_t base_index, base_term;
     uint8_t base_hash[HASH_SIZE];
     bool last_unreadable; /* the last segment found is damaged; the next one has a copy of its last
                              entry */
-    uint64_t last_term;   /* of the last entry; 0: the log is empty */
+    uint64_t last_term;   /* the term of the last entry; 0 if the log is empty */
     uint8_t last_hash[HASH_SIZE];
     struct bytes old_configs; /* the newest configuration entries of sealed files, newest first */
 };

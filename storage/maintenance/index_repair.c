@@ -9,7 +9,8 @@
 /* Reads wait during a step, so it is followed by a pause that is this many times as long. */
 enum { PAUSE_FACTOR = 4 };
 
-/* The state thread's connection to state.db is in use meanwhile. */
+/* Rebuilds the index in the job's thread. It opens its own connection to state.db, because the
+ * state thread's connection is in use. */
 static enum err rebuild(struct index_job *job)
 {
     const struct index_repair *repair = job->owner;

@@ -8,7 +8,7 @@
 
 struct index_repair {
     uint64_t not_before_ms;
-    /* for the index job: */
+    /* The following fields are used by the index job. */
     struct segment_set *segments;
     const char *state_path;
 };
@@ -17,8 +17,9 @@ struct index_repair {
 struct segment_handle *index_repair_next(const struct index_repair *repair,
                                          const struct segment_set *segments, uint64_t now_ms);
 
-/* What fails because of corruption or a full disk is tried again after the next scrub of the
- * segment. Returns ERR_IO if the disk failed. */
+/* Starts to rebuild the segment's index, or saves its runs. A step that fails because of corruption
+ * or a full disk is tried again after the next scrub of the segment. Returns ERR_IO if the disk
+ * failed. */
 MUST_USE enum err index_repair_step(struct index_repair *repair, struct segment_set *segments,
                                     struct segment_handle *handle, struct state *state);
 

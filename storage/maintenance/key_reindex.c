@@ -6,10 +6,11 @@
 
 enum { STEP_CHANGES = 1000, STEP_BYTES = 256 << 10, RETRY_MS = 60000 };
 
-/* An .index file is smaller than its segment. */
+/* The free space needed to write an .index file, which is smaller than its segment. */
 enum { FREE_BYTES_MIN = DISK_SPACE_MARGIN_BYTES + (64 << 20) };
 
-/* The newest comes first: it is read most, and is trimmed last. */
+/* Returns the newest segment whose index lacks the key section, or NULL. Newer segments come first
+ * because they are read most and trimmed last. */
 static struct segment_handle *find_incomplete(const struct segment_set *segments)
 {
     for (uint32_t slot = segments->count; slot-- > 0;) {

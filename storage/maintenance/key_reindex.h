@@ -6,12 +6,12 @@
 
 #include "storage/index/segment_set.h"
 
-/* Zeroed is open. */
+/* A zeroed struct is ready for use. */
 struct key_reindex {
-    uint64_t first_index; /* of the segment that is being read; 0: none */
+    uint64_t first_index; /* the first log index of the segment being read; 0: none */
     uint64_t next_id;
     struct segment_keys keys;
-    uint32_t key_count; /* of the file that is being written */
+    uint32_t key_count; /* the number of keys in the file being written */
     uint64_t not_before_ms;
 };
 

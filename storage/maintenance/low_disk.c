@@ -7,8 +7,9 @@
 
 enum {
     PAUSE_MS = 1000,
-    HEADROOM_BYTES = 64 << 20,  /* so that the next few writes do not make the disk low again */
-    WORTHWHILE_BYTES = 4 << 20, /* fewer past values are never discarded */
+    /* Extra space to free, so that the next few writes do not make the disk low again. */
+    HEADROOM_BYTES = 64 << 20,
+    WORTHWHILE_BYTES = 4 << 20, /* past values are not discarded if they total less */
     WAL_BYTES_MAX = 8 << 20,
 };
 
@@ -19,7 +20,8 @@ static uint64_t missing_bytes(const struct state_writer *writer)
     return disk.total_bytes > 0 ? low_bytes - min_u64(disk.free_bytes, low_bytes) : 0;
 }
 
-/* Moved pages go through the WAL, and only a checkpoint truncates the file. */
+/* Releases free pages and empties the WAL. Moved pages go through the WAL, and only a checkpoint
+ * truncates the database file. */
 static enum err shrink(struct low_disk *low, struct store *store)
 {
     bool done = true;
@@ -40,7 +42,8 @@ static enum err continue_pass(struct low_disk *low, struct state_writer *writer)
                              writer->buffer.at.last_id);
 }
 
-/* A row can occupy twice its size. */
+/* Measures the past values, and decides whether to discard them. Half of the missing bytes is
+ * enough, because a row can occupy twice its size on disk. */
 static enum err measure(struct low_disk *low, struct state_writer *writer)
 {
     TRY(continue_pass(low, writer));

@@ -1,4 +1,4 @@
-/* low_disk.h - returns the space that state.db can spare while the disk is low (S8).
+/* low_disk.h - shrinks state.db while disk space is low (S8).
  *
  * A round releases the free pages and empties the WAL. If that is not enough, it discards past
  * values, the large ones first, but only if they make up much of the missing space. It does not
@@ -9,14 +9,14 @@
 #include "storage/keys/past_discard.h"
 #include "storage/flush/state_writer.h"
 
-/* Zeroed at first. */
+/* A zeroed struct is ready for use. */
 struct low_disk {
     enum { LOW_DISK_IDLE, LOW_DISK_SHRINK, LOW_DISK_MEASURE, LOW_DISK_DISCARD } phase;
     struct past_discard pass;
-    uint64_t began_ms, due_ms; /* of this round, and of the next step */
+    uint64_t began_ms, due_ms; /* when the current round began, and when the next step is due */
 };
 
-/* Does one step, which the caller must not ask for before `due_ms`. Returns ERR_IO. */
+/* Does one step. Must not be called before `due_ms`. Returns ERR_IO on a disk error. */
 MUST_USE enum err low_disk_step(struct low_disk *low, struct state_writer *writer, uint64_t now_ms);
 
 #endif

@@ -3,7 +3,7 @@
 #include "common/log.h"
 #include "storage/state/state_damage.h"
 
-/* The time that the other servers have for one value, and the pause between two searches. */
+/* How long to wait for other servers to send a value; also the pause between two searches. */
 enum { WAIT_MS = 10000 };
 
 static const struct segment_handle *next_corrupt(const struct segment_set *segments, uint64_t index)

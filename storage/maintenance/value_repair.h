@@ -1,5 +1,5 @@
 /* value_repair.h - replaces corrupt values that are still in the log (log_values.h) with the copies
- * that other servers made when they trimmed theirs.
+ * that other servers made when they trimmed their logs.
  *
  * No server has the log entry any more, so the segment cannot be repaired. It can be deleted once
  * it has no value that is needed. The requests travel with those of segment_repair.h. */
@@ -9,21 +9,23 @@
 #include "storage/flush/state_writer.h"
 
 struct value_repair {
-    uint64_t next;    /* the log index from which corrupt segments are searched */
-    struct bytes key; /* whose value, in the entry before `next`, is needed; can be empty */
-    struct bytes row; /* of another server, not stored yet */
+    uint64_t next; /* the log index from which corrupt segments are searched */
+    /* The key whose value is corrupt in the entry at `next` - 1; empty if there is none. */
+    struct bytes key;
+    struct bytes row; /* the row received from another server, not stored yet */
     uint64_t not_before_ms;
 };
 
 void value_repair_close(struct value_repair *repair);
 
-/* Keeps the row that another server has sent for the next step. */
+/* Saves a row received from another server, so that the next step can store it. */
 void value_repair_add(struct value_repair *repair, struct span row);
 
 bool value_repair_due(const struct value_repair *repair, const struct segment_set *segments,
                       uint64_t now_ms);
 
-/* Stores that row, or searches for the next corrupt value. After ERR_IO, the node stops. */
+/* Stores the row passed to value_repair_add(), or searches for the next corrupt value. After
+ * ERR_IO, the node stops. */
 MUST_USE enum err value_repair_step(struct value_repair *repair, struct segment_set *segments,
                                     struct state_writer *writer, uint64_t now_ms);
 

@@ -89,7 +89,7 @@ void leader_search_run(const struct members *members, const struct keys *keys,
     for (uint32_t i = 0; i < members->count; i++) {
         const struct member *member = &members->at[i];
         search.at[i].history = members->history;
-        /* A member without a valid endpoint is not reachable. */
+        /* The error is ignored: a member without a valid endpoint counts as unreachable. */
         if (member_is_active(member) && memcmp(member->key, keys->public_key, KEY_SIZE) != 0)
             (void)!dialer_open(&search.at[i].dialer, &search.loop, member->endpoint, keys,
                                member->key, &dialer_options, &search.at[i]);

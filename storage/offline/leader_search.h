@@ -9,8 +9,8 @@
 #include "protocol/log/members.h"
 
 enum leader_answer {
-    LEADER_ANSWER_NO,     /* it is not reachable, has no leader, or has another history */
-    LEADER_ANSWER_SILENT, /* it runs but does not reply, as in earlier releases */
+    LEADER_ANSWER_NO,     /* the member is unreachable, has no leader, or has another history */
+    LEADER_ANSWER_SILENT, /* the member is running but does not reply, like earlier releases */
     LEADER_ANSWER_YES,
 };
 

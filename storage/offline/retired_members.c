@@ -7,8 +7,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* The supervisor notices a copy only when it starts the node. Its record begins with the inode
- * number of the file itself, or with 0 if that is not stable (supervisor/copy_check.h). */
+/* Returns true if the data directory is a copy. The supervisor detects a copy only when it starts
+ * the node, so its file identity/place is checked here. That file begins with its own inode number,
+ * or with 0 if inode numbers are not stable (supervisor/copy_check.h). */
 static bool is_copy(const char *data_dir)
 {
     char path[PATH_MAX], text[32];
@@ -34,7 +35,8 @@ static void add_members(const struct new_history *new_history, struct former_mem
     }
 }
 
-/* An attempt that was interrupted has written its list, and may have changed the incarnation. */
+/* Reuses the list written by an interrupted attempt, which may already have changed the
+ * incarnation. Returns false if the list has no member of the history being replaced. */
 static bool resume(const struct new_history *new_history, struct former_members *list)
 {
     bool is_found = false;

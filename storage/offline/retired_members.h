@@ -5,10 +5,10 @@
 #include "protocol/log/former_members.h"
 #include "storage/offline/new_history.h"
 
-/* Lists the members that the node must tell once it has the new history, including those of earlier
- * histories that it has replaced. Call it before new_history_write.
+/* Lists the members that the node must notify once it has the new history, including the members of
+ * earlier histories that it has replaced. Call it before new_history_write.
  *
- * Returns false if the present members are not among them. Only a member's own data directory may
+ * Returns false if the current members are not in the list. Only a member's own data directory may
  * retire them, so that a drill with a copy does not stop the cluster that the copy came from. */
 bool retired_members_list(const struct new_history *new_history, struct former_members *list);
 

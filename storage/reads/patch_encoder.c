@@ -12,10 +12,12 @@
 
 enum {
     VALUE_BYTES_MIN = 512,
-    /* A short query has time for one base at most, whose whole put must be read. */
+    /* A short query patches only large values. It has time to read at most one base, because the
+     * base's whole put must be read. */
     SHORT_QUERY_VALUE_BYTES_MIN = 64 << 10,
-    SHRINK_FACTOR_MIN = 4, /* plain compression reaches about as much */
-    /* The usual search remembers too few positions of a larger base. */
+    SHRINK_FACTOR_MIN = 4, /* plain compression achieves about this ratio anyway */
+    /* From this size of the base on, zstd's long-distance matching is enabled, because its normal
+     * search remembers too few positions. */
     LONG_DISTANCE_BYTES = 32 << 10,
 };
 
@@ -27,16 +29,17 @@ struct base {
 /* A row whose value may become a patch. */
 struct candidate {
     struct span row;
-    struct base base;                /* its value is empty unless it is in this page */
-    size_t patched_at, patched_size; /* in `patched_rows`; the size is 0 if the row stays whole */
+    struct base base; /* its value is empty unless it is in this page */
+    /* The location of the patched row in `patched_rows`; the size is 0 if the row stays whole. */
+    size_t patched_at, patched_size;
 };
 
 struct patch_encoder {
     struct filter_scan scan;
     struct change_reader reader;
-    struct string_table keys; /* of the rows so far */
-    struct bytes bases;       /* struct base: the last of those rows, by the number of its key */
-    struct bytes candidates;  /* struct candidate */
+    struct string_table keys; /* the keys of the rows seen so far */
+    struct bytes bases;       /* the last row of each key, as struct base, indexed by key number */
+    struct bytes candidates;  /* an array of struct candidate */
     ZSTD_CCtx *zstd;
     struct bytes patch, whole_rows, patched_rows;
 };
@@ -53,7 +56,7 @@ static void patch_encoder_close(struct patch_encoder *encoder)
     bytes_close(&encoder->patched_rows);
 }
 
-/* Notes a row, and returns the previous one of its key in this page. */
+/* Records `next` as the latest row of its key, and returns the key's previous row in this page. */
 static struct base swap_base(struct patch_encoder *encoder, struct span key, struct base next)
 {
     struct base previous = {0};
@@ -65,7 +68,7 @@ static struct base swap_base(struct patch_encoder *encoder, struct span key, str
     return previous;
 }
 
-/* A deletion can have data, which no client keeps. */
+/* Returns a change as a base. The data of a deletion is ignored, because no client keeps it. */
 static struct base base_of(uint64_t id, const struct change *change)
 {
     return (struct base){id, change->removes ? (struct span){0} : change->data};
@@ -81,7 +84,8 @@ static uint64_t find_base(struct patch_encoder *encoder, struct span key, uint64
     return filter_scan_previous(&encoder->scan, before, 0, &id) == ERR_NONE ? id : 0;
 }
 
-/* A corrupt base is left to the scrub, because this read does not need it. */
+/* Reads a base from the log, or returns an empty base on error. Corruption is left to the scrub,
+ * because this read can do without the base. */
 static struct base read_base(struct patch_encoder *encoder, uint64_t id)
 {
     struct change change;
@@ -148,7 +152,8 @@ static void patch_row(struct patch_encoder *encoder, struct candidate *candidate
     if (change.data.size == 0)
         return;
     change_row_encode(id, ts, hash.data, &change, out);
-    out->data[map_at]++; /* a row has few enough fields for their count to be in this byte */
+    /* One more field; the msgpack map is small, so its count is in this byte. */
+    out->data[map_at]++;
     wire_pack_counter(out, "size", size);
     candidate->patched_at = map_at;
     candidate->patched_size = out->size - map_at;

@@ -4,9 +4,9 @@
 
 #include "storage/reads/read_service.h"
 
-/* Rewrites service->buffers.rows, which must have every change of their keys within their range of
- * ids. A value stays whole if its base cannot be read, if a patch saves too little, or if the time
- * of the query is over. */
+/* Rewrites service->buffers.rows. For each key that appears, the rows must include every change
+ * within the page's range of ids. A value stays whole if its base cannot be read, if a patch saves
+ * too little, or if the query runs out of time. */
 void patch_encoder_apply(struct read_service *service);
 
 #endif

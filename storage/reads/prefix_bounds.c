@@ -13,12 +13,12 @@ struct prefix_search {
     uint64_t newest_key; /* SEARCH_KEYS: the highest id of the keys up to `after` */
     struct bytes after;
 
-    /* prefix_bounds_newest and find_newest_of_few search up to `id`. An earlier search of the
-     * former has found `known_newest` up to `known_id`. */
+    /* prefix_bounds_newest and find_newest_of_few search up to `id`. The previous search by
+     * prefix_bounds_newest found `known_newest` to be the newest change up to `known_id`. */
     uint64_t id, known_id, known_newest;
 };
 
-/* A search that is new starts as `fresh`. */
+/* Returns the cached search with this name, or adds a copy of `fresh` to the cache. */
 static struct prefix_search *search_of(struct prefix_bounds *bounds, struct span name,
                                        const struct prefix_search *fresh)
 {
@@ -76,7 +76,8 @@ struct key_walk {
     uint32_t count; /* only for note_few_keys */
 };
 
-/* Nodes remove the rows of forgotten deletions at different times, so those must not count. */
+/* Raises `newest_key` to the id of this row. Forgotten deletions are ignored, because nodes remove
+ * their rows at different times. */
 static enum err note_key(void *owner, struct span key, struct state_key *row)
 {
     const struct key_walk *walk = owner;
@@ -89,8 +90,9 @@ static enum err note_key(void *owner, struct span key, struct state_key *row)
     return ERR_NONE;
 }
 
-/* A key that has changed above the bound may also have had a change just below it. The result is
- * at least `floor`, unless the bound is lower. */
+/* Scans one page of keys for their newest change. If a key has changed above the bound, the bound
+ * cannot be lowered, because the key may also have changed just below it. The result is at least
+ * `floor`, unless the bound is lower. */
 static enum err search_keys(struct read_service *service, struct span prefix,
                             const struct texts *except, uint64_t floor,
                             struct prefix_search *search)
@@ -126,10 +128,11 @@ static struct prefix_search *search_up_to(struct prefix_bounds *bounds, struct s
                      &(struct prefix_search){.phase = SEARCH_LOG, .bound = id});
 }
 
-/* If each machine of a fleet has a prefix of its own, a search of the log for each of them takes
- * quadratic time. The few keys of such a prefix give its newest change directly, which is the bound
- * for every id from there to the present. The result is kept under the id 0. *newest is UINT64_MAX
- * for a prefix with more keys. */
+/* Finds the newest change of a prefix with at most FEW_KEYS keys. If each machine of a fleet has a
+ * prefix of its own, a search of the log for each of them takes quadratic time. The few keys of
+ * such a prefix give its newest change directly, which is the bound for every id from there to the
+ * present. The result is cached under the id 0. *newest is UINT64_MAX for a prefix with more
+ * keys. */
 static enum err find_newest_of_few(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
                                    uint64_t *newest)
 {
@@ -141,8 +144,8 @@ static enum err find_newest_of_few(struct prefix_bounds *bounds, struct span pre
         enum err err = read_service_scan_page(bounds->service, &page);
         if (err != ERR_NONE && err != ERR_LIMIT)
             return err;
-        /* The timer may have ended the page. A forgotten deletion may have been under the prefix.
-         */
+        /* The result is valid only if the timer did not cut the page short. The bound is at least
+         * forgotten_id, because a forgotten deletion may have been under the prefix. */
         search->id = page.at_end ? at->last_id : 0;
         search->bound =
             err == ERR_LIMIT ? UINT64_MAX : max_u64(search->newest_key, at->forgotten_id);
@@ -151,7 +154,8 @@ static enum err find_newest_of_few(struct prefix_bounds *bounds, struct span pre
     return ERR_NONE;
 }
 
-/* The result changes when deletions are forgotten, so their id is a part of the name. */
+/* Returns the cached search for prefix_bounds_newest. Its name includes forgotten_id, because the
+ * result changes when deletions are forgotten. */
 static struct prefix_search *newest_search_of(struct prefix_bounds *bounds, struct span prefix,
                                               const struct texts *except)
 {
@@ -169,8 +173,10 @@ static struct prefix_search *newest_search_of(struct prefix_bounds *bounds, stru
                      &(struct prefix_search){.phase = SEARCH_KEYS, .bound = id, .id = id});
 }
 
-/* The first search reads the keys, because a quiet prefix would cost the whole log. Later ones read
- * the log back to the previous search. The index of the log cannot leave out keys. */
+/* Does one step of prefix_bounds_newest. The first search reads the keys, because for a quiet
+ * prefix it would have to scan the whole log. Later searches read the log back to the previous
+ * search. The log's index cannot exclude the keys in `except`, so with exclusions a match leads to
+ * another scan of the keys. */
 static enum err step_to_newest(struct read_service *service, struct span prefix,
                                const struct texts *except, struct prefix_search *search)
 {

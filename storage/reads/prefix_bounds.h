@@ -1,9 +1,10 @@
 /* prefix_bounds.h - finds the newest change of a prefix up to an id.
  *
- * A watcher has change N if its position is not below that of its prefix. Many watchers share a
- * prefix, and a rollout asks again and again, so the results are kept; within one history they stay
- * true. The search reads the index of the log backwards, and then, below the first change that is
- * kept, the newest change of each key. A prefix with few keys usually needs only those. */
+ * A watcher is up to date with change N if its position is at least the id of its prefix's newest
+ * change up to N. Many watchers share a prefix, and a rollout asks again and again, so the results
+ * are cached; they stay valid within one history. The search reads the index of the log backwards,
+ * and then, below the first change that is kept, the newest change of each key. A prefix with few
+ * keys usually needs only the newest change of each key. */
 #ifndef STORAGE_READS_PREFIX_BOUNDS_H
 #define STORAGE_READS_PREFIX_BOUNDS_H
 
@@ -13,31 +14,31 @@
 struct prefix_bounds {
     struct read_service *service; /* borrowed */
     uint64_t history;
-    struct string_table searches; /* their names */
-    struct prefix_search *at;     /* by the number of the search */
+    struct string_table searches; /* maps the name (cache key) of a search to its number */
+    struct prefix_search *at;     /* indexed by the number of the search */
     uint32_t capacity;
 };
 
 void prefix_bounds_close(struct prefix_bounds *bounds);
 
-/* Sets *bound such that no change of the prefix lies above it and up to `id`, which is applied. The
- * search ends when the bound is at most `goal`. Otherwise the bound is the id of a change of the
- * prefix, or is higher than that because trims have removed the evidence. If the timer of the
- * service expires first, *is_complete is false, and the next call continues the search. Returns
- * ERR_CORRUPT or ERR_IO. */
+/* Sets *bound such that no change of the prefix lies after *bound and up to `id`. Change `id` must
+ * already be applied. The search ends when the bound is at most `goal`. Otherwise the bound is the
+ * id of a change of the prefix, or is higher than that because trims have removed the evidence. If
+ * the timer of the service expires first, *is_complete is false, and the next call continues the
+ * search. Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
                                      uint64_t goal, uint64_t *bound, bool *is_complete);
 
 struct prefix_newest {
     uint64_t id;          /* 0: the prefix has no key, and no deletion that is remembered */
-    uint64_t searched_id; /* the end of a put */
+    uint64_t searched_id; /* the id up to which the search looked; always the end of a put */
     bool is_complete;     /* false: the timer has expired, and the next call continues */
 };
 
 /* Finds the newest change of a prefix, without the keys that begin with one of `except`, up to a
- * point that is at least `min_id`, which is applied. Forgotten deletions do not count. The id can
- * be too high only if one of the keys has changed again after that point. Returns ERR_CORRUPT or
- * ERR_IO. */
+ * point that is at least `min_id`. Change `min_id` must already be applied. Forgotten deletions do
+ * not count. The id can be too high only if one of the keys has changed again after that point.
+ * Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err prefix_bounds_newest(struct prefix_bounds *bounds, struct span prefix,
                                        const struct texts *except, uint64_t min_id,
                                        struct prefix_newest *out);

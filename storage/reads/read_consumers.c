@@ -40,16 +40,18 @@ static bool is_listed(const struct listing *listing, const struct consumer_row *
            !consumer_expiry_is_due(&listing->expiry, row);
 }
 
-/* After a restore, a consumer may be using changes that were lost, whatever its stored position is.
- * A row from below feature level 5 has the history 0. */
+/* Returns true if ids reported in `history` are valid in the current log. After a restore, a
+ * consumer may be using changes that were lost, whatever its stored position is. A row from below
+ * feature level 5 has the history 0. */
 static bool is_present_history(const struct listing *listing, uint64_t history)
 {
     const struct apply_mark *at = &listing->service->writer->buffer.at;
     return history == at->history || (history == 0 && at->parent == 0);
 }
 
-/* Sets *reaches if the state at `id` includes `change`. Below the change, that needs a prefix that
- * the client may read, because the answer reveals when it has changed. */
+/* Sets *reaches if the consumer's state at `id` includes `change`. An `id` below `change` also
+ * qualifies if the consumer's prefix has not changed in between. This is checked only if the client
+ * may read the prefix, because the answer reveals when the prefix has changed. */
 static enum err check_state(const struct listing *listing, const struct consumer_row *row,
                             uint64_t change, uint64_t id, uint64_t history, bool *reaches,
                             bool *is_complete)
@@ -62,8 +64,9 @@ static enum err check_state(const struct listing *listing, const struct consumer
     return ERR_NONE;
 }
 
-/* *state is NULL if the time was too short to decide. If a consumer fails on the same state as that
- * of its position, it no longer has that state: it was reinstalled, for example. */
+/* Sets *state to "has", "failed" or "behind", or to NULL if the query ran out of time. A consumer
+ * that reports a failure for the state at its own position no longer has that state, for example
+ * because it was reinstalled. */
 static enum err decide(const struct listing *listing, const struct consumer_row *row,
                        const char **state)
 {

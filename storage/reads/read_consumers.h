@@ -1,4 +1,5 @@
-/* read_consumers.h - replies to the api with named consumers, and whether each has a change. */
+/* read_consumers.h - lists named consumers for the api, and whether each has reached a given
+ * change. */
 #ifndef STORAGE_READS_READ_CONSUMERS_H
 #define STORAGE_READS_READ_CONSUMERS_H
 

@@ -13,7 +13,8 @@ struct past_query {
     struct message_past_read *reply;
     uint64_t point;
     struct filter_scan scan;
-    struct query_timer timer; /* of searches, which are useless unless they finish */
+    /* A separate timer for key searches, which are useless unless they finish. */
+    struct query_timer timer;
     struct change_reader reader;
     struct bytes row;
 };
@@ -52,8 +53,8 @@ static enum err read_kept_row(struct past_query *query, struct span key, struct 
     return ERR_NONE;
 }
 
-/* Replaces the newest row of a key by the one at the point. A search stops only in a segment whose
- * keys are not indexed yet, so ERR_BUSY passes. */
+/* Replaces the newest row of a key with its row at the query's point. ERR_BUSY is temporary,
+ * because a search times out only in a segment whose keys are not indexed yet. */
 static enum err select_at_point(void *owner, struct span key, struct state_key *row)
 {
     struct past_query *query = owner;
@@ -69,7 +70,7 @@ static enum err select_at_point(void *owner, struct span key, struct state_key *
     return id != 0 ? read_row(query, id, row) : read_kept_row(query, key, row);
 }
 
-/* The row is empty if the key was absent. */
+/* Finds the row of a key at the query's point. *value is empty if the key did not exist then. */
 static enum err find_at_point(struct past_query *query, struct span key, struct span *value)
 {
     struct state_writer *writer = query->service->writer;
@@ -109,7 +110,8 @@ static enum err find_point_by_time(struct past_query *query, uint64_t ts, uint64
     return trimmed_ts != 0 && trimmed_ts <= ts ? ERR_NONE : ERR_TRUNCATED;
 }
 
-/* An entry of a load has many puts, which can be told apart only by their times. */
+/* Moves the point to the last change of its put. An ENTRY_IMPORT contains many puts, which can be
+ * told apart only by their times. */
 static enum err extend_to_end_of_put(struct past_query *query)
 {
     struct change_time time;
@@ -135,7 +137,8 @@ static enum err find_point(struct past_query *query)
     return extend_to_end_of_put(query);
 }
 
-/* If the time of the earliest point is not known, that of the next change is a time that works. */
+/* Puts the earliest readable point and its time into the reply, and returns ERR_TRUNCATED. If that
+ * time is unknown, the time of the next change is used, which is also readable. */
 static enum err name_earliest_point(struct past_query *query)
 {
     struct state_writer *writer = query->service->writer;
@@ -197,7 +200,8 @@ static bool add_to_history(struct past_query *query, struct span row)
     return fits;
 }
 
-/* A trimmed deletion keeps the private mark of its key, which a publisher must know. */
+/* Finds the key's trimmed deletion if it has the private mark, which a publisher needs to know
+ * about. Otherwise *row is empty. */
 static enum err find_private_deletion(struct past_query *query, struct span *row)
 {
     struct state_writer *writer = query->service->writer;
@@ -215,7 +219,7 @@ static enum err find_private_deletion(struct past_query *query, struct span *row
     return ERR_NONE;
 }
 
-/* The last row is the value that the key had when the log begins, if that is known. */
+/* Adds the final row of a history: the key's value at the start of the log, if it is known. */
 static enum err end_history(struct past_query *query)
 {
     struct span row;

@@ -19,7 +19,8 @@ static void begin_with_reset(struct step *step)
     step->reply->reset = true;
 }
 
-/* Without the confirmation, this node may be a remnant of the history that was replaced. */
+/* Moves a position from another history to this node's history, or resets the watch. This requires
+ * `is_confirmed`, because otherwise this node may itself be a remnant of the replaced history. */
 static enum err change_history(struct step *step)
 {
     struct watch_position *position = &step->position;
@@ -53,7 +54,8 @@ static enum err read_log(struct step *step)
     query_read(step->service->segments, &callbacks, &read, &step->service->buffers, &page);
     if (page.error.size > 0)
         return err_by_name((const char *)page.error.data, page.error.size);
-    /* After a scan, the client may have newer values than those before these changes. */
+    /* Send no patches while catching up after a scan, because the client may have newer values than
+     * the bases of the patches. */
     if (request->patches && page.count > 0 && position->seen <= position->id)
         patch_encoder_apply(step->service);
     position->id = page.scanned_to;

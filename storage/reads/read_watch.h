@@ -2,7 +2,8 @@
  *
  * A watch that starts, or whose position was trimmed, notes the head of the log and scans the keys.
  * Each page of the scan shows a later state, so the log is then read from that head, at least up to
- * the state of the last page. Only there, or at a later head, is the copy synced. */
+ * the state of the last page. The client's copy is synced only once it reaches that state or a
+ * later head. */
 #ifndef STORAGE_READS_READ_WATCH_H
 #define STORAGE_READS_READ_WATCH_H
 

@@ -9,14 +9,15 @@
 #include "storage/snapshot/snapshot_receive.h"
 
 /* Checks a completely received snapshot, prepares its newest segment for writing, syncs everything,
- * and renames the directory to that of `generation`. `incoming` is empty afterwards. Returns the
- * name of the newest segment.
- * ERR_CORRUPT: state, log and manifest do not agree; the snapshot is removed.  ERR_IO. */
+ * and renames the directory to that of `generation`. `incoming` is empty afterwards. Writes the
+ * name of the newest segment to `newest`. If the state, log and manifest do not agree, removes the
+ * snapshot and returns ERR_CORRUPT. Returns ERR_IO on a disk error. */
 MUST_USE enum err snapshot_stage_build(struct snapshot_receive *incoming, uint64_t generation,
                                        char newest[SEGMENT_NAME_MAX]);
 
 /* Checks that the manifest describes state and log (I16), and reads all of the state, which is too
- * slow for a running node. Changes nothing. ERR_CORRUPT: `name` is the damaged file. */
+ * slow for a running node. Changes nothing. On ERR_CORRUPT, `*name` is the name of the corrupt
+ * file. */
 MUST_USE enum err snapshot_stage_check(const char *directory, const struct manifest *manifest,
                                        const char **name);
 

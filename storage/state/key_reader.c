@@ -5,7 +5,8 @@
 #include "storage/file/columns.h"
 
 enum { KEY, ID, REMOVED, ROW, CRC, ROWID }; /* the columns of a result */
-enum { ROW_HEAD_BYTES = 32 };               /* contain the id, even after a value_ref */
+/* This many leading bytes of a row contain its id, even if a value_ref comes first. */
+enum { ROW_HEAD_BYTES = 32 };
 
 #define SELECT(table) "SELECT key, id, removed, row, crc FROM " table
 #define IN_ORDER      " WHERE key >= ?1 ORDER BY key"
@@ -18,8 +19,8 @@ enum { ROW_HEAD_BYTES = 32 };               /* contain the id, even after a valu
     "SELECT " IS_INTACT(table, "< ?1 ORDER BY i.key DESC") " AND " IS_INTACT( \
         table, ">= ?1 ORDER BY i.key")
 
-/* The checksum is stored after the value. For a large row, its column tells instead whether the
- * index and the row have the same key. */
+/* Scans without reading large values. The checksum is stored after the value, so it is not read for
+ * a large row either. The CRC column then tells whether the index and the row have the same key. */
 #define IF_SMALL "CASE WHEN length(row) <= 2048 THEN"
 #define VERSIONS(table)                                                                   \
     "SELECT key, id, removed, " IF_SMALL " row END, " IF_SMALL " crc ELSE key IS (SELECT" \
@@ -48,7 +49,8 @@ static enum err check_row(sqlite3_stmt *result, const struct state_key *row)
     return crc == (uint32_t)column_u64(result, CRC) && row->id > 0 ? ERR_NONE : ERR_CORRUPT;
 }
 
-/* Compares the id with its copy at the start of the encoded change. */
+/* Verifies a large row without its checksum, by comparing the id column with the id at the start of
+ * the encoded change. */
 static enum err check_large_row(struct key_reader *reader)
 {
     uint8_t head[ROW_HEAD_BYTES];

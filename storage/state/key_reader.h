@@ -21,7 +21,7 @@ struct key_reader {
     struct bytes found;
 
     sqlite3_stmt *scan; /* the scan that is running, or NULL */
-    struct span key;    /* at which it is; empty at the end */
+    struct span key;    /* the current key of the scan; empty at the end */
     struct state_key row;
 };
 
@@ -40,7 +40,8 @@ MUST_USE enum err key_reader_find(struct key_reader *reader, struct span key,
 MUST_USE enum err key_reader_last_id(struct key_reader *reader, uint64_t *id);
 
 /* Begins a scan at the first key that is not below `from`, which is borrowed until the scan ends.
- * With `skips_values`, large rows have only `id` and `removed`. The caller ends it in any case. */
+ * With `skips_values`, large rows have only `id` and `removed`. The caller must call
+ * key_reader_end(), even after an error. */
 MUST_USE enum err key_reader_begin(struct key_reader *reader, struct span from, bool skips_values);
 MUST_USE enum err key_reader_next(struct key_reader *reader);
 void key_reader_end(struct key_reader *reader);

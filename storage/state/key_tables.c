@@ -19,7 +19,7 @@ static const char schema[] = TABLE("expiries", "PRIMARY KEY", "") /**/
 #define SELECT "SELECT id, ts, key, content, crc FROM "
 #define VALUES " VALUES(?1, ?2, ?3, ?4, ?5)"
 
-/* ?1 is the id, ?2 the time, and ?3 the key. The limits are KEY_TABLES_STEP_ROWS. */
+/* ?1 is the id, ?2 the time, and ?3 the key. The constant 256 is KEY_TABLES_STEP_ROWS. */
 static const char *const statements[KEY_STATEMENT_COUNT] = {
     [KEY_EXPIRY_ADD] = "INSERT INTO expiries" VALUES,
     [KEY_EXPIRY_REMOVE] = "DELETE FROM expiries WHERE id = ?1",
@@ -48,7 +48,8 @@ static const char *const statements[KEY_STATEMENT_COUNT] = {
     [KEY_NOTE_FIND] = SELECT "notes WHERE id = ?1",
 };
 
-/* The last column is the rowid as a search finds it. */
+/* The last column is the rowid found by looking the row up again. It must equal the row's own
+ * rowid. */
 #define CHECK_ROWS(table, search)                                                              \
     "SELECT id, ts, key, content, crc, rowid, (SELECT s.rowid FROM " table " AS s " search ")" \
     " FROM " table " AS t WHERE rowid < ?1 ORDER BY rowid DESC"

@@ -4,9 +4,9 @@
  * between nodes.
  *
  * table       id                      ts         content   used by
- * expiries    of a change with a TTL  its end    the TTL   expiries.h
+ * expiries    of a change with a TTL  expiry     the TTL   expiries.h
  * deletions   of a deletion           arrival              deleted_keys.h
- * replaced    of the next change                 a row     past_values.h
+ * replaced    of the next change                 old row   past_values.h
  * purged      of the change                      its row   past_values.h; found by key
  * notes       enum key_note                      numbers */
 #ifndef STORAGE_STATE_KEY_TABLES_H
@@ -22,7 +22,7 @@ struct key_row {
 
 enum key_note { KEY_NOTE_PAST = 1, KEY_NOTE_SWEEP = 2, KEY_NOTE_LOST = 3 };
 
-/* Each takes its arguments from a key_row; see the SQL in key_tables.c. */
+/* Each statement takes its arguments from a key_row; see the SQL in key_tables.c. */
 enum key_statement {
     KEY_EXPIRY_ADD,
     KEY_EXPIRY_REMOVE,
@@ -65,7 +65,8 @@ MUST_USE enum err key_tables_create(struct key_tables *tables);
 /* Ends a transaction: commits it, or rolls it back if `err` is an error, which it returns. */
 MUST_USE enum err key_tables_finish(struct key_tables *tables, enum err err);
 
-/* To be called after any other rollback, which may have removed the tables. */
+/* Must be called after a rollback that did not go through key_tables_finish(), because the rollback
+ * may have removed the tables. */
 void key_tables_forget(struct key_tables *tables);
 
 /* Runs a statement that writes. The errors are those of store_step(). */
@@ -77,8 +78,8 @@ MUST_USE enum err key_tables_write(struct key_tables *tables, enum key_statement
 MUST_USE enum err key_tables_read(struct key_tables *tables, enum key_statement statement,
                                   const struct key_row *arguments, struct key_row *row);
 
-/* Checks some rows of a table, below the rowid *below, which it lowers; 0 means from the end.
- * Returns ERR_BUSY if there are more, or ERR_CORRUPT. */
+/* Checks a batch of rows with rowids below *below, and lowers *below past them. Pass 0 to start at
+ * the end of the table. Returns ERR_BUSY if there are more rows, or ERR_CORRUPT. */
 MUST_USE enum err key_tables_check(struct key_tables *tables, uint32_t table, uint64_t *below);
 
 #endif

@@ -157,7 +157,8 @@ static enum err copy_value(struct state_keys *keys, struct value_reader *reader,
     return state_keys_put(keys, key, &row);
 }
 
-/* *handled: the log index of the last reference that is not needed any more. */
+/* Copies one batch of values. Sets *handled to the log index of the last reference that is no
+ * longer needed. */
 static enum err copy_values(struct state_keys *keys, struct value_reader *reader,
                             sqlite3_stmt *rows, uint64_t last, uint64_t *handled,
                             struct log_values_step *step)
@@ -199,7 +200,8 @@ static enum err copy_and_commit(struct state_keys *keys, struct segment_set *seg
     return store_commit(keys->store);
 }
 
-/* A checkpoint needs as much space again as the WAL has, and must not use up the reserve. */
+/* Empties a long WAL when disk space is tight. A checkpoint needs as much additional space as the
+ * WAL occupies, and must not use up the reserve. */
 static enum err keep_wal_short(struct store *store)
 {
     enum { WAL_BYTES_MAX = 4 << 20, AMPLE_BYTES = 3 * DISK_SPACE_RESERVE_BYTES };

@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 
 enum {
-    KEYS_MIN = 256, /* fewer are not worth the threads */
+    KEYS_MIN = 256, /* fewer keys are not worth starting threads for */
     SAMPLE_PARTS = 32,
     SAMPLE_WAITS = 8,
     THREADS = 8,
@@ -19,7 +19,7 @@ struct prefetch {
     _Atomic uint32_t next; /* the number of the next part that a thread takes */
 };
 
-/* Yielding the processor does not count. */
+/* Returns how often this thread has blocked. Yielding the processor does not count. */
 static long waits_of_thread(void)
 {
     struct rusage usage = {0};
@@ -27,7 +27,7 @@ static long waits_of_thread(void)
     return usage.ru_nvcsw;
 }
 
-/* One transaction saves the locking for each part. */
+/* Reads parts until none are left. A single transaction avoids locking the file for each part. */
 static enum err read_parts(struct prefetch *prefetch)
 {
     const struct prefetch_parts *parts = prefetch->parts;

@@ -24,10 +24,10 @@ bool prefetch_is_needed(struct state *state, const struct prefetch_parts *parts)
  * not returned, because the caller goes on to read the same pages. */
 void prefetch_run(const struct state *state, const struct prefetch_parts *parts);
 
-/* The rows of the keys in `names`, for a flush. */
+/* Returns the parts that a flush needs: the rows of the keys in `names`. */
 struct prefetch_parts prefetch_parts_of_keys(const struct string_table *names);
 
-/* The outcomes from log index `*first` to `last`, for a start. */
+/* Returns the parts needed at startup: the outcomes from log index `*first` to `last`. */
 struct prefetch_parts prefetch_parts_of_outcomes(const uint64_t *first, uint64_t last);
 
 #endif

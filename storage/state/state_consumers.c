@@ -18,7 +18,7 @@ static enum err write_row(struct store *store, sqlite3_stmt *replace, sqlite3_st
     return store_step(store, statement, NULL);
 }
 
-/* Of the updates of one name, the newest comes last. */
+/* Orders updates by name. Updates of the same name keep their order, so the newest comes last. */
 static int compare_updates(const void *one, const void *other)
 {
     const struct consumer_update *a = one, *b = other;
@@ -26,8 +26,8 @@ static int compare_updates(const void *one, const void *other)
     return order != 0 ? order : (a->name.data > b->name.data) - (a->name.data < b->name.data);
 }
 
-/* In the order of arrival, a large table would not fit into the cache, and SQLite would write and
- * read each page many times. */
+/* Writes the updates sorted by name. A large table does not fit in the cache, so in the order of
+ * arrival SQLite would write and read each page many times. */
 static enum err write_rows(struct store *store, sqlite3_stmt *replace, sqlite3_stmt *remove,
                            struct span updates)
 {

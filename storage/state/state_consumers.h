@@ -1,7 +1,7 @@
 /* state_consumers.h - the named consumers in state.db from feature level 5 on, one row each.
  *
  * The row with the empty name has the checksum of all others, so a lost row is noticed too. The SQL
- * table is created by the first write: until then, the file stays as older versions know it. */
+ * table is created by the first write: until then, the file keeps the schema of older versions. */
 #ifndef STORAGE_STATE_STATE_CONSUMERS_H
 #define STORAGE_STATE_STATE_CONSUMERS_H
 

@@ -9,7 +9,8 @@
 #include <limits.h>
 #include <stdio.h>
 
-/* SQLite searches the list of free pages for each one, so a longer list means shorter steps. */
+/* SQLite searches the freelist for each page that it releases, so a step releases fewer pages when
+ * the freelist is long. */
 enum { STEP_PAGES_MAX = 256, STEP_SEARCHED_PAGES = 4 << 20 };
 
 enum { REWRITE_BYTES_MAX = 128 << 20 };
@@ -102,8 +103,8 @@ enum err state_shrink_fully(struct store *store, bool *done)
     return ERR_NONE;
 }
 
-/* The temporary copy has private values, so it stays in the data directory. That setting is global,
- * but no other connection of a node uses temporary files. */
+/* The temporary copy has private values, so it stays in the data directory. sqlite3_temp_directory
+ * is global, but no other connection of a node uses temporary files. */
 enum err state_shrink_rewrite(struct store *store)
 {
     char path[PATH_MAX];
@@ -119,7 +120,8 @@ enum err state_shrink_rewrite(struct store *store)
     return err;
 }
 
-/* SQLite does not sync the truncation. It holds no lock on the WAL, so the file may be opened. */
+/* Syncs the WAL explicitly, because SQLite does not sync the truncation. Opening the file here is
+ * safe, because SQLite holds no lock on the WAL. */
 enum err state_shrink_erase_wal(struct store *store)
 {
     char path[PATH_MAX];

@@ -9,7 +9,8 @@
 
 #include "storage/file/store.h"
 
-/* A smaller file would grow and shrink with every burst of writes. */
+/* state_shrink_step() stops at this size, because a smaller file would grow and shrink with every
+ * burst of writes. */
 enum { STATE_SHRINK_BYTES_MIN = 8 << 20 };
 
 enum state_shrink {
@@ -22,16 +23,17 @@ enum state_shrink {
  * previous step, and becomes that of this one. Returns ERR_NOSPACE, ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err state_shrink_step(struct store *store, enum state_shrink *phase);
 
-/* The same for a low disk: it releases every free page, and sets *done unless another step is
- * needed. It rewrites a file without auto_vacuum if at most half of it is in use, and that part is
- * small enough for memory and for the disk. Also returns ERR_BUSY. */
+/* Like state_shrink_step(), but for when disk space is low: it releases every free page, and sets
+ * *done unless another step is needed. It rewrites a file without auto_vacuum if at most half of it
+ * is in use, and that part is small enough for memory and for the disk. Also returns ERR_BUSY. */
 MUST_USE enum err state_shrink_fully(struct store *store, bool *done);
 
-/* Rewrites the database so that none of its pages has a deleted byte. It needs little memory, but
- * twice the size of the file as free space. Errors as above. */
+/* Rewrites the database so that none of its pages contains deleted data. It needs little memory,
+ * but twice the size of the file as free space. Returns the same errors as state_shrink_fully(). */
 MUST_USE enum err state_shrink_rewrite(struct store *store);
 
-/* The old pages leave the file and the WAL only with this call, which is durable. */
+/* Checkpoints and truncates the WAL durably. After a rewrite, the old pages remain in the database
+ * file and the WAL until this call. */
 MUST_USE enum err state_shrink_erase_wal(struct store *store);
 
 #endif

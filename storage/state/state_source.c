@@ -3,7 +3,8 @@
 #include "common/worker.h"
 #include "storage/state/state_load.h"
 
-/* A row of a scan costs a fraction of the read of a key. */
+/* The scan for private keys advances by several rows per key read, because scanning a row costs
+ * only a fraction of a key read. */
 enum { SCAN_ROWS_PER_READ = 2, SCAN_ROWS_MIN = 64 };
 
 static enum err begin(struct state_source *source)
@@ -54,8 +55,9 @@ static enum err find_tag(void *owner, struct span tag, uint64_t *id)
     return state_load_tag(&source->state, tag, id);
 }
 
-/* Scans in proportion to the reads that the filter could save, so a node that never reads private
- * marks does not scan. A corrupt row ends the scan, and is left to the scrub. */
+/* Advances the scan for private keys in proportion to the reads that the filter could save, so a
+ * node that never reads private marks does not scan. A corrupt row ends the scan, and is left to
+ * the scrub. */
 static enum err continue_scan(struct state_source *source)
 {
     if (source->private_keys == NULL || source->scan_rows < SCAN_ROWS_MIN)

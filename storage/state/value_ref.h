@@ -27,7 +27,7 @@ struct value_ref {
  * therefore has at most one such value. */
 struct value_ref value_ref_choose(const struct effect_changes *changes);
 
-/* Appends the first 13 bytes. */
+/* Appends the 13-byte reference that precedes the row. */
 void value_ref_encode(struct value_ref ref, struct bytes *out);
 
 /* Removes the reference from the front of a stored row, if there is one. */
