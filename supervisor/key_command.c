@@ -5,7 +5,8 @@
 
 #include <stdio.h>
 
-/* Whether the others have a leader is found out by discovery, which has their addresses. */
+/* Checks that the other servers have a leader, by running discovery, which knows their
+ * addresses. */
 static enum err ask_others(const struct config *config, const char *data)
 {
     const struct command command = {
@@ -15,8 +16,8 @@ static enum err ask_others(const struct config *config, const char *data)
     return code == EXIT_DONE ? ERR_NONE : code == EXIT_CONFIG ? ERR_CONFIG : ERR_NO_LEADER;
 }
 
-/* With its new key the node is another server to the others: they remove its predecessor, which has
- * been silent, and add it. Its data stays. */
+/* Replaces the node's key, and keeps its data. The other servers then see a new server: they remove
+ * the old identity, which has gone silent, and add the new one. */
 static enum err replace_key(const struct config *config, struct identity *identity)
 {
     SCOPED(credentials) found = {0};

@@ -1,7 +1,7 @@
-/* on_demand.h - PURE: when a process runs that a node needs only at times.
+/* on_demand.h - PURE: decides when to start a process that a node needs only some of the time.
  *
- * It is started when it is wanted, and again 0.1 s after it died. If it dies in its first second,
- * the delay grows up to 5 s. Its deaths never stop the node. */
+ * The process is started when it is wanted, and restarted 0.1 s after it dies. If it keeps dying
+ * within its first second, the delay doubles up to 5 s. Its failures never stop the node. */
 #ifndef SUPERVISOR_ON_DEMAND_H
 #define SUPERVISOR_ON_DEMAND_H
 
@@ -13,7 +13,7 @@ struct on_demand {
     uint64_t started_ms, due_ms, delay_ms;
 };
 
-/* True: the caller starts it now. */
+/* Returns true if the caller must start the process now. */
 static inline bool on_demand_start(struct on_demand *process, uint64_t now_ms)
 {
     if (!process->wanted || process->running || now_ms < process->due_ms)
@@ -30,7 +30,7 @@ static inline void on_demand_died(struct on_demand *process, uint64_t now_ms)
     process->delay_ms = was_stable || process->delay_ms == 0 ? FIRST_MS : 2 * process->delay_ms;
     if (process->delay_ms > MOST_MS)
         process->delay_ms = MOST_MS;
-    if (!process->wanted) /* it was asked to end */
+    if (!process->wanted) /* the process was asked to exit */
         process->delay_ms = 0;
     process->running = false;
     process->due_ms = now_ms + process->delay_ms;

@@ -35,7 +35,7 @@ static bool exists(const char *data, const char *name)
     return access(path_join(path, sizeof path, data, name), F_OK) == 0;
 }
 
-/* Reads the first lines of storage/snapshot/manifest.h. */
+/* Reads the history from the first lines of the backup's MANIFEST (storage/snapshot/manifest.h). */
 static bool read_history(const char *backup, char history[HISTORY_TEXT_SIZE])
 {
     char path[PATH_BYTES_MAX];
@@ -48,7 +48,8 @@ static bool read_history(const char *backup, char history[HISTORY_TEXT_SIZE])
     return count == 1;
 }
 
-/* Consensus knows the listed members, and discovery all other servers. */
+/* Checks that no configured server is serving another history. Both programs are run, because
+ * consensus knows the listed members, and discovery knows all other servers. */
 static enum err ask_servers(const struct config *config, const char *data)
 {
     static const char *const names[] = {"consensus", "discovery"};

@@ -6,9 +6,9 @@
 #include "supervisor/config.h"
 
 /* Fills the locked data directory from `config->restore`, if that is set. Errors are logged.
- * ERR_CONFIG: the directory is not empty, there is no backup, or a configured server may serve
- * another history; or no restore is requested although one is unfinished.
- * ERR_CORRUPT: the backup is corrupt. ERR_IO, ERR_NOSPACE, ERR_SYSTEM. */
+ * Returns ERR_CONFIG if the directory is not empty, there is no backup, a configured server may be
+ * serving another history, or a restore is unfinished and none is requested. Returns ERR_CORRUPT if
+ * the backup is corrupt. Can also return ERR_IO, ERR_NOSPACE or ERR_SYSTEM. */
 MUST_USE enum err restore_step_run(const struct config *config, const char *data);
 
 #endif

@@ -1,4 +1,5 @@
-/* service_manager.h - tells systemd, or another manager that knows its protocol, how the node is.
+/* service_manager.h - reports the node's status to systemd, or to another service manager that uses
+ * the same protocol.
  *
  * See sd_notify(3). Without a manager (NOTIFY_SOCKET is not set) nothing happens. */
 #ifndef SUPERVISOR_SERVICE_MANAGER_H

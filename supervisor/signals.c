@@ -27,7 +27,8 @@ static bool has_terminal(void)
 enum err signals_open(int *fd)
 {
     sigset_t set;
-    signal(SIGUSR1, SIG_IGN); /* as for SIGHUP: with these, log rotation asks for a new file */
+    /* Log rotation may send SIGUSR1 or SIGUSR2, like SIGHUP, to ask for a new log file. */
+    signal(SIGUSR1, SIG_IGN);
     signal(SIGUSR2, SIG_IGN);
     if (!has_terminal())
         signal(SIGHUP, SIG_IGN);

@@ -6,12 +6,13 @@
 
 #include <stdbool.h>
 
-/* From now on they arrive at *fd, as signalfd(2) has it. SIGHUP is among them if the node has a
- * terminal, which was closed then. Without one it comes from log rotation, and is ignored.
- * ERR_SYSTEM: there is no descriptor. */
+/* Blocks these signals, and opens a signalfd(2) for them in *fd. SIGHUP is included only if the
+ * node has a terminal, where it means that the terminal was closed. Without a terminal, SIGHUP
+ * comes from log rotation and is ignored. Returns ERR_SYSTEM if the descriptor cannot be
+ * created. */
 MUST_USE enum err signals_open(int *fd);
 
-/* True: a signal waits in the descriptor, and it is one that stops the node. */
+/* Returns true if a signal that stops the node is pending. */
 bool signals_stop_is_pending(void);
 
 #endif
