@@ -17,11 +17,11 @@ struct http_calls {
     struct loop *loop;
     uint32_t timer;
     CURLM *multi;
-    int epoll; /* of all sockets: the loop sees one descriptor */
+    int epoll; /* watches all sockets, so that the loop needs only one descriptor */
     const char *ca_file;
     http_calls_result *result;
     void *owner;
-    uint64_t probed_ms[VALIDATORS_MAX]; /* when each was last down; 0: never */
+    uint64_t probed_ms[VALIDATORS_MAX]; /* when each validator was last probed; 0: never */
 };
 
 struct http_call {
@@ -58,7 +58,8 @@ enum judge_reply http_calls_meaning(long status)
                                                                             : REPLY_FAILED;
 }
 
-/* Judged after the look-up of the name, so that no name leads around it. */
+/* Opens a socket unless the address is forbidden. The check runs after name resolution, so that a
+ * host name cannot bypass it. */
 static curl_socket_t open_socket(void *owner, curlsocktype purpose, struct curl_sockaddr *address)
 {
     if (http_calls_is_forbidden(&address->addr))
@@ -76,7 +77,8 @@ static void free_call(struct http_call *call)
     bytes_free(call);
 }
 
-/* More than this is not read: the transfer ends here, and the status counts. */
+/* Stores up to REPLY_MAX bytes of the reply. A longer reply aborts the transfer, but its HTTP
+ * status still counts. */
 static size_t on_data(char *data, size_t one, size_t size, void *owner)
 {
     struct http_call *call = owner;
@@ -85,7 +87,8 @@ static size_t on_data(char *data, size_t one, size_t size, void *owner)
     return size <= left ? size : 0;
 }
 
-/* Writers see this text, so it contains neither the validator's address nor its reply. */
+/* Writes the reason for a failure, and returns its enum validator_failure. Writing clients see the
+ * reason, so it contains neither the validator's address nor its reply. */
 static uint32_t describe_failure(CURLcode code, long status, char reason[JUDGE_REASON_MAX])
 {
     uint32_t failure = code == CURLE_OK                         ? (uint32_t)status
@@ -220,7 +223,9 @@ static void set_reuse(struct http_calls *calls, CURL *easy, const struct judge_c
         long age_s = (long)((now_ms - *probed_ms) / 1000);
         curl_easy_setopt(easy, CURLOPT_MAXLIFETIME_CONN, age_s > 1 ? age_s : 1L);
     }
-#else /* The age cannot be limited, but a connection of HTTP/1.1 is closed after a timeout. */
+/* This libcurl cannot limit a connection's age. Use HTTP/1.1, whose connections are closed after a
+ * timeout. */
+#else
     curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, (long)call->is_probe);
 #endif
@@ -330,7 +335,7 @@ void http_calls_close(struct http_calls **takes)
     if (calls->epoll >= 0)
         close(calls->epoll);
     if (calls->multi != NULL)
-        curl_multi_cleanup(calls->multi); /* calls under way end with the process */
+        curl_multi_cleanup(calls->multi); /* calls in flight end when the process exits */
     bytes_free(calls);
     *takes = NULL;
 }

@@ -1,7 +1,7 @@
 /* http_calls.h - requests to validators, with libcurl on the event loop of the process.
  *
- * No redirect is followed, no proxy used, and no link-local address called: the metadata of clouds
- * is there. What a reply means for a put is decided in judge.h. */
+ * Redirects and proxies are disabled. Link-local addresses are rejected, because cloud metadata
+ * services use them. What a reply means for a put is decided in judge.h. */
 #ifndef VALIDATOR_HTTP_CALLS_H
 #define VALIDATOR_HTTP_CALLS_H
 
@@ -18,7 +18,8 @@ struct http_calls;
 typedef void http_calls_result(void *owner, const struct judge_call *call, enum judge_reply reply,
                                struct span detail, const char *cause);
 
-/* `ca_file` may be NULL: then the certificates of the system count. ERR_NOMEM, ERR_SYSTEM. */
+/* If `ca_file` is NULL, the system's CA certificates are used. Returns ERR_NOMEM or ERR_SYSTEM on
+ * failure. */
 MUST_USE enum err http_calls_open(struct http_calls **gives, struct loop *loop, const char *ca_file,
                                   http_calls_result *result, void *owner);
 void http_calls_close(struct http_calls **takes);
@@ -27,10 +28,10 @@ void http_calls_close(struct http_calls **takes);
 void http_calls_send(struct http_calls *calls, const struct judge_call *call,
                      const struct validator *validator, const char *bearer, struct span body);
 
-/* What the status of a reply means. */
+/* Maps the HTTP status of a reply to acceptance, rejection or failure. */
 enum judge_reply http_calls_meaning(long status);
 
-/* True: this address must not be called. */
+/* Returns true if connections to this address are forbidden. */
 bool http_calls_is_forbidden(const struct sockaddr *address);
 
 #endif

@@ -47,7 +47,7 @@ static bool has_room(const struct judge *judge, uint64_t concerned)
     return judge->count < JUDGE_CHECKS_MAX;
 }
 
-/* Counts the put for these validators, in place of those that it was counted for. */
+/* Moves the put from the `waiting` counts of its previous validators to those of `validators`. */
 static void count_for(struct judge *judge, struct judge_check *check, uint64_t validators)
 {
     for (uint32_t i = 0; i < judge->table.count; i++) {
@@ -74,7 +74,7 @@ void judge_close(struct judge *judge)
     *judge = (struct judge){0};
 }
 
-/* A validator keeps its counters while its name and its URL stay. */
+/* Carries over the counters of each validator whose name and URL are unchanged. */
 static void keep_states(struct judge *judge, const struct validators *old,
                         const struct judge_validator states[VALIDATORS_MAX])
 {
@@ -99,7 +99,7 @@ enum err judge_set_table(struct judge *judge, struct span saved, uint64_t applie
     TRY(table_load(&validators_table, &judge->table, saved));
     keep_states(judge, &old, states);
     for (uint64_t i = 0; i < judge->table.count; i++)
-        judge->states[i].calls = 0; /* their replies do not count any more */
+        judge->states[i].calls = 0; /* replies to requests in flight will be ignored */
     judge->version++;
     for (uint32_t i = 0; i < judge->count; i++) {
         struct judge_check *check = check_at(judge, i);
@@ -124,7 +124,8 @@ static struct judge_check *find(struct judge *judge, uint64_t ticket)
     return NULL;
 }
 
-/* Validators are told the same about both. */
+/* Returns true if both puts have the same txid, writer and body, and so look the same to
+ * validators. */
 static bool are_copies(const struct judge_check *a, const struct judge_check *b)
 {
     struct entry first, second;
@@ -148,7 +149,7 @@ static void find_original(struct judge *judge, struct judge_check *check)
 static void begin(struct judge *judge, struct judge_check *check)
 {
     if (check->original != 0 && find(judge, check->original) == NULL)
-        check->original = 0; /* that had its verdict before this one could be judged */
+        check->original = 0; /* the original got its verdict before this copy was ready */
     check->concerned = check->unasked = check->original == 0 ? check->counted : 0;
     check->pending = check->failed = 0;
     check->err = ERR_NONE;
@@ -156,7 +157,7 @@ static void begin(struct judge *judge, struct judge_check *check)
     check->judged = true;
 }
 
-/* Begins with those that the table is new enough for. */
+/* Begins to validate the waiting puts whose `index` has been applied. */
 static void begin_waiting(struct judge *judge)
 {
     for (uint32_t i = 0; i < judge->count; i++)
@@ -207,8 +208,8 @@ static void fail(const struct judge *judge, struct judge_check *check, uint32_t 
              (int)name.size, (const char *)name.data, judge->states[validator].reason);
 }
 
-/* True: the request goes out. A validator that is down decides at once, but is asked now and then.
- */
+/* Returns true, and fills `call`, if a request must be sent. A validator that is down counts as
+ * failed immediately, but is still probed every JUDGE_PROBE_MS. */
 static bool ask(struct judge *judge, struct judge_check *check, uint32_t validator, uint64_t now_ms,
                 struct judge_call *call)
 {
@@ -246,7 +247,8 @@ bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *ca
     return false;
 }
 
-/* The reason ends up in the output and the logs of writers. */
+/* Masks the put's private values in the reason, which ends up in the output and logs of writing
+ * clients. */
 static struct span mask_reason(const struct judge_check *check, const char *reason,
                                struct secret_mask *mask)
 {
@@ -261,7 +263,8 @@ static struct span mask_reason(const struct judge_check *check, const char *reas
     return SPAN_TEXT(mask->text);
 }
 
-/* Text from outside: control characters and what is not UTF-8 become blanks. */
+/* Rejects the put with the validator's text as the reason. The text is untrusted, so control
+ * characters and invalid UTF-8 are replaced with spaces. */
 static void refuse(const struct judge *judge, struct judge_check *check, uint32_t validator,
                    struct span text)
 {
@@ -343,7 +346,8 @@ static void remove_at(struct judge *judge, uint32_t place)
         memmove(check, check + 1, (judge->count - place) * sizeof *check);
 }
 
-/* Which one leaves with the verdict of this one: first its copies, then itself. */
+/* Returns the position of the next put to receive the verdict of the put at `place`. Its copies
+ * come first, and the put itself last. */
 static uint32_t find_copy(const struct judge *judge, uint32_t place)
 {
     const struct judge_check *check = check_at(judge, place);
@@ -355,7 +359,7 @@ static uint32_t find_copy(const struct judge *judge, uint32_t place)
 
 bool judge_next_verdict(struct judge *judge, struct judge_verdict *verdict)
 {
-    uint64_t held = 0; /* validators of puts that came before and are not decided */
+    uint64_t held = 0; /* the validators of earlier puts that are still waiting */
     begin_waiting(judge);
     for (uint32_t i = 0; i < judge->count; i++) {
         struct judge_check *check = check_at(judge, i);

@@ -11,7 +11,8 @@ static enum err refuse(const char *line, enum err err, const char *advice)
     return err;
 }
 
-/* The first line of the file, without blanks behind it. */
+/* Truncates `value` to its first line, without trailing spaces. Returns false if the result is
+ * empty or contains anything but visible ASCII characters. */
 static bool cut_line(char *value)
 {
     value[strcspn(value, "\r\n")] = '\0';

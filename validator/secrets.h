@@ -17,15 +17,17 @@ struct secrets {
     uint32_t count;
 };
 
-/* Reads "NAME /path/to/file" of each line. ERR_CONFIG, ERR_DENIED: stderr got the reason. */
+/* Reads the secret for each option value of the form "NAME /path/to/file". On failure, prints the
+ * reason to stderr and returns ERR_CONFIG or ERR_DENIED. */
 MUST_USE enum err secrets_read(struct secrets *secrets, const struct option_list *lines);
 
-/* Lends the secret that a validator names; NULL: this node does not have it. */
+/* Returns the secret with this name, borrowed from `secrets`, or NULL if this node does not have
+ * it. */
 const char *secrets_find(const struct secrets *secrets, const char name[VALIDATOR_NAME_MAX]);
 
 /* Reads the files again. If one is unusable, that is logged once and its secret is kept. */
 void secrets_reload(struct secrets *secrets);
 
-void secrets_close(struct secrets *secrets); /* wipes them from memory */
+void secrets_close(struct secrets *secrets); /* wipes the secrets from memory */
 
 #endif

@@ -21,7 +21,7 @@ struct validator_process {
     struct http_calls *calls;
     uint8_t cluster[CLUSTER_ID_SIZE];
     bool has_table, is_announced;
-    uint64_t missing; /* secrets of these validators were reported as missing */
+    uint64_t missing; /* bit mask of the validators whose missing secret has been logged */
     uint64_t quiet_until_ms[VALIDATORS_MAX]; /* no failure of the validator is logged until then */
 };
 
@@ -37,7 +37,8 @@ static const struct option options[] = {
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* NULL: a secret is named, but this node does not have it. */
+/* Returns the validator's secret. If this node does not have it, logs a warning once and returns
+ * NULL. */
 static const char *find_secret(struct validator_process *self, uint32_t slot)
 {
     const struct validator *validator = &self->judge.table.at[slot];
@@ -127,7 +128,8 @@ static void on_flush(void *owner)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
-/* Consensus sends puts to whoever says so. */
+/* Tells consensus that this process is ready, with an empty CHECKED message. Consensus sends puts
+ * to the process that has announced itself. */
 static void announce(struct validator_process *self)
 {
     struct message message = {.type = MESSAGE_CHECKED};
@@ -208,7 +210,8 @@ static enum err on_feed(void *owner, uint32_t neighbour, const struct message *m
 
 /* ---- counters -------------------------------------------------------------------------------- */
 
-/* `status` shows them as counters of consensus: validator.NAME.asked and so on. */
+/* Sends the validators' counters to consensus. `status` shows them among the counters of consensus,
+ * as validator.NAME.asked and so on. */
 static void on_counters(void *owner)
 {
     struct validator_process *self = owner;
