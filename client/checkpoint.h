@@ -22,31 +22,33 @@
 #include "client/changeagent.h"
 #include "client/operate.h"
 
-/* Gives a follower of the state. It goes on from the cursor if the log still has what is behind it.
- * Without a cursor, or if the log was cut or replaced, ca_follow_next returns CA_RESET: delete all
- * that you have of this follower, since the whole state follows, first from a checkpoint, then from
- * the log. Its cursor is then empty until the last row of the checkpoint: whoever stops before it
- * begins again. Rows of a checkpoint have no `hash`, and deleted keys are absent.
+/* Opens a follower of the state. It resumes from the cursor if the log still has the changes after
+ * it. Without a cursor, or if the log was trimmed or replaced, ca_follow_next returns CA_RESET. The
+ * caller must then delete all data from this follower, because the whole state follows, first from
+ * a checkpoint and then from the log. The cursor is empty until the last row of the checkpoint, so
+ * a program that stops earlier starts over. Rows of a checkpoint have no `hash`, and deleted keys
+ * are absent.
  *
- * Only `cursor`, `consumer`, `hold_s` and tags of the options may be set. A consumer with a stored
- * position resumes there, as with a cursor. The checkpoint is that of the only tag asked for, else
- * that of all changes. If there is none, the log is read from its first change on; if a match was
- * trimmed from it, the follower ends with CA_TRUNCATED and no reset. CA_AGAIN also means that a
- * file is being loaded or its server does not reply; the log of the program says which. In an event
- * loop, call ca_follow_next again after ca_wait_ms, whatever ca_poll returned. */
+ * Only the options `cursor`, `consumer`, `hold_s` and the tags may be set. A consumer with a stored
+ * position resumes there, as with a cursor. The follower uses a checkpoint whose scope covers the
+ * requested tags. If there is no such checkpoint, it reads the log from the first change; if a
+ * matching change was trimmed, it fails with CA_TRUNCATED without a reset. CA_AGAIN can also mean
+ * that a checkpoint file is being loaded or that its server does not reply; the program's log says
+ * which. In an event loop, call ca_follow_next again after ca_wait_ms, whatever ca_poll
+ * returned. */
 enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *options,
                              struct ca_follow **follow);
 
-/* Downloads the newest checkpoint of a scope that is intact into the file `path`, an SQLite
- * database (docs/checkpoints.md), and copies what is listed of it. `scope` is a tag, PATH/ and a
- * star, or "*" for all changes. The file appears when it is complete and verified; a download that
- * broke off is continued by the next call. CA_NOT_FOUND: there is none. CA_TIMEOUT: its server does
- * not reply. */
+/* Downloads the newest intact checkpoint of a scope into the file `path`, an SQLite database
+ * (docs/checkpoints.md), and copies its list entry to `checkpoint`. `scope` is a tag, PATH/
+ * followed by a star, or "*" for all changes. The file appears only when it is complete and
+ * verified; the next call resumes an interrupted download. Returns CA_NOT_FOUND if there is no
+ * checkpoint, or CA_TIMEOUT if the server that has the file does not reply. */
 enum ca_code ca_checkpoint_get(struct ca *ca, const char *scope, const char *path,
                                struct ca_checkpoint *checkpoint);
 
-/* The same for one checkpoint of the list, usable or not. CA_REFUSED with E_CORRUPT: the file is
- * not the one that was listed. */
+/* Like ca_checkpoint_get, but downloads the given checkpoint, even if it is not listed as usable.
+ * Returns CA_REFUSED with E_CORRUPT if the file does not match the list entry. */
 enum ca_code ca_checkpoint_load(struct ca *ca, const struct ca_checkpoint *checkpoint,
                                 const char *path);
 

@@ -1,5 +1,6 @@
-/* condition_history.h - histories for the conditions of this project's own programs, which must
- * also work below feature level 8. It is not part of the library's interface. */
+/* condition_history.h - chooses the history id for the condition of a write. It serves this
+ * project's own programs, which must also work below feature level 8, and is not part of the
+ * library's interface. */
 #ifndef CLIENT_CONDITION_HISTORY_H
 #define CLIENT_CONDITION_HISTORY_H
 
@@ -8,8 +9,9 @@
 /* Returns the history of the node that answered the last read, or 0 if it is not known. */
 uint64_t condition_history_of_read(const struct ca *ca);
 
-/* Returns `history` if the cluster accepts it in a condition, and otherwise 0. Until the cluster
- * does, this reads the settings, at most every ten seconds. */
+/* Returns `history` if the cluster accepts it in a condition, and otherwise 0. As long as the
+ * cluster does not accept it, this reads the cluster's settings again, at most every ten
+ * seconds. */
 uint64_t condition_history_if_supported(struct ca *ca, uint64_t history);
 
 #endif

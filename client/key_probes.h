@@ -7,19 +7,21 @@
 
 /* Set `key`, and zero the rest. The caller closes the page. */
 struct key_probe {
-    struct ca_bytes
-        key;       /* at another address than the other probes' keys; empty: it stays unknown */
+    /* Must not point to the same address as another probe's key. An empty key stays unknown. */
+    struct ca_bytes key;
     bool is_known; /* false: a read has failed, and the other members mean nothing */
     bool is_absent;
-    struct ca_page *page; /* the value, or of an absent key the first page of its history */
+    /* The key's value or, if the key is absent, the first page of its history. */
+    struct ca_page *page;
 };
 
-/* Values come from the node's own state, which may be out of date. Histories are linearizable, and
- * have no data. Returns CA_TIMEOUT or CA_NO_LEADER; other errors only leave a key unknown. */
+/* Reads the value of each key, and the history of each absent key. Values come from the node's own
+ * state, which may be out of date. Histories are linearizable, and have no data. Returns CA_TIMEOUT
+ * or CA_NO_LEADER; other errors only leave a key unknown. */
 enum ca_code key_probes_read(struct ca *ca, struct key_probe *probes, uint32_t count);
 
-/* The same, but reads the history of every key, and no value. A read that meets a limit of the
- * client is not repeated, and leaves its key unknown. */
+/* Like key_probes_read, but reads the history of every key, and no values. A read that fails with
+ * E_BUSY or E_QUOTA is not retried, and leaves its key unknown. */
 enum ca_code key_probes_read_histories(struct ca *ca, struct key_probe *probes, uint32_t count);
 
 #endif

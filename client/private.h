@@ -14,7 +14,7 @@ enum { ERROR_REPAIR_PAUSE_MS = 1000 };
 bool error_is_temporary(const struct ca_error *error);
 
 /* Returns how long a watch of this handle may be delayed because it has met another history, or 0
- * if none has. */
+ * if no watch has met one. */
 uint64_t history_survey_delay_ms(const struct ca *ca);
 
 /* Makes the timeout that the handle was opened with count like the default one: the time in which a
@@ -28,7 +28,7 @@ uint64_t timeout_progress_ms(const struct ca *ca);
 struct credentials_facts {
     bool is_server;
     uint64_t until_s; /* when the certificate expires, in seconds since 1970 */
-    char reason[512]; /* after a failure */
+    char reason[512]; /* why the credentials could not be loaded */
 };
 
 /* Loads credentials as ca_open_certificate does. Returns false if they cannot be used. */
@@ -75,21 +75,23 @@ void seen_forget_stale(struct ca *ca);
  * number of a put that has just begun, before the next ca_poll. */
 void put_order_waive(struct ca *ca, uint64_t number);
 
-/* Lets later puts that are in flight together pass each other. A node then need not look up the
- * private marks (protocol/log/private_mark.h) of their keys in advance. */
+/* Lets later puts that are in flight together take effect in any order. A node then need not look
+ * up the private marks (protocol/log/private_mark.h) of their keys in advance. */
 void puts_waive_order(struct ca *ca);
 
-/* Like ca_put_body, but a change without the private mark removes that of its key. */
+/* Like ca_put_body, but a change without the private mark removes the mark from its key. */
 enum ca_code put_body_with_marks(struct ca *ca, struct ca_bytes body);
 
-/* Ends a put at this time of clock_now_ms, which is before its timeout. If a quota would delay it
- * until then, it fails immediately with E_QUOTA, and *retry_after_ms, which must stay valid until
- * the put has finished, gets the delay. Call it as put_order_waive. */
+/* Makes a put give up at `deadline_ms`, a clock_now_ms time before its timeout. If a quota would
+ * delay the put until then, it fails immediately with E_QUOTA, and the delay is stored in
+ * *retry_after_ms, which must stay valid until the put has finished. Call this right after the put
+ * has begun, before the next ca_poll. */
 void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms);
 
 /* Later calls of ca_list, ca_list_keys, ca_scan, ca_scan_at, ca_get_key_at, ca_history and
- * watch_step ask the node to end each page after about this much work, and add the CPU time that it
- * reports to *cpu_us. A node may do neither. 0 asks for nothing. */
+ * watch_step ask the node to end each page after about `limit_us` of work, and add the CPU time
+ * that it reports to *cpu_us. A node may ignore the limit and report no time. A `limit_us` of 0
+ * requests no limit. */
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 
 /* Changes the option `linearizable` for later reads, and clears `max_lag_ms`. */
@@ -97,10 +99,11 @@ void reads_set_linearizable(struct ca *ca, bool is_linearizable);
 
 /* The newest change of some keys, deletions included. */
 struct newest_change {
-    uint64_t id;         /* 0: none is known */
-    struct ca_point at;  /* up to which the node has searched */
+    uint64_t id;         /* 0 if no change is known */
+    struct ca_point at;  /* the point up to which the node has searched */
     uint64_t contact_ms; /* as in ca_status */
-    char cursor[193];    /* of the node's head, which names the cluster and the history */
+    /* The cursor of the node's head, which names the cluster and the history. */
+    char cursor[193];
 };
 
 /* Finds the newest change of a key or prefix, without the keys that begin with one of `except`,
@@ -135,7 +138,7 @@ enum ca_code fallback_add(struct ca *ca, const char *endpoint, const char *other
 /* Returns the endpoint that a slot uses, borrowed until the next call with this handle. */
 const char *node_list_endpoint(const struct ca *ca, uint32_t slot);
 
-/* Returns the slot of the node that gets the requests that are not for a particular one. */
+/* Returns the slot of the node that receives requests by default. */
 uint32_t node_list_current(const struct ca *ca);
 
 /* Tells whether a request to the node of a slot can be sent without waiting for a connection. */
@@ -145,8 +148,9 @@ enum node_reach node_reach_of(const struct ca *ca, uint32_t slot);
 /* Sets the timeout of later calls, and returns the previous one. */
 uint32_t node_reach_swap_timeout(struct ca *ca, uint32_t timeout_ms);
 
-/* A call for one slot normally reserves it for its endpoint for good. Between these two, calls have
- * another timeout, and the slot is afterwards free again for when its member is replaced. */
+/* A call that addresses a slot normally reserves that slot for its endpoint permanently. Calls
+ * between node_visit_begin and node_visit_end do not, so the slot can be reused when its member is
+ * replaced. They also use the timeout given to node_visit_begin. */
 struct node_visit {
     uint32_t slot, timeout_ms;
     bool was_reserved;
@@ -160,41 +164,47 @@ void node_visit_end(struct ca *ca, const struct node_visit *visit);
 const char *srv_name_list(const char *name, bool has_keys, uint64_t wait_ms,
                           void (*add)(void *owner, const char *endpoint), void *owner);
 
-/* Where a watch continues, which may be in the middle of a state. It has one of the two. */
+/* The position at which a watch resumes, which may be in the middle of a state. Either `cursor` or
+ * `resume` is set. */
 struct watch_place {
     char cursor[193];
     uint8_t resume[2048];
     size_t resume_size;
 };
 
-/* Returns the place after the last event, or false if that was not the last one of a reply. */
+/* Stores the position after the last event in `place`. Returns false if that event was not the last
+ * one of a reply. */
 bool watch_place_get(const struct ca_watch *watch, struct watch_place *place);
 
-/* Makes a watch that was just opened continue at a place of the same prefix. */
+/* Makes a newly opened watch resume at `place`, which must be from a watch of the same prefix. */
 void watch_place_set(struct ca_watch *watch, const struct watch_place *place);
 
 /* Returns the value that a key has after all events so far, and sets the id of its change. The
- * value is borrowed until the next call. If the owner has none, it leaves the id at 0. */
+ * value is borrowed until the next call. If the owner has no value for the key, it leaves the id at
+ * 0. */
 typedef struct ca_bytes watch_value_of(void *owner, struct ca_bytes key, uint64_t *id);
 
 /* Lets the nodes send a changed value as a patch. Events still have whole values; `value_of` is
- * called only from ca_watch_next. A page whose patches do not fit is fetched again without any. */
+ * called only from ca_watch_next. A page whose patches cannot be applied is fetched again without
+ * patches. */
 void watch_accept_patches(struct ca_watch *watch, watch_value_of *value_of, void *owner);
 
-/* Like ca_watch_ack, for the synced event `id` since the last reset, if that is news. */
+/* Like ca_watch_ack, but for an earlier synced event `id`, which must be after the last reset. Does
+ * nothing if that event or a later one was already acknowledged. */
 void watch_ack_earlier(struct ca_watch *watch, uint64_t id);
 
-/* Makes a name that expires last at least this long after its next report. */
+/* If the watch's consumer name has an expiry, raises it to at least `expire_s`, starting with the
+ * next report. */
 void watch_extend_expiry(struct ca_watch *watch, uint64_t expire_s);
 
 /* The state of a watch between two steps. It belongs to no handle. To begin, zero it, set `prefix`,
  * and copy the cursor into it if there is one. */
 struct watch_step {
     const char *prefix;    /* borrowed; NULL or empty: all keys */
-    uint32_t limit, bytes; /* of a page; 0: 10000 changes, 1 MiB */
+    uint32_t limit, bytes; /* page limits; 0 selects 10000 changes and 1 MiB */
     uint32_t block_ms;     /* with a cursor: how long the node waits for a change, at most 60000 */
 
-    /* Where to continue. A step sets one of the two and empties the other. */
+    /* Where to continue. A step sets either `cursor` or `resume`, and empties the other. */
     char cursor[193];
     uint8_t resume[2048];
     size_t resume_size;

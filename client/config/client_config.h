@@ -18,15 +18,18 @@ enum { CLIENT_CONFIG_ENDPOINTS_MAX = 64, ERRMSG_MAX = 1024 };
 
 struct client_config {
     /* Set by the caller, who owns the strings. */
-    struct option_list endpoints; /* each is one or more, separated by commas or spaces */
-    const char *credentials;      /* ignored if there is a server key */
+    /* Each element lists one or more endpoints, separated by commas or spaces. */
+    struct option_list endpoints;
+    const char *credentials; /* ignored if there is a server key */
     const char *server_key, *key_file;
     bool has_whole_paths; /* an element that starts with ipc:// is one path, and is not split */
 
     /* Set by client_config_check. */
     char addresses[CLIENT_CONFIG_ENDPOINTS_MAX][ADDRESS_TEXT_MAX]; /* with scheme and port */
     uint32_t address_count;
-    uint64_t portless; /* with keys: a bit for each that got port 7603, and falls back to 7600 */
+    /* Bit i is set if keys are in use and addresses[i] was given without a port. Such an address
+     * uses port 7603, and falls back to 7600. */
+    uint64_t portless;
     char public_key[KEY_TEXT_SIZE], secret_key[KEY_TEXT_SIZE]; /* from the key file */
     bool is_server; /* the credentials are those of a server */
 };

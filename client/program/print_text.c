@@ -16,7 +16,8 @@ static bool is_control(const uint8_t *at, size_t size)
     return *at < ' ' || *at == 0x7f || (size == 2 && *at == 0xc2 && at[1] < 0xa0);
 }
 
-/* Takes the first character of the rest, and gives what stands for it. */
+/* Removes the first character from `rest` and returns it. Returns a dot instead for a control
+ * character or an invalid byte. */
 static struct span take_character(struct span *rest)
 {
     size_t size = utf8_first_size(*rest), step = size > 0 ? size : 1;
@@ -25,7 +26,8 @@ static struct span take_character(struct span *rest)
     return size == 0 || is_control(shown.data, size) ? SPAN(".", 1) : shown;
 }
 
-/* The output is UTF-8 whatever the user's locale is. Without C.UTF-8, the width is taken as 1. */
+/* Returns the character's width in columns. The output is UTF-8 whatever the user's locale is.
+ * Without C.UTF-8, the width is taken as 1. */
 static size_t width_of(struct span character)
 {
     static locale_t utf8;

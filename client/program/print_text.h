@@ -1,7 +1,7 @@
-/* print_text.h - text from elsewhere, as a terminal may show it.
+/* print_text.h - prints untrusted text safely on a terminal.
  *
- * Control characters (also U+0080 to U+009F, which terminals obey as well) and what is not UTF-8
- * become a dot. */
+ * Control characters (including U+0080 to U+009F, which terminals also interpret) and bytes that
+ * are not valid UTF-8 are replaced with dots. */
 #ifndef CLIENT_PROGRAM_PRINT_TEXT_H
 #define CLIENT_PROGRAM_PRINT_TEXT_H
 
@@ -19,13 +19,13 @@ void print_text_append(struct bytes *out, struct span text, size_t max);
  * combining one. */
 size_t print_text_width(struct span text);
 
-/* Writes the whole text, with \xNN instead of a dot for each such byte. Tabs are kept. */
+/* Like print_text, but writes control characters and invalid bytes as \xNN. Tabs are kept. */
 void print_escaped(FILE *file, struct span text);
 
 /* Appends what print_escaped writes. */
 void print_escaped_append(struct bytes *out, struct span text);
 
-/* Makes a text so in place. */
+/* Replaces control characters and invalid bytes with dots, in place. */
 void print_text_clean(char *text);
 
 /* Writes a line on stderr: "changeagent: " and the message. */

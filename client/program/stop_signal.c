@@ -32,7 +32,8 @@ static void on_ignored_signal(int number)
 {
 }
 
-/* Unlike SIG_IGN, a handler is not inherited by the commands that we run. */
+/* Ignores a signal by installing an empty handler. Unlike SIG_IGN, a handler is not inherited by
+ * the commands that we run. */
 static void ignore(int number)
 {
     const struct sigaction action = {.sa_handler = on_ignored_signal, .sa_flags = SA_RESTART};
@@ -46,7 +47,7 @@ bool stop_signal_install(bool is_daemon)
     sigemptyset(&action.sa_mask);
     sigaddset(&action.sa_mask, SIGTERM);
     sigaddset(&action.sa_mask, SIGINT);
-    /* While SIGCHLD is ignored, as a parent may have left it, exit codes are discarded. */
+    /* The parent may have left SIGCHLD ignored, which would discard our children's exit codes. */
     (void)signal(SIGCHLD, SIG_DFL);
     wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (is_daemon) {

@@ -10,14 +10,14 @@ enum { STOP_SIGNAL_MESSAGE_SIZE = 4096 };
  * Returns false with errno set. */
 bool stop_signal_install(bool is_daemon);
 
-/* For a command without those handlers: the signal still ends the process, but first writes a copy
- * of this text to stderr. */
+/* For commands that do not call stop_signal_install. SIGTERM and SIGINT still terminate the
+ * process, but first write `text` to stderr. The text is copied. */
 void stop_signal_set_message(const char *text);
 
 /* Returns the signal that has asked the process to stop, or 0. */
 int stop_signal_received(void);
 
-/* Returns how many such signals have arrived. */
+/* Returns how many stop signals have arrived. */
 int stop_signal_count(void);
 
 /* Waits until `fd` is readable, the time has passed, or a stop was requested. `fd` may be -1. */

@@ -8,26 +8,29 @@
 
 enum { SRV_NAME_POLL_MS = 5 };
 
-/* Zeroed: the handle has no such endpoint. */
+/* All members are zero if the handle has no srv:// endpoint. */
 struct srv_name {
     char endpoint[ADDRESS_TEXT_MAX];
-    struct srv_lookup *lookup; /* NULL: none is in progress */
-    bool has_ended;            /* `lookup` is only kept for its answer */
-    const char *failure;       /* why the last lookup found no servers; NULL: it found some */
+    struct srv_lookup *lookup; /* NULL if no lookup is in progress */
+    bool has_ended;            /* `lookup` has finished, and is kept only for its answer */
+    const char *failure;       /* why the last lookup found no servers, or NULL if it succeeded */
     uint64_t ended_ms;         /* when the last lookup ended */
     uint64_t ttl_ms;           /* how long its answer is valid */
     uint64_t found_ms;         /* when servers were first found; 0: never */
-    uint16_t fallback_port;    /* for the addresses of a name without SRV records; 0: it had some */
-    uint16_t priorities[SRV_TARGETS_MAX]; /* of the endpoints that srv_name_tick has returned */
+    /* The port to use with the name's own addresses if it has no SRV records. Set to 0 once a
+     * lookup has found SRV records. */
+    uint16_t fallback_port;
+    /* The SRV priority of each endpoint that srv_name_tick returned. */
+    uint16_t priorities[SRV_TARGETS_MAX];
 };
 
-/* Begins the first lookup. Returns false if the name is invalid, or if one is already open. */
+/* Begins the first lookup. Returns false if the name is invalid, or if `srv` is already open. */
 bool srv_name_open(struct srv_name *srv, const char *endpoint, bool has_keys);
 void srv_name_close(struct srv_name *srv);
 
-/* Begins a lookup when the last answer expires, and once a second while no node replies. When one
- * has found servers, returns their count, and fills `endpoints` in the order of preference. They
- * are borrowed until the next call. */
+/* Begins a lookup when the last answer expires, and once a second while no node replies. When a
+ * lookup has found servers, returns their count, and fills `endpoints` in the order of preference.
+ * They are borrowed until the next call. */
 uint32_t srv_name_tick(struct ca *ca, uint64_t now_ms, struct span endpoints[SRV_TARGETS_MAX]);
 
 /* Returns true if there is a name, and DNS has never listed a server for it. */

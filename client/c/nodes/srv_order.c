@@ -1,6 +1,7 @@
 #include "client/c/nodes/srv_order.h"
 
-/* Scaled so that the sum for all targets fits into 32 bits, and is never 0. */
+/* Returns the target's weight, scaled so that it is never 0 and the sum over all targets fits into
+ * 32 bits. */
 static uint32_t share_of(const struct srv_target *target)
 {
     return target->weight > 0 ? target->weight * 128u : 1;

@@ -3,7 +3,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 
-/* Returns NULL for a request without this field. */
+/* Returns the request's allow_stale field, or NULL if the field does not apply to the request. */
 static bool *allow_stale_of(struct message *request)
 {
     switch (request->type) {
@@ -26,7 +26,8 @@ static bool *allow_stale_of(struct message *request)
     }
 }
 
-/* Nodes that are still connecting count for a limited time, since they may never reply. */
+/* Returns true if a node that the request has not tried is ready or still connecting. Connecting
+ * nodes count only for a limited time, since they may never reply. */
 static bool has_other_node(const struct ca *ca, const struct client_request *request, uint64_t now)
 {
     uint64_t wait_ms =
@@ -96,7 +97,9 @@ bool stale_nodes_on_reply(struct ca *ca, struct client_request *request, uint32_
     const bool *stale = message_stale_field(reply);
     bool is_stale = stale != NULL && *stale;
     bool is_result = reply->type != MESSAGE_FAILED || !reply->failed.retryable;
-    if (is_stale || is_read) /* a write waits for any node that may get a leader soon */
+    /* For a write, only stale nodes count as tried, because any other node may get a leader
+     * soon. */
+    if (is_stale || is_read)
         request->tried_nodes |= (uint64_t)1 << slot;
     if (is_stale) {
         uint64_t now = clock_now_ms();

@@ -5,13 +5,15 @@
 
 #include "client/c/handle/client.h"
 
-/* Makes the connections quiet that are not in use, and the others not. */
+/* Puts unused connections into quiet mode, in which they are pinged rarely. A connection that is in
+ * use is quiet only while a watcher's request is waiting on it. */
 void standby_tick(struct ca *ca, uint64_t now_ms);
 
 enum standby_proof { STANDBY_ALIVE, STANDBY_ASKED, STANDBY_SILENT };
 
-/* Call this before a request is sent to a ready node. If that has not been heard lately, this pings
- * all such nodes at the same time, so that several dead ones cost no more time than one. */
+/* Checks that a ready node is alive; call it before sending a request. If the node is on standby
+ * and has been silent lately, this pings all silent standby nodes at once, so that detecting
+ * several dead nodes takes no longer than detecting one. */
 enum standby_proof standby_prove(struct ca *ca, uint32_t slot);
 
 #endif

@@ -7,10 +7,11 @@
 
 enum { AT_RANDOM_SIZE = 16 };
 
-enum { UNTRACKED_REQUEST = 1 }; /* neither that of a hello, nor one that send_to can produce */
+/* The request number of heartbeats. It is used neither by a hello nor by send_to. */
+enum { UNTRACKED_REQUEST = 1 };
 
-/* The kernel draws these bytes at each exec. They also protect the stack, so only a hash is sent.
- */
+/* The kernel generates the AT_RANDOM bytes at each exec. They also seed the stack protector, so
+ * only their hash is sent. */
 uint64_t heartbeat_process(const char *name)
 {
     const void *random = (const void *)getauxval(AT_RANDOM); /* NOLINT(performance-no-int-to-ptr) */
@@ -33,7 +34,8 @@ bool heartbeat_send(struct ca *ca, const struct message_heartbeat *heartbeat)
         if (ca->endpoints.at[slot].state != ENDPOINT_READY || node->is_retired ||
             rpc_send(&node->conn, &message) != ERR_NONE)
             continue;
-        node->used_ms = clock_now_ms(); /* so that its silence is noticed; see standby.h */
+        /* Marks the node as in use, so that we notice if it goes silent; see standby.h. */
+        node->used_ms = clock_now_ms();
         return true;
     }
     return false;

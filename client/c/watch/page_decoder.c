@@ -48,7 +48,7 @@ enum err page_decoder_read(const struct message_watch_page *reply, struct bytes 
     uint8_t *output = bytes_reserve(buffer, size);
     if (output == NULL)
         return ERR_NOMEM;
-    /* The code of an error is never a valid size. */
+    /* This also catches errors, because a zstd error code never equals a valid size. */
     if (zstd.decompress(output, size, reply->encoded.data, reply->encoded.size) != size)
         return ERR_BAD_MESSAGE;
     buffer->size += size;

@@ -7,15 +7,15 @@
 
 #include "protocol/message.h"
 
-/* No page is larger without compression. */
+/* The maximum size of an uncompressed page. */
 #define PAGE_DECODED_MAX MiB(6)
 
 /* Tells the node what this client can decompress. */
 void page_decoder_offer(struct message_watch_keys *request);
 
-/* Sets `changes` to those of the reply, which are borrowed from it or from `buffer`. Returns
- * ERR_NOMEM, or ERR_BAD_MESSAGE if they exceed PAGE_DECODED_MAX or differ from what the reply says
- * about them. */
+/* Sets `changes` to the reply's changes, decompressing them into `buffer` if necessary. The result
+ * is borrowed from `reply` or `buffer`. Returns ERR_NOMEM, or ERR_BAD_MESSAGE if the changes exceed
+ * PAGE_DECODED_MAX or do not match the reply's encoding or decoded size. */
 MUST_USE enum err page_decoder_read(const struct message_watch_page *reply, struct bytes *buffer,
                                     struct span *changes);
 

@@ -10,7 +10,8 @@
 #include <stdlib.h>
 #include <zstd.h>
 
-/* In the header of a frame; see RFC 8878, section 3.1.1.1.1. */
+/* The offset of the descriptor byte in a zstd frame header, and its checksum flag; see RFC 8878,
+ * section 3.1.1.1.1. */
 enum { DESCRIPTOR_AT = 4, HAS_CHECKSUM = 1 << 2 };
 
 static struct patch_functions {
@@ -62,7 +63,8 @@ static int compare_id(const void *id, const void *row)
     return (wanted > found) - (wanted < found);
 }
 
-/* A page with patches is in the order of its ids. Returns no bytes if the base is missing. */
+/* Returns the value of change `id`, to which the patch in row `slot` applies, or no bytes if that
+ * value is missing. A page with patches is sorted by id, which allows a binary search. */
 static struct ca_bytes find_base(const struct patch_decoder *decoder, uint32_t slot, uint64_t id)
 {
     const struct ca_row *rows = ca_page_row(decoder->page, 0);
@@ -93,7 +95,8 @@ static bool decode_row(struct patch_decoder *decoder, uint32_t slot)
     return true;
 }
 
-/* Returns more than PAGE_DECODED_MAX if they are too large, without an overflow. */
+/* Returns the total decoded size of the patched values. Each size is capped at PAGE_DECODED_MAX +
+ * 1, so that the sum cannot overflow. */
 static uint64_t size_of_values(const struct ca_page *page)
 {
     uint64_t size = 0;

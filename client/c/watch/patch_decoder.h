@@ -10,8 +10,9 @@ void patch_decoder_offer(struct message_watch_keys *request);
 
 bool patch_decoder_is_needed(const struct ca_page *page);
 
-/* Replaces all patches by their values, which together may have PAGE_DECODED_MAX. Returns NULL, or
- * the first row for which that has failed; the page must then be discarded. */
+/* Replaces each patch in the page with its decoded value. These values may total at most
+ * PAGE_DECODED_MAX bytes. Returns NULL on success, or the first row that could not be decoded; the
+ * page must then be discarded. */
 const struct ca_row *patch_decoder_apply(struct ca_page *page, watch_value_of *value_of,
                                          void *owner);
 

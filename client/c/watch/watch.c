@@ -14,7 +14,8 @@ enum {
 
 struct received_page {
     struct ca_page *page;
-    struct watch_step *start; /* from which it can be fetched again; NULL if it has no patches */
+    /* The state before this page, for fetching it again. NULL if the page has no patches. */
+    struct watch_step *start;
 };
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -31,7 +32,8 @@ static void on_failure(struct ca_watch *watch, const struct ca_error *error)
         watch->error = *error;
 }
 
-/* The first reply to a request has no `since`. If it arrives twice, its id may be in the past. */
+/* Returns true if the reply continues from the position of `step`. The first reply to a request has
+ * no `since`; if that reply arrives twice, its id may be before the position. */
 static bool is_next_page(const struct watch_step *step, const struct message_watch_page *reply)
 {
     return reply->since != 0 ? reply->since == step->id : !reply->more || reply->id >= step->id;
@@ -60,8 +62,8 @@ static enum err add_page(struct ca_watch *watch, const struct client_request *re
     return ERR_NONE;
 }
 
-/* Returns false if the page is not used. If one before it was lost, the next request repeats both.
- */
+/* Queues a received page. Returns false if the page is discarded. If an earlier page was lost, the
+ * next request fetches both pages again. */
 static bool accept_page(struct ca *ca, struct client_request *request,
                         const struct message_watch_page *reply)
 {
@@ -162,7 +164,8 @@ static void fetch_again(struct ca_watch *watch, const struct watch_step *start, 
 }
 
 /* Returns the oldest page that was received, or NULL. All its patches are decoded before any row is
- * used: a lagging node may not have the page, and would call a part of it a complete state. */
+ * used. If decoding failed halfway, the page might be requested again from a lagging node that does
+ * not have it, and the rows already used would be reported as a complete state. */
 static struct ca_page *take_page(struct ca_watch *watch)
 {
     struct bytes *received = &watch->received;
@@ -183,8 +186,9 @@ static struct ca_page *take_page(struct ca_watch *watch)
     return first.page;
 }
 
-/* Pages that were pushed while the caller was busy form one group, with one synced event. If more
- * pages follow, the node reads the next one while the caller works on this one. */
+/* Advances watch->events to the next received page. Pages that were pushed while the caller was
+ * busy form one group, with one synced event. If more pages follow, the node reads the next one
+ * while the caller works on this one. */
 static void turn_page(struct ca_watch *watch)
 {
     const struct watch_step *step = &watch->step;

@@ -1,4 +1,4 @@
-/* watch.h - a watch: takes one step after the other, and turns each page into events. */
+/* watch.h - a watch, which requests one page after another and turns each page into events. */
 #ifndef CLIENT_C_WATCH_WATCH_H
 #define CLIENT_C_WATCH_WATCH_H
 
@@ -7,34 +7,39 @@
 
 /* The events of one step that have not been returned yet. */
 struct watch_events {
-    struct ca_page *page; /* NULL: there is no such step */
+    struct ca_page *page; /* NULL if there is no current page */
     uint32_t next_row;
     bool reset, synced, stale;
     uint64_t id;
-    struct watch_place place; /* after them; empty if more pages belong to the same group */
+    /* The position after these events. Empty if more received pages are queued after this one. */
+    struct watch_place place;
 };
 
 struct ca_watch {
-    struct ca_watch *next; /* of the same handle */
+    struct ca_watch *next; /* the next watch of the same handle */
     struct ca *ca;
     char prefix[CHANGE_KEY_MAX + 1];
     struct watch_step step;
     struct client_request *request;
-    /* The pages that `events` has yet to take, as struct received_page. The last one is that of
-     * `step`. */
+    /* The queue of pages that have not been moved to `events` yet, as struct received_page. `step`
+     * holds the state after the last page in the queue. */
     struct bytes received;
     struct watch_events events;
     struct ca_watch_event event; /* borrowed by the caller */
     uint64_t pause_ms;           /* no request is sent before this time */
-    bool was_denied;             /* the last request */
-    struct ca_error error;       /* that ended the watch */
+    bool was_denied;             /* the last request was denied */
+    struct ca_error error;       /* the error that ended the watch */
     bool has_reported_error;
-    struct watch_report *report;                           /* NULL unless it is a named consumer */
-    void (*tick)(struct ca_watch *watch, uint64_t now_ms); /* of the report; may be NULL */
-    uint64_t tick_due_ms;                                  /* when that has work next */
-    watch_value_of *value_of;                              /* NULL: it takes no patches */
+    /* NULL unless the watch is a named consumer. */
+    struct watch_report *report;
+    /* Runs the timers of `report`; may be NULL. */
+    void (*tick)(struct ca_watch *watch, uint64_t now_ms);
+    uint64_t tick_due_ms; /* when `tick` is next due */
+    /* NULL if the watch does not accept patches. */
+    watch_value_of *value_of;
     void *value_owner;
-    bool needs_whole_page; /* a patch in the next page did not fit */
+    /* A patch could not be applied, so the next page is requested without patches. */
+    bool needs_whole_page;
 };
 
 static inline bool watch_needs_request(const struct ca_watch *watch, uint64_t now_ms)

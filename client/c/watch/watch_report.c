@@ -16,10 +16,10 @@
 
 enum {
     SEND_MS = 1000,       /* at least this long between two reports */
-    REJECTED_MS = 180000, /* after an error that a quick retry would meet again */
+    REJECTED_MS = 180000, /* the pause after an error that a quick retry would not fix */
     IDLE_MS = 3600000,
     IDLE_JITTER_MS = 600000,
-    CHECK_MS = 40000, /* between two reads of its own row */
+    CHECK_MS = 40000, /* the interval between reads of this consumer's stored row */
     CHECK_JITTER_MS = 10000,
     HEARTBEAT_MS = 6000, /* longer than a long poll, so that an idle watch needs none */
 };
@@ -49,24 +49,35 @@ struct watch_report {
     uint64_t live;
     uint64_t flags;
     char detail[CONSUMER_DETAIL_MAX + 1];
-    uint64_t version,
-        move_version; /* count what must be reported; the last one that needs `move` */
+    /* `version` is incremented whenever there is something new to report. Reports set `move`
+     * until version `move_version` is stored. */
+    uint64_t version, move_version;
 
     struct client_request *request;
-    uint64_t sending, stored;        /* versions */
-    uint64_t not_before_ms, idle_ms; /* when the next report may be sent; when it must be */
-    struct ca_error rejection;       /* of the last report, if a quick retry would not help */
+    uint64_t sending, stored; /* the last version sent, and the last one stored */
+    /* The earliest time for the next report, and the time at which a report is due even if nothing
+     * has changed. */
+    uint64_t not_before_ms, idle_ms;
+    /* The error of the last report, if a quick retry would not help. */
+    struct ca_error rejection;
     bool was_denied;
-    bool sends_start, sends_level_7; /* what the request contains */
-    uint64_t older_until_ms;         /* until then, the cluster is taken to be below level 7 */
-    bool sends_status, owes_status;  /* the last report had the status; had to leave it out */
+    /* Whether the last report was a start announcement, and whether it needed feature level 7. */
+    bool sends_start, sends_level_7;
+    /* Until this time, the cluster is assumed to be below feature level 7. */
+    uint64_t older_until_ms;
+    /* Whether the last report included the status (flags and detail), and whether it had to omit
+     * the status because the cluster rejects it. */
+    bool sends_status, owes_status;
 
-    uint64_t process, heartbeat_ms; /* when the next heartbeat is due */
+    /* The process number that heartbeats carry, and when the next heartbeat is due. */
+    uint64_t process, heartbeat_ms;
 
-    struct client_request *check; /* reads the row; a report cancels it */
-    uint64_t check_ms;            /* when the next one is due */
-    uint64_t sent_position;       /* of the last report; may be CONSUMER_UNCHANGED */
-    uint64_t stored_ts;           /* a node whose log time is lower has not applied that report */
+    /* The read of the stored row that is in flight. Sending a report cancels it. */
+    struct client_request *check;
+    uint64_t check_ms;      /* when the next check is due */
+    uint64_t sent_position; /* the position in the last report; may be CONSUMER_UNCHANGED */
+    /* The log time of the last stored report. A node with a lower log time has not applied it. */
+    uint64_t stored_ts;
     char check_after[CONSUMER_LONG_NAME_MAX + 1];
 };
 
@@ -77,8 +88,9 @@ static bool is_same_text(const char *stored, const char *own)
     return span_equal(client_text(stored), SPAN_TEXT(own));
 }
 
-/* Workers that share a name report different positions for the same state, so any of those is
- * accepted. With a failure, the position does not decide what is shown. */
+/* Returns true if the stored row matches our report. Workers that share a name report different
+ * positions for the same state, so any position of that state is accepted. With a failure, the
+ * position is ignored, because it does not affect what is shown. */
 static bool is_row_true(const struct watch_report *report, const struct ca_consumer_info *row)
 {
     if (!is_same_text(row->name, report->name) ||
@@ -125,7 +137,8 @@ static void postpone_check(struct watch_report *report)
     report->check = NULL;
 }
 
-/* The page starts just before the name, so that the node finds the row by a binary search. */
+/* Starts a read of this consumer's row if a check is due. The page starts just before the name, so
+ * that the node finds the row by a binary search. */
 static void check_row(struct watch_report *report)
 {
     if (!may_check(report) || clock_now_ms() < report->check_ms)
@@ -167,13 +180,15 @@ static bool is_error(const struct ca_error *error, enum err err)
     return strcmp(error->name, err_name(err)) == 0;
 }
 
-/* An older node takes the fields that it does not know for a malformed body. */
+/* Returns true if the error may mean that the report is too new for the node. An older node rejects
+ * unknown fields as a malformed body. */
 static bool is_too_new(const struct ca_error *error)
 {
     return is_error(error, ERR_UNSUPPORTED) || is_error(error, ERR_BAD_REQUEST);
 }
 
-/* The report is sent again without the fields of level 7, unless it has no others. */
+/* Handles a cluster below feature level 7. The report is sent again without the fields of that
+ * level. A start announcement has no other content, so it is treated as stored instead. */
 static void on_older_cluster(struct watch_report *report)
 {
     report->older_until_ms = clock_now_ms() + REJECTED_MS;
@@ -232,7 +247,8 @@ static void on_sent(struct ca *ca, struct client_request *request, const struct 
     report->watch->tick_due_ms = due_ms(report);
 }
 
-/* A position of an earlier history is left out: it may not exist in the present one. */
+/* Builds the report of the current state. A position from an earlier history (before a restore) is
+ * omitted, because it may not exist in the current history. */
 static struct consumer_report state_body(const struct watch_report *report, char history[17])
 {
     const struct synced_state *last = report->failure[0] != '\0' ? &report->failed : &report->used;
@@ -374,7 +390,9 @@ static void on_synced(struct watch_report *report, const struct ca_watch_event *
     if (cursor_parse(SPAN_TEXT(event->cursor), &cursor) != ERR_NONE)
         return;
     if (report->has_synced && cursor.history != report->synced.history) {
-        announce(report); /* the backup may be older than this consumer, or than its rejection */
+        /* The cluster was restored, possibly from a backup that predates this consumer or the
+         * rejection of its report. */
+        announce(report);
         report->not_before_ms = 0;
         report->watch->tick_due_ms = due_ms(report);
     }
@@ -427,7 +445,8 @@ void watch_report_close(struct watch_report *report)
     free(report);
 }
 
-/* Only the reply to a heartbeat says when the cluster starts to accept the status. */
+/* A named request postpones the next heartbeat, except while the cluster rejects the status: only a
+ * heartbeat reply tells us when the cluster starts to accept it. */
 void watch_report_name_request(struct watch_report *report, struct message_watch_keys *request)
 {
     if (report == NULL || report->has_signed_off)
@@ -515,7 +534,9 @@ void ca_watch_set_status(struct ca_watch *watch, uint64_t flags, const char *det
         return;
     report->flags = flags;
     span_to_string(report->detail, sizeof report->detail, SPAN_TEXT(text));
-    if (report->version > 0 && !report->owes_status) /* otherwise it comes with a later report */
+    /* The status alone triggers a report only if reporting has begun and the cluster accepts the
+     * status. Otherwise it goes out with a later report. */
+    if (report->version > 0 && !report->owes_status)
         report->version++;
     watch->tick_due_ms = due_ms(report);
 }

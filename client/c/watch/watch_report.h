@@ -21,7 +21,7 @@ enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *opt
 /* The functions below accept NULL. */
 void watch_report_close(struct watch_report *report);
 
-/* Adds the name to a request of the watch that is about to be sent. */
+/* Adds the consumer name to a request of the watch that is about to be sent. */
 void watch_report_name_request(struct watch_report *report, struct message_watch_keys *request);
 
 /* To be called for each event that the program receives. */
