@@ -21,7 +21,7 @@ function reasonOf({ code }: NodeJS.ErrnoException): string {
   return `unknown host (${code === "EAI_AGAIN" ? "the name server failed or did not reply" : code})`;
 }
 
-/** The endpoint with each address of its host, IPv4 first. If there is none, `failure` says why. */
+/** Returns one numeric endpoint for each address of the host, IPv4 first. If the lookup fails, `failure` says why. */
 export async function resolve(endpoint: string): Promise<{ addresses: string[]; failure: string }> {
   if (!hasName(endpoint)) return { addresses: [endpoint], failure: "" };
   const { host, port } = split(endpoint);
@@ -33,7 +33,8 @@ export async function resolve(endpoint: string): Promise<{ addresses: string[]; 
   }
 }
 
-/** Whether a ZeroMQ server greets at this endpoint. A forwarder whose node is down accepts the connection, but does not. */
+/** Returns true if the endpoint sends a ZeroMQ greeting. A TCP forwarder whose node is down accepts the connection, but
+ * sends no greeting. */
 export function isGreeted(endpoint: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(endpoint.startsWith("ipc://") ? { path: endpoint.slice("ipc://".length) } : split(endpoint));

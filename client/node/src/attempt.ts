@@ -1,17 +1,19 @@
 /** The retries of one request, and what is known about its outcome. Pure: time is an argument.
  *
- * A write is sent again under the same identity. A node refuses one send, not the write: while any other send has no
- * definite reply, the outcome is open. */
+ * Every retry of a write uses the same write id. A rejection applies to one send, not to the write as a whole: while
+ * any other send has no definite reply, the outcome is unknown ("open"). */
 
 const PAUSE_MS = 20, PAUSE_MAX_MS = 500;
-/** How long a write that missed its end without a reply is asked about: as an election may take. */
+/** How long to keep asking for the outcome of a write whose deadline passed without a reply. This allows for an
+ * election. */
 const SETTLE_MS = 1000;
-/** A transfer that is cut again and again must not postpone the timeout forever. */
+/** Only this many sends can extend the timeout, so that a transfer that keeps being interrupted cannot postpone it
+ * forever. */
 const MOVING_SENDS_MAX = 5;
 
 export type Outcome = "none" | "open" | "final";
 
-/** From a reply `failed`. */
+/** The fields of a `failed` reply that control retries. */
 export interface Refusal {
   error: string;
   retryable: boolean;
@@ -29,23 +31,23 @@ export class Attempt {
   dueMs = 0;
   #endMs = 0;
   #replyMs = 0;
-  /** No refusal can change that the outcome is open. */
+  /** The outcome stays unknown even if every send is rejected. */
   staysOpen = false;
   error = "";
   retryable = false;
   outcome: Outcome = "none";
   /** The timeout if it counts from the last progress, otherwise 0. */
   renewalMs = 0;
-  /** How many sends made progress, and the last of them. */
+  /** The number of sends that made progress; #movingSend is the latest such send. */
   movingSends = 0;
   #movingSend = -1;
   #deadlineMs: number;
   /** A send was refused, or left without a reply. */
   #wasInVain = false;
-  /** The last send may outlast the deadline until then. */
+  /** The last send may continue until this time, even past the deadline. */
   #heldMs = 0;
   #unsettled = new Set<number>();
-  /** The error is news: no send was left without a reply since. */
+  /** `error` is still current: no send has timed out since it was received. */
   #hasError = false;
   #pauses = 0;
 
@@ -53,12 +55,13 @@ export class Attempt {
     this.#deadlineMs = nowMs + timeoutMs;
   }
 
-  /** When a write ends that is not done by then and never will be; 0: it has no end. */
+  /** The write's deadline, after which it can no longer take effect, or 0 if it has no deadline. */
   get endMs(): number {
     return this.#endMs;
   }
 
-  /** The reply may come so much later than the end; without one, the outcome is open soon. */
+  /** Sets the time after which the write can no longer take effect. The reply may arrive up to `replyMs` later. If
+   * there is still no reply SETTLE_MS after that, the write fails with an unknown outcome. */
   setEnd(endMs: number, replyMs: number): void {
     this.#endMs = endMs;
     this.#replyMs = replyMs;
@@ -66,7 +69,7 @@ export class Attempt {
     this.#deadlineMs = Math.min(this.#deadlineMs, endMs + replyMs + SETTLE_MS);
   }
 
-  /** A write that may have been done, or may still be. */
+  /** Returns true for a write with an unknown outcome: it may have taken effect, or still may. */
   isOpen(): boolean {
     return this.isWrite && (this.staysOpen || this.#unsettled.size > 0);
   }
@@ -75,7 +78,7 @@ export class Attempt {
     return this.state === "done" || this.state === "failed";
   }
 
-  /** Whether it is still open if this send did nothing. */
+  /** Returns true if the outcome would still be unknown, assuming that `send` had no effect. */
   isOpenWithout(send: number): boolean {
     return this.staysOpen || this.#unsettled.size > (this.#unsettled.has(send) ? 1 : 0);
   }
@@ -84,12 +87,14 @@ export class Attempt {
     Object.assign(this, { state: "failed", error, retryable, outcome });
   }
 
-  /** For good, and not by a reply: the caller does not wait, no node accepts it, or none can do it. */
+  /** Fails the request without further retries. This is used when the caller stops waiting, no node accepts the client,
+   * or no node supports the request. */
   end(error: string): void {
     if (!this.isOver()) this.#fail(this.isOpen() && error === "E_CLOSED" ? "E_OPEN" : error, error === "E_CLOSED");
   }
 
-  /** Until the end of a write, and a little longer, only one node is asked: then its "not done" is certain. */
+  /** Records a send. For a write with a deadline, the send does not time out until shortly after that deadline. Only
+   * one node is asked, so its reply that the write did not take effect is conclusive. */
   sent(nowMs: number, patienceMs: number): void {
     this.state = "sent";
     this.#unsettled.add(++this.count);
@@ -98,9 +103,10 @@ export class Attempt {
     this.dueMs = nowMs < this.#endMs ? this.#endMs + this.#replyMs : nowMs + patienceMs;
   }
 
-  /** Bytes moved at the first time, so no other copy is sent before the second.
+  /** Records that bytes were transferred at `movedMs`, and postpones the next retry until `dueMs`.
    *
-   * To upload a write again that was sent in vain is no progress, but a copy that moves may finish. */
+   * Uploading a write again after a failed send does not restart the timeout, but the upload may finish as long as it
+   * makes progress. */
   progress(movedMs: number, dueMs: number): void {
     if (this.state === "sent") this.dueMs = Math.max(this.dueMs, dueMs);
     if (this.#movingSend !== this.count) this.movingSends++;
@@ -110,7 +116,7 @@ export class Attempt {
     else this.#deadlineMs = Math.max(this.#deadlineMs, movedMs + this.renewalMs, dueMs);
   }
 
-  /** The last send was overdue, but moves again. */
+  /** Goes back to waiting for the last send, which was overdue but is making progress again. */
   resume(): void {
     this.state = "sent";
     this.otherNode = false;
@@ -133,7 +139,8 @@ export class Attempt {
     return pause + (jitter % (Math.floor(pause / 4) + 1));
   }
 
-  /** This send was refused. `jitter`, any number, spreads the retries of many clients. */
+  /** Records that a node rejected `send`. `jitter` is an arbitrary number that spreads out the retries of many
+   * clients. */
   refused(send: number, refusal: Refusal, nowMs: number, jitter: number): void {
     if (this.isOver()) return;
     if (refusal.outcome === "open") this.staysOpen = true;
@@ -141,13 +148,14 @@ export class Attempt {
     this.error = refusal.error;
     this.retryable = refusal.retryable;
     this.#hasError = this.#wasInVain = true;
-    // The node gave up the write at its end, but another send may still be done: the next reply settles it.
+    // If the node aborted the write at its deadline but another send may have taken effect, the next reply decides the
+    // outcome.
     const unsettled = refusal.error === "E_ABORTED" && refusal.outcome === "none" && this.isOpen();
     if (!refusal.retryable && !unsettled) {
       const isFinal = !this.isWrite || refusal.outcome === "final";
       this.#fail(refusal.error, false, isFinal ? refusal.outcome : undefined);
     } else if (send === this.count && this.state === "sent") {
-      // Else the last one may still succeed.
+      // Only a rejection of the last send causes a retry; otherwise that send may still succeed.
       this.state = "paused";
       this.sameNode = refusal.error === "E_QUOTA"; // that node reserves a time for the retry
       this.otherNode = refusal.error !== "E_BUSY" && refusal.error !== "E_QUOTA";
@@ -155,22 +163,22 @@ export class Attempt {
     }
   }
 
-  /** Makes the write ready again and returns true, if this send is the only one that could have taken effect. The caller
-   * knows that it did not. */
+  /** Makes the write ready to be sent again and returns true, if `send` is the only send that could have taken effect.
+   * The caller must know that `send` had no effect. */
   takeBack(send: number): boolean {
     if (this.state !== "sent" || this.staysOpen || this.#unsettled.size > 1 || !this.#unsettled.delete(send)) return false;
     this.again();
     return true;
   }
 
-  /** No send so far can take effect; the next one is due immediately. */
+  /** Schedules an immediate retry on the same node. The caller must know that no earlier send can take effect. */
   again(): void {
     this.state = "ready";
     this.sameNode = true;
     this.#unsettled.clear();
   }
 
-  /** The connection of the last send is lost: tries another node at once. */
+  /** Schedules an immediate retry on another node, because the connection of the last send was lost. */
   lost(): void {
     if (this.state !== "sent") return;
     this.state = "ready";
@@ -199,7 +207,7 @@ export class Attempt {
     }
   }
 
-  /** When tick() has something to do. */
+  /** Returns the time at which tick() must be called next. */
   nextMs(): number {
     const waits = this.state === "sent" || this.state === "paused";
     const due = waits ? Math.min(this.dueMs, this.#limitMs) : this.#deadlineMs;

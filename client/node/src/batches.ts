@@ -1,13 +1,14 @@
-/** Requests that are ready together, as one message. Pure.
+/** Combines requests that are ready at the same time into one message. Pure.
  *
- * libzmq's thread sends the first of single messages at once, and the nodes commit the rest in further, smaller groups. */
+ * With separate messages, libzmq's thread would send the first one immediately, and the nodes would commit the rest in
+ * further, smaller groups. */
 import type { Send } from "./engine.js";
 import { encode } from "./msgpack.js";
 import type { Node } from "./nodes.js";
 
 const REQUESTS_MAX = 256, BYTES_MAX = 256 << 10;
 
-/** The same requests to the same nodes, in the same order. */
+/** Merges consecutive requests for the same node into batch messages, and preserves their order. */
 export function inBatches(sends: readonly Send[], nodes: readonly Node[]): Send[] {
   const batches: { slot: number; size: number; requests: Buffer[] }[] = [];
   for (const [slot, body] of sends) {

@@ -1,4 +1,4 @@
-/** Arguments to requests, replies to results. Pure, but for the random identity of a write. */
+/** Converts arguments to requests, and replies to results. Pure, except for generating random write ids. */
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import {
@@ -17,7 +17,7 @@ import {
 const PAGE_LIMIT_MAX = 10000, DEADLINE_MAX = 60000, REPLY_MS = 500, ALL_MS = 2000;
 const ACKS = ["quorum", "sent", "all"];
 
-/** What ends a call: a signal. It ends within 50 ms; a put that was sent may still be done. */
+/** Aborting `signal` cancels the call within 50 ms. A put that was already sent may still take effect. */
 export interface CallOptions {
   signal?: AbortSignal;
 }
@@ -25,15 +25,17 @@ export interface CallOptions {
 export interface WriteOptions extends CallOptions {
   /** All of these must hold when the write takes effect, else it is a Conflict. */
   expect?: Expect | readonly Expect[];
-  /** Milliseconds: the write is done by then, or never. */
+  /** In milliseconds. The write takes effect within this time, or never. */
   deadline?: number;
-  /** What the reply waits for: a majority has stored it, a leader gets it, or all voters have stored it. */
+  /** When the node replies: once a majority has stored the write ("quorum"), once the write is passed to a leader
+   * ("sent"), or once all voters have stored it ("all"). */
   ack?: "quorum" | "sent" | "all";
   /** From newWrite(): a write that may have been sent before takes effect only once. */
   write?: Write | StoredWrite;
 }
 
-/** Which changes: those with any of `tags`, all of `allTags` and none of `noTags`. "acme/*" means all tags below acme. */
+/** Selects the changes with any of `tags`, all of `allTags` and none of `noTags`. "acme/*" means all tags below
+ * acme. */
 export interface Filter {
   tags?: readonly string[];
   allTags?: readonly string[];
@@ -48,13 +50,15 @@ export interface Range extends Filter {
   since?: number;
   /** Up to this id, inclusive. */
   until?: number;
-  /** Of this log time or later, and before this one: a Date, or nanoseconds. */
+  /** Selects changes whose log time is at or after `sinceTime`, and before `untilTime`. Each is a Date, or
+   * nanoseconds. */
   sinceTime?: Date | bigint;
   untilTime?: Date | bigint;
 }
 
 export interface ListOptions extends Range, CallOptions {
-  /** Instead of `since`: after this cursor, before this `prev` cursor, or only what is still to come. */
+  /** Alternatives to `since`: `cursor` reads after a cursor, `before` reads before a page's `prev` cursor, and `now`
+   * reads only future changes. */
   cursor?: string;
   before?: string;
   now?: boolean;
@@ -63,13 +67,13 @@ export interface ListOptions extends Range, CallOptions {
   last?: boolean;
   /** Newest change first. */
   reverse?: boolean;
-  /** Of each key only the newest change. */
+  /** Returns only the newest change of each key. */
   latest?: boolean;
-  /** Without data. */
+  /** Leaves out the data. */
   headersOnly?: boolean;
-  /** At most so many changes. */
+  /** The maximum number of changes. */
   limit?: number;
-  /** Milliseconds: if nothing matches, wait so long for a change. */
+  /** How many milliseconds to wait for a change if nothing matches. */
   block?: number;
 }
 
@@ -79,10 +83,10 @@ export interface FollowOptions extends Filter, CallOptions {
   now?: boolean;
   /** Start at the oldest change that the log retains. */
   oldest?: boolean;
-  /** The cluster stores the position under this name; the options above apply only until it has one. A change is done when
-   * the next one is requested, or at ack(). */
+  /** The cluster stores the position under this name; the options above apply only until a position is stored. A change
+   * is done when the next one is requested, or at ack(). */
   consumer?: string;
-  /** Milliseconds: for so long after the last sign of life of the consumer, the log is kept from its place on. */
+  /** The log is retained from the consumer's position for this many milliseconds after its last sign of life. */
   hold?: number;
 }
 
@@ -185,7 +189,7 @@ const WIRE_NAMES: { [name: string]: string } = {
   headersOnly: "headers_only", block: "block_ms",
 };
 
-/** The options as fields of the request; those that change nothing are left out. */
+/** Validates the options and returns them as request fields. Options that are false, 0 or empty are left out. */
 function checkQuery(what: string, given: object, names: readonly string[]): Fields {
   checkNames(what, given, names);
   const fields: Fields = {};
@@ -234,7 +238,8 @@ export function checkMirror(prefix: string, given: MirrorOptions): MirrorStart {
 
 let drawn = Buffer.alloc(0);
 
-/** The random part of an identity. Many are drawn at once: a call of randomBytes() takes as long as for one. */
+/** Returns the random part of a write id. The bytes are generated in bulk, because randomBytes() takes as long for one
+ * id as for many. */
 function newTxid(): Buffer {
   if (drawn.length === 0) drawn = randomBytes(256 * 16);
   const txid = drawn.subarray(0, 16);
@@ -275,19 +280,22 @@ export function checkWrite(write: unknown): Write {
   throw new UsageError("write: is not a write id; pass one from newWrite(), a result or an error");
 }
 
-/** `limit` is that of all pages together; 0: there is none. */
+/** Returns the fields with `limit` set for one page. `most` is the limit for all remaining pages together, or 0 for no
+ * limit. */
 export function firstPage(fields: Fields, most: number): Fields {
   return { ...fields, limit: Math.min(most || 1000, PAGE_LIMIT_MAX) };
 }
 
-/** If the earlier matches were trimmed, a node returns the same empty page each time. */
+/** Returns the request fields for the previous page. Throws Truncated if the earlier matches were trimmed, which shows
+ * as the node returning the same empty page again. */
 function pageBefore(fields: Fields, page: Page): Fields {
   if (page.changes.length > 0 || page.prev !== fields.before) return { ...fields, before: page.prev };
   throw new Truncated("E_TRUNCATED", `earlier changes were trimmed; the log begins at change ${page.firstId}`, undefined,
     { first_id: page.firstId });
 }
 
-/** Undefined: that was all. An end such as `last` or `before` is one page, but for `reverse`, which reads back. */
+/** Returns the request fields for the next page, or undefined after the last page. A query with `last`, `before` or
+ * `atTime` has only one page, unless `reverse` makes it read backwards. */
 export function nextPage(fields: Fields, page: Page): Fields | undefined {
   if (fields.reverse) return page.atStart ? undefined : pageBefore(fields, page);
   if (page.atEnd || fields.before || fields.last || fields.at_time) return undefined;
@@ -299,7 +307,8 @@ export function nextKeys(fields: Fields, page: Page): Fields | undefined {
   return page.atEnd ? undefined : { ...fields, after: page.next };
 }
 
-/** The first page has turned a time into an id, so that all pages show the same point. */
+/** Like nextKeys(), for a scan at a past point. It uses the id that the first page resolved the time to, so that all
+ * pages show the same point. */
 export function nextKeysAt({ time, ...fields }: Fields, page: Page): Fields | undefined {
   return nextKeys({ ...fields, id: page.lastId }, page);
 }
@@ -345,7 +354,7 @@ export function toStatus(status: Fields): Status {
     waitsFor: text("waits_for"), fields: withJson(status) };
 }
 
-/** The sum of the parts that each request counts. */
+/** Adds the partial count from one reply to the total. */
 export function addCount(total: Count, part: Fields): Count {
   const first = total.lastId === 0;
   return { count: total.count + (part.count ?? 0), bytes: total.bytes + (part.bytes ?? 0), exact: total.exact && Boolean(part.exact),

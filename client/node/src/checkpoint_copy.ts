@@ -46,7 +46,7 @@ class StatusError extends Error {
   }
 }
 
-/** Returns undefined for the default. */
+/** Returns the CA certificates in AWS_CA_BUNDLE for a trusted server, or undefined to use the default ones. */
 async function readAuthorities(address: string): Promise<Buffer | undefined> {
   const bundle = process.env.AWS_CA_BUNDLE;
   return bundle && isTrusted(address, process.env) ? readFile(bundle).catch(() => undefined) : undefined;
@@ -54,7 +54,8 @@ async function readAuthorities(address: string): Promise<Buffer | undefined> {
 
 /** `silenceMs` limits each pause of the server, also within the body. */
 async function send(url: URL, options: RequestOptions, silenceMs: number, signal: AbortSignal): Promise<IncomingMessage> {
-  const get = url.protocol === "https:" ? (await import("node:https")).get : getHttp; // it rejects all other protocols
+  // getHttp rejects every protocol except http.
+  const get = url.protocol === "https:" ? (await import("node:https")).get : getHttp;
   const sent = get(url, { ...options, signal, agent: false, timeout: Math.min(CONNECT_MS, silenceMs) }).setTimeout(silenceMs);
   let body: IncomingMessage | undefined = undefined;
   sent.on("timeout", () => (body ?? sent).destroy(new Error("the server is not sending data"))).on("error", () => {});
@@ -113,7 +114,8 @@ export class CheckpointCopy {
   async fetch(silenceMs: number, signal: AbortSignal): Promise<void> {
     this.hasGrown = false;
     this.#restarts = 0;
-    await this.handle.utimes(new Date(), new Date()).catch(failLocally); // it is not abandoned
+    // Keeps removeAbandoned() from deleting the file.
+    await this.handle.utimes(new Date(), new Date()).catch(failLocally);
     try {
       await (this.listed.url.startsWith("file://") ? this.#copyFile(signal) : this.#download(silenceMs, signal));
     } catch (error) {
@@ -123,7 +125,7 @@ export class CheckpointCopy {
     if (!this.#hash.digest().equals(this.listed.sha256)) throw new Unusable("corrupt", "the file does not have the SHA-256 that was listed");
   }
 
-  /** Stops at the size that was listed, however much the source has. */
+  /** Appends `source` to the copy, up to the checkpoint's listed size. Any further bytes are ignored. */
   async #append(source: AsyncIterable<Buffer>): Promise<void> {
     for await (const received of source) {
       const chunk = received.subarray(0, this.listed.bytes - this.#size);
@@ -148,7 +150,7 @@ export class CheckpointCopy {
     }
   }
 
-  /** While each connection brings some bytes, the next one is opened immediately. */
+  /** Downloads the rest of the file. After a connection that delivered some bytes, it reconnects without a pause. */
   async #download(silenceMs: number, signal: AbortSignal): Promise<void> {
     for (let failures = 0; this.#size < this.listed.bytes;) {
       const before = this.#size, began = performance.now();

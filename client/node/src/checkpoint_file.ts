@@ -26,7 +26,7 @@ interface Database {
 
 export type OpenDatabase = (path: string) => Database;
 
-/** Loads SQLite when the first checkpoint needs it. Throws Refused if there is none. */
+/** Loads SQLite when the first checkpoint needs it. Throws Refused if no SQLite module is available. */
 export function loadSqlite(): OpenDatabase {
   const require = createRequire(import.meta.url);
   try {
@@ -62,7 +62,7 @@ export class CheckpointFile {
   /** Some versions of node:sqlite finalize a statement that only its iterator refers to. */
   #statement: Statement | undefined;
 
-  /** It selects the changes with any of `tags`, or all if there are none. */
+  /** Only changes with one of `tags` are read, or all changes if `tags` is empty. */
   constructor(open: OpenDatabase, path: string, private readonly tags: readonly string[], private readonly signal: AbortSignal) {
     try {
       this.#database = open(path);
@@ -112,7 +112,7 @@ export class CheckpointFile {
     return this.tags.some((term) => (term.endsWith("/*") ? tag.startsWith(term.slice(0, -1)) : tag === term));
   }
 
-  /** An iteration must have ended before. */
+  /** Closes the database. Any iteration over changes() must have finished. */
   close(): void {
     this.#database.close();
   }

@@ -1,4 +1,4 @@
-/** Finds the newest checkpoint for some tags that is intact, and opens a copy of it. */
+/** Finds the newest intact checkpoint that covers a follower's tags, and opens a copy of it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CheckpointCopy, Unusable, type Listed } from "./checkpoint_copy.js";
 import { CheckpointFile, loadSqlite } from "./checkpoint_file.js";
@@ -23,12 +23,14 @@ function covers(scope: string, tags: readonly string[]): boolean {
   return scope === "*" || (tags.length > 0 && tags.every(matches));
 }
 
-/** Scopes that cover the same tag are nested: the tag itself, and then ever shorter paths. */
+/** Returns a higher number for a narrower scope. Scopes that cover the same tag are nested: the tag itself is the
+ * narrowest, followed by ever shorter paths. */
 function narrowness({ scope }: Listed): number {
   return scope.endsWith("*") ? scope.length : Number.MAX_SAFE_INTEGER;
 }
 
-/** Returns those whose scope covers all tags, the narrowest first. The cluster lists the newest of each scope first. */
+/** Returns the usable checkpoints whose scope covers all tags, the narrowest first. The cluster lists the newest of
+ * each scope first. */
 function choose(list: Fields, tags: readonly string[]): Listed[] {
   const usable: Listed[] = (list.checkpoints ?? []).filter((row: Fields | null) => row?.usable && typeof row.url === "string" &&
     Number.isSafeInteger(row.bytes) && row.sha256 instanceof Uint8Array && parseCursor(String(row.cursor)));
@@ -38,7 +40,7 @@ function choose(list: Fields, tags: readonly string[]): Listed[] {
 export class CheckpointLoader {
   /** The first change in the log, when the checkpoints were last listed; 0 if the servers are too old to list them. */
   firstId = 0;
-  /** It is kept between attempts only if its download broke off. */
+  /** The local copy. It is kept between attempts only if its download was interrupted. */
   #copy: CheckpointCopy | undefined;
 
   constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly tags: readonly string[],
@@ -49,8 +51,8 @@ export class CheckpointLoader {
     return this.tags.length > 0 ? this.tags : readableTags(this.engine.certificate);
   }
 
-  /** Returns undefined if none is listed. While stores fail or files are corrupt it keeps trying, because stores return and
-   * the checkpointer repairs files. */
+  /** Loads a checkpoint, or returns undefined if no suitable one is listed. It keeps retrying while stores fail or
+   * files are corrupt, because stores recover and the checkpointer repairs files. */
   async load(): Promise<Loaded | undefined> {
     try {
       for (let attempt = 0; ; attempt++) {
@@ -65,7 +67,8 @@ export class CheckpointLoader {
     }
   }
 
-  /** Each further attempt asks another node, which may have a newer list. Returns undefined if none has answered. */
+  /** Returns the suitable checkpoints, or undefined if no node answered. Each retry asks another node, which may have a
+   * newer list. */
   async #list(attempt: number): Promise<Listed[] | undefined> {
     if (this.engine.clusterLoss) throw this.engine.clusterLoss;
     const request = new Request("checkpoints", {});
@@ -93,7 +96,8 @@ export class CheckpointLoader {
         const reason = `${error.message}: ${listed.url}`;
         this.engine.warn("checkpoint not loaded:", reason);
         if (error.kind === "version" && listed === candidates.at(-1)) throw new Refused("E_VERSION", reason);
-        if (error.kind === "unreachable" && this.#copy!.hasGrown) break; // the rest of this one is less than all of another
+        // Resuming this download later costs less than downloading another checkpoint in full.
+        if (error.kind === "unreachable" && this.#copy!.hasGrown) break;
         if (error.kind !== "unreachable") await this.#dropCopy();
       }
     }

@@ -22,13 +22,14 @@ import {
 import { Watcher } from "./watcher.js";
 
 const PATIENCE_MS = 1500, COUNT_EXACT_MAX = 99999;
-/** Requests that are sent at once, though more may begin in the same turn: the nodes work while this program encodes. */
+/** Once this many requests are queued, they are sent without waiting for the end of the event loop turn, so that the
+ * nodes can work while this program encodes more. */
 const SEND_AT = 16;
 const PUT_NAMES = ["key", "tags", "type", "ctype", "headers", "delete", "ttl", ...WRITE_NAMES];
 const Z85 = /^[0-9a-zA-Z.\-:+=^!/*?&<>()[\]{}@%$#]{40}$/;
 
 export interface ClientOptions {
-  /** CURVE keys in Z85: that of the cluster, and those of this client. */
+  /** CURVE keys in Z85: the cluster's public key, and this client's key pair. */
   serverKey?: string;
   publicKey?: string;
   secretKey?: string;
@@ -36,7 +37,7 @@ export interface ClientOptions {
   timeout?: number;
   /** Reads show every write that was acknowledged before the call. */
   linearizable?: boolean;
-  /** The same, except those of the last so many milliseconds. */
+  /** Like `linearizable`, but reads may miss the writes of the last `maxLag` milliseconds. */
   maxLag?: number;
   /** The path of a file that `changeagent authority sign` wrote, instead of the keys; the default is
    * CHANGEAGENT_CREDENTIALS. It is read again when it was renewed. */
@@ -50,7 +51,8 @@ const OPTION_NAMES = ["timeout", "linearizable", "maxLag", "log", "serverKey", "
 
 export type PutOptions = Omit<NewChange, "data"> & WriteOptions;
 
-/** Without any: those of CHANGEAGENT_ENDPOINTS, else the default one, as on the command line. */
+/** Validates and returns the endpoints. If `given` is empty, it uses CHANGEAGENT_ENDPOINTS or else the default
+ * endpoint, as the command line does. */
 function findEndpoints(given: readonly string[]): readonly string[] {
   const source = given.length > 0 ? "endpoints" : "CHANGEAGENT_ENDPOINTS";
   const named = (process.env.CHANGEAGENT_ENDPOINTS ?? "").split(/[,\s]/).filter(Boolean)
@@ -78,9 +80,10 @@ function findKeys(options: ClientOptions): Keys | undefined {
 
 /** Writes, reads and follows a log of changes.
  *
- * It knows several nodes of one cluster, uses one of them, and another one when that does not reply. No retry loop is
- * needed: a write is sent again until its outcome is known or the time is up, and takes effect at most once. A read shows
- * at least what this client has seen before, at whichever node. The program ends only after close(). */
+ * It knows several nodes of one cluster, uses one of them, and switches to another if that node does not reply. No
+ * retry loop is needed: a write is sent again until its outcome is known or the time is up, and takes effect at most
+ * once. A read shows at least what this client has seen before, at whichever node. The program ends only after
+ * close(). */
 export class Client {
   /** @internal */
   readonly engine: Engine;
@@ -141,7 +144,8 @@ export class Client {
     return this.#closed;
   }
 
-  /** @internal The few requests that begin in one turn of the event loop are sent together. */
+  /** @internal Schedules sending and timeout handling. Requests that begin in one turn of the event loop are sent
+   * together. */
   work(): void {
     if (this.#scheduled || this.#closed) return;
     this.#scheduled = true;
@@ -180,7 +184,7 @@ export class Client {
     });
   }
 
-  /** It shows at least what this client has seen before. */
+  /** Builds a read request whose result is at least as new as anything that this client has seen. */
   #read(verb: string, fields: Fields): Request {
     return new Request(verb, { min_id: this.engine.seen, ...this.#reads, ...fields });
   }
@@ -194,7 +198,7 @@ export class Client {
     return this.putMany([{ data, ...change }], { expect, deadline, ack, write, signal });
   }
 
-  /** Writes up to 1024 changes as one: all or none of them, with consecutive ids. */
+  /** Writes up to 1024 changes atomically, with consecutive ids. */
   async putMany(changes: readonly NewChange[], options: WriteOptions = {}): Promise<Result> {
     const put = putRequest(this.engine, changes, options);
     return toResult(await this.#ask(put, options.signal), put.write!);
@@ -205,14 +209,15 @@ export class Client {
     return this.put("", { ...options, key, delete: true });
   }
 
-  /** The identity of a write. Store it before put(), and you can ask for the outcome after a crash. */
+  /** Creates a write id. If you store it before put(), you can ask for the write's outcome after a crash. */
   async newWrite(options: CallOptions = {}): Promise<Write> {
     while (!this.engine.hasRecentBorn(nowMs())) await this.#ask(new Request("head", {}), options.signal); // any reply has the log time
     return new WriteId(randomBytes(16), this.engine.born);
   }
 
-  /** What became of a write: what its put() would return or throw now. OutcomeOpen: it is not in the log so far. With
-   * `abort`, it then never will be: TimedOut, with E_ABORTED. */
+  /** Looks up the outcome of a write, and returns or throws what its put() would now. Throws OutcomeOpen if the write
+   * is not in the log yet. With `abort`, such a write is prevented from ever taking effect, and the call throws
+   * TimedOut with E_ABORTED. */
   async outcome(identity: Write | StoredWrite, options: CallOptions & { abort?: boolean } = {}): Promise<Result> {
     checkNames("outcome", options, ["abort", "signal"]);
     const write = checkWrite(identity);
@@ -223,7 +228,8 @@ export class Client {
 
   // ---- reading ----
 
-  /** The change with this id, or the newest one of a key. Undefined: there is none, or the key was deleted. */
+  /** Returns the change with the given id, or the newest change of a key. Returns undefined if there is no such change,
+   * or if the key was deleted. */
   async get(what: number | { key: string }, options: GetOptions = {}): Promise<Change | undefined> {
     const isId = typeof what === "number";
     if (!isId) checkNames("get", what, ["key"]);
@@ -265,7 +271,8 @@ export class Client {
     }, query, nextKeysAt);
   }
 
-  /** The changes of a key, including deletions, newest first. The last one can be older than the log. */
+  /** The changes of a key, including deletions, newest first. After a trim, the last change returned can precede the
+   * start of the log. */
   history(key: string, options: HistoryOptions = {}): AsyncIterableIterator<Change> {
     return this.#history(checkHistory(key, options), options.signal);
   }
@@ -287,7 +294,8 @@ export class Client {
     return toPage(this.engine, await this.#ask(request, signal));
   }
 
-  /** Counts changes without reading them. The size is exact where that takes few requests. */
+  /** Counts changes without reading them. The size in bytes is exact if computing it takes few requests, and otherwise
+   * estimated. */
   async count(options: Range & CallOptions = {}): Promise<Count> {
     const fields = checkCount(options);
     const count = await this.#sumUp(fields, false, options.signal);
@@ -314,7 +322,7 @@ export class Client {
     return toHead(await this.#ask(this.#read("head", {}), options.signal));
   }
 
-  /** Of the node at this endpoint, or of any. */
+  /** Returns the status of the node at `endpoint`, or of any node if no endpoint is given. */
   async status(endpoint?: string, options: CallOptions = {}): Promise<Status> {
     const request = new Request("status", {}), endpoints = this.engine.nodes.map((node) => node.endpoint);
     if (endpoint !== undefined) {
@@ -327,8 +335,8 @@ export class Client {
 
   // ---- following ----
 
-  /** Gives each matching change once and in order, for ever: all from the first one on, or those after `since` or
-   * `cursor`, with `now` only new ones, or with `oldest` all that the log retains. */
+  /** Delivers each matching change once and in order, indefinitely. It starts at the first change, after `since` or
+   * `cursor`, at the end of the log with `now`, or at the oldest retained change with `oldest`. */
   follow(options?: FollowOptions & { checkpoint?: false }): Follower;
   /** Delivers the newest change of each key from a checkpoint, and then all later changes. */
   follow(options: StateOptions): StateFollower;
@@ -369,7 +377,7 @@ export class Changes implements AsyncIterable<Change> {
     this.#next = next;
   }
 
-  /** The first page, of `limit` changes or 100. */
+  /** Returns the first page, which has at most `limit` changes (100 by default). */
   page(): Promise<Page> {
     return this.#read(this.#fields);
   }

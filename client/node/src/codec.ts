@@ -1,21 +1,21 @@
-/** Bytes and texts of the protocol: bodies of puts, cursors, changes. Pure. */
+/** Encodes, parses and validates protocol values: put bodies, cursors and changes. Pure. */
 import { UsageError } from "./errors.js";
 import { encode, type Fields } from "./msgpack.js";
 import type { Expect, NewChange } from "./types.js";
 
 export const DATA_BYTES_MAX = 1 << 20, BODY_BYTES_MAX = 4 << 20, KEY_BYTES_MAX = 1024;
 const CHANGES_MAX = 1024, TAGS_MAX = 64, TAG_BYTES_MAX = 256, CTYPE_BYTES_MAX = 128, HEADERS_BYTES_MAX = 16 << 10;
-/** Of a change, counting repeated tags. */
+/** The maximum length of a change's tag list, including duplicates. */
 const TAG_ITEMS_MAX = 256;
 const NUMBER_MAX = (1n << 63n) - 1n;
 const CURSOR = /^ca1\.([0-9a-f]{32})\.([0-9a-f]{16})\.([0-9]{1,16})\.([0-9a-f]{64})$/;
 // eslint-disable-next-line no-control-regex -- it is there to find them
 const CONTROL = /[\u0000-\u001f\u007f-\u009f]/;
-/** Behind the head of the map, the first key, and the type of a number with 8 bytes. */
+/** The offset of the deadline in a put body: after the map header, the key "deadline" and the uint64 type byte. */
 const DEADLINE_AT = 1 + 1 + 8 + 1;
 export const NO_HASH = Buffer.alloc(32);
 
-/** A position in the log, taken apart. */
+/** A parsed cursor, which identifies a position in the log. */
 export interface Cursor {
   cluster: string;
   history: string;
@@ -23,7 +23,7 @@ export interface Cursor {
   hash: Buffer;
 }
 
-/** Undefined: it is not a cursor. */
+/** Returns undefined if the text is not a valid cursor. */
 export function parseCursor(text: string): Cursor | undefined {
   const match = CURSOR.exec(text);
   if (!match || !Number.isSafeInteger(Number(match[3]))) return undefined;
@@ -34,12 +34,13 @@ export function printCursor(cursor: Cursor): string {
   return `ca1.${cursor.cluster}.${cursor.history}.${cursor.id}.${cursor.hash.toString("hex")}`;
 }
 
-/** The first half of the cursors of its changes; empty: not known. */
+/** Returns the cursor prefix ca1.CLUSTER.HISTORY, or an empty string if either part is unknown. */
 export function positionOf(cluster: string, history: string): string {
   return cluster && history ? `ca1.${cluster}.${history}` : "";
 }
 
-/** The same part of a cursor. Ids can be compared only if it is equal. */
+/** Returns the prefix ca1.CLUSTER.HISTORY of a cursor. The ids of two cursors are comparable only if their prefixes are
+ * equal. */
 export function historyOf(cursor: string): string {
   return cursor.split(".", 3).join(".");
 }
@@ -50,7 +51,7 @@ function kindOf(value: unknown): string {
   return value === null ? "null" : Array.isArray(value) ? "an array" : typeof value;
 }
 
-/** UsageError: an argument with a name that there is not. */
+/** Throws UsageError if `given` is not an object, or has a property that is not in `names`. */
 export function checkNames(what: string, given: unknown, names: readonly string[]): void {
   if (typeof given !== "object" || given === null) throw new UsageError(`${what}: an object is expected, not ${kindOf(given)}`);
   const unknown = Object.keys(given).find((name) => !names.includes(name));
@@ -76,7 +77,7 @@ export function checkNumber(name: string, number: unknown, most: number | bigint
   return number as number;
 }
 
-/** The tags as an array. With `paths`, PATH/* is one, too. */
+/** Validates and returns the tags. With `paths`, a star is allowed only in a pattern of the form PATH/*. */
 export function checkTags(name: string, tags: unknown, paths: boolean): string[] {
   if (!Array.isArray(tags)) throw new UsageError(`${name}: an array of strings is expected, not ${kindOf(tags)}`);
   if (tags.length > TAGS_MAX) throw new UsageError(`${name}: ${tags.length} tags; the limit is ${TAGS_MAX}`, "E_LIMIT");
@@ -125,7 +126,7 @@ export function hasTtl(changes: readonly NewChange[]): boolean {
   return changes.some((change) => change?.ttl !== undefined);
 }
 
-/** A repeated tag counts once. */
+/** Removes duplicates from a list that exceeds TAGS_MAX, because a repeated tag counts only once. */
 function withoutExcess(tags: unknown): unknown {
   return Array.isArray(tags) && tags.length > TAGS_MAX && tags.length <= TAG_ITEMS_MAX ? [...new Set(tags)] : tags;
 }
@@ -165,8 +166,8 @@ function expectFields(one: Expect): Fields {
   return { tag: checkTags("expect", [one.tag], false)[0], ...position };
 }
 
-/** The same bytes as in the other libraries, so that a write can be sent again from any of them. A deadline is filled in
- * later, by setDeadline. */
+/** Encodes the body of a put. The bytes are the same as in the other libraries, so that a write can be sent again from
+ * any of them. A deadline is filled in later, by setDeadline. */
 export function encodeBody(changes: readonly NewChange[], expect: readonly Expect[] = [], deadline = false): Buffer {
   if (!Array.isArray(changes) || changes.length < 1 || changes.length > CHANGES_MAX)
     throw new UsageError(`changes: a put must have 1 to ${CHANGES_MAX} of them`, "E_LIMIT");

@@ -35,7 +35,7 @@ export interface ConnectionOwner {
 
 export class Connection {
   up = false;
-  /** Checks in a row that found a server while the connection was down. */
+  /** The number of consecutive checks that found a server while the connection was down. */
   failures = 0;
   /** The endpoint with a numeric address; empty while there is none. */
   address = "";
@@ -61,7 +61,8 @@ export class Connection {
   // ---- the socket ----
 
   #open(): void {
-    // It takes a message while it has a connection, and only then. Without a time-out, each send ends immediately.
+    // With `immediate`, the socket accepts messages only while it is connected. With a send timeout of 0, a send never
+    // waits.
     const dealer = new Dealer({ ...socketOptions(this.#keys, this.serverKey, this.#isSlow), immediate: true, sendTimeout: 0,
       sendHighWaterMark: 0, receiveHighWaterMark: 0 });
     try {
@@ -76,7 +77,8 @@ export class Connection {
     void this.#read(dealer, this.#reader);
   }
 
-  /** The event `end` does not always arrive, and the pending read of the events would keep the process from exiting. */
+  /** Closes the socket, and its event stream after a delay. The `end` event does not always arrive, and a pending read
+   * of the events would keep the process from exiting. */
   #closeDealer(dealer: Dealer | undefined): void {
     const events = this.#events;
     this.#events = undefined;
@@ -103,7 +105,8 @@ export class Connection {
     }
   }
 
-  /** libzmq keeps the limits that a socket was connected with, so call this when the connection has been lost. */
+  /** Reopens the socket if it needs other TCP timeouts. libzmq keeps the timeouts that a socket was connected with, so
+   * call this when the connection has been lost. */
   fitTimeLimits(isSlow: boolean): void {
     if (isSlow === this.#isSlow) return;
     this.#isSlow = isSlow;
@@ -118,14 +121,15 @@ export class Connection {
     this.owner.changed();
   }
 
-  /** While a receive() is pending, reading `dealer.writable` would take the signal of a reply, so `up` comes from events.
-   * They are read until the event `end`: if we closed them before the dealer, libzmq could wait for ever. */
+  /** Updates `up` from the socket's events, because reading `dealer.writable` during a pending receive() would consume
+   * the wake-up for a reply. The events are read until `end`: if we closed them before the dealer, libzmq could wait
+   * forever. */
   async #watch(dealer: Dealer, events: Dealer["events"]): Promise<void> {
     try {
       for await (const { type } of events)
         if (!dealer.closed && (type === "handshake" || type === "disconnect")) this.#setUp(type === "handshake");
     } catch {
-      // It was closed.
+      // The event stream was closed.
     }
   }
 
@@ -135,14 +139,15 @@ export class Connection {
       try {
         frames = await reader.receive();
       } catch {
-        return; // it was closed
+        return; // the socket was closed
       }
       if (dealer.closed) return;
       this.owner.receive(frames[frames.length - 1]!);
     }
   }
 
-  /** Without the empty frame that REQ sends: a node needs none, and each frame costs as much as encoding the put. */
+  /** Sends the body as one frame, without the empty delimiter frame of REQ. Nodes do not need the delimiter, and each
+   * frame costs as much as encoding a put. */
   send(body: Buffer): void {
     const dealer = this.#dealer;
     dealer?.send(body).catch(() => dealer === this.#dealer && this.#setUp(false));
@@ -180,7 +185,8 @@ export class Connection {
     const timer: NodeJS.Timeout = (this.#timer = setTimeout(() => void this.#probe(timer, ms), ms));
   }
 
-  /** All addresses are checked at the same time. The one in use is preferred, as long as the name still has it. */
+  /** Returns an address at which a server greets. All addresses are checked concurrently. The current address is
+   * preferred while the name still resolves to it. */
   async #findServer(): Promise<string | undefined> {
     const addresses = (await this.#resolve()).sort((a, b) => Number(b === this.address) - Number(a === this.address));
     const checks = this.#closed ? [] : addresses.map(isGreeted);

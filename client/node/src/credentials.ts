@@ -13,7 +13,7 @@ const Z85 = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=
 const ED25519_PUBLIC = Buffer.from("302a300506032b6570032100", "hex");
 const X25519_SECRET = Buffer.from("302e020100300506032b656e04220420", "hex");
 
-/** CURVE keys in Z85. While the cluster replaces its key, `serverKeys` has both. */
+/** CURVE keys in Z85. While the cluster replaces its key, `serverKeys` has the old and the new key. */
 export interface Keys {
   serverKeys: readonly string[];
   publicKey: string;
@@ -59,7 +59,7 @@ function parse(path: string): Credentials {
   return { keys: { serverKeys, publicKey, secretKey }, certificate, authorities: fields.get("authority") ?? [], text };
 }
 
-/** Returns no bytes unless the text is a key in Z85. */
+/** Decodes a Z85 key. Returns an empty buffer if the text is not a valid key. */
 function keyBytes(text: string): Buffer {
   const digits = [...text].map((letter) => Z85.indexOf(letter)), bytes = Buffer.alloc(32);
   if (digits.length !== 40 || digits.includes(-1)) return Buffer.alloc(0);
@@ -120,7 +120,8 @@ function save(path: string, text: string): void {
   }
 }
 
-/** Returns CHANGEAGENT_KEY_FILE if it goes with these credentials. `isDefault`: they are from the environment. */
+/** Returns CHANGEAGENT_KEY_FILE if it should be used with the credentials at `path`. `isDefault` is true if `path` came
+ * from the environment. */
 export function defaultKeyFile(path: string, isDefault: boolean): string | undefined {
   const keyFile = process.env.CHANGEAGENT_KEY_FILE || undefined;
   if (keyFile === undefined || (isDefault && existsSync(keyFile + ".cred"))) return keyFile;
@@ -131,8 +132,9 @@ export function defaultKeyFile(path: string, isDefault: boolean): string | undef
   }
 }
 
-/** With a key file, the credentials may come from the cluster itself, so they must be a renewal of the last good ones.
- * KEYFILE.cred, if it exists, keeps those across restarts. */
+/** Reads a credentials file. With a separate key file, the credentials may be distributed by the cluster itself, so
+ * they are accepted only as a renewal of the last good credentials. KEYFILE.cred, if it exists, keeps the last good
+ * credentials across restarts. */
 export class CredentialsFile {
   readonly #path: string;
   readonly #keyFile: string | undefined;
@@ -145,7 +147,7 @@ export class CredentialsFile {
     this.#keyFile = keyFile === undefined ? undefined : resolve(keyFile);
   }
 
-  /** UsageError names the file, the cause and the remedy. */
+  /** Returns the credentials to use. On failure, throws a UsageError that names the file, the cause and the remedy. */
   read(): Credentials {
     if (this.#keyFile === undefined) {
       const found = parse(this.#path);

@@ -1,4 +1,4 @@
-/** The compressed changes of a watch page, in the formats that this Node has. Pure. */
+/** Decompresses the changes of a watch page, in the formats that this version of Node supports. Pure. */
 import zlib from "node:zlib";
 
 export const DECODED_MAX = 6 << 20;
@@ -16,10 +16,11 @@ if (zstdDecompressSync) {
 }
 DECOMPRESSORS.set("deflate", zlib.inflateSync);
 
-/** Best first. */
+/** The supported encodings, in order of preference. */
 export const ENCODINGS = [...DECOMPRESSORS.keys()];
 
-/** Returns undefined unless the result has exactly this size. It stops as soon as there is more. */
+/** Returns the decompressed bytes, or undefined unless there are exactly `size` of them. Decompression stops as soon as
+ * the output exceeds `size`. */
 export function decompress(encoding: string, encoded: Uint8Array, size: number): Buffer | undefined {
   if (!(size > 0 && size <= DECODED_MAX)) return undefined;
   try {

@@ -15,7 +15,7 @@ import { WriteId, type Write } from "./types.js";
 const BORN_MS = 50, OLD_MS = 5000, TOO_OLD_MS = 10000, UNDER_WAY_MAX = 4096;
 /** After this time an estimate of the log time is refreshed. */
 const DRIFT_MS = 60000;
-/** The default, and the longest `wait_ms` of a node that is accepted. */
+/** The default timeout of a call, and the longest `wait_ms` that is accepted from a node. */
 const TIMEOUT_MS = 30000, WAIT_MAX_MS = 60000;
 const HELLO = { verb: "hello", notices: true, parts: true, quiet: true };
 /** `req` of a hello is this plus the time at which it was sent. Other requests stay below it. */
@@ -31,13 +31,13 @@ const NEWER_VERBS: { [verb: string]: string } = { watch_keys: "watch()", scan_at
 /** `done` is called once, with the reply, or with undefined and `error` set. */
 export class Request {
   attempt!: Attempt;
-  /** 0: those of the client. */
+  /** How long to wait for a reply before retrying, and the total timeout. 0 selects the client's setting. */
   patienceMs = 0;
   timeoutMs = 0;
   preferred = -1;
   /** No other node than the preferred one may reply. */
   pinned = false;
-  /** Of the last send. */
+  /** The slot of the node that the request was last sent to. */
   slot = -1;
   readonly numbers: number[] = [];
   refusal: Fields | undefined;
@@ -45,13 +45,13 @@ export class Request {
   write: Write | undefined;
   /** The write may have been sent before, by another call. */
   named = false;
-  /** Log time at the first send of such a write. */
+  /** For a `named` write, the log time at this call's first send. */
   began = 0n;
   deadlineMs = 0;
   replyMs = 0;
   hasDeadline = false;
   queued = false;
-  /** It was denied, and tried again with another certificate. */
+  /** The request was denied, and retried after reloading the certificate. */
   renewed = false;
   /** What a put uses that older clusters reject, and the first version that accepts it, for the error message. */
   feature: [name: string, version: string] | null = null;
@@ -60,18 +60,18 @@ export class Request {
   /** See stale.ts. */
   tried: Set<number> | undefined;
   isForFollower = false;
-  /** It is a call of the program, so a timeout that the program has set bounds it. */
+  /** The application made this call, so a timeout that it has set applies. */
   isCall = true;
-  /** Of a watch or a follower; the engine sets its `bytes`. */
+  /** The request reads a page for a watch or follower; the engine sets its `bytes`. */
   isPage = false;
-  /** The first and the last send. */
+  /** The times of the first and the last send. */
   startMs = 0;
   sentMs = 0;
   /** The last send has no reply yet, and its connection still exists. */
   isPending = false;
-  /** The parts of its reply took long. */
+  /** Receiving the parts of the reply took at least SLOW_MS. */
   wasSlow = false;
-  /** When a later request was found answered; 0: none was. */
+  /** When we noticed that a later request was answered first, or 0. */
   overtakenMs = 0;
   /** Called instead of `done` if a page reaches its timeout while it may still be arriving. */
   onOverdue: ((error: TimedOut) => void) | undefined;
@@ -81,7 +81,7 @@ export class Request {
     fields.verb = verb;
   }
 
-  /** Its last send has had no reply in time, and the next one is still to come. */
+  /** Whether the request's last send has timed out, and the retry has not been sent yet. */
   get isOverdue(): boolean {
     return this.isPending && this.attempt.state === "ready" && this.attempt.otherNode;
   }
@@ -108,19 +108,20 @@ export class Engine {
   /** Highest log time, and highest id, of all replies. */
   born = 0n;
   seen = 0;
-  /** Of the last call. */
+  /** The time passed to the last receive() or step(). */
   nowMs = 0;
-  /** Shown with each hello; empty: there is none. `renew` is called when it was refused: there may be a new one. */
+  /** The certificate is sent with each hello, unless it is empty. `renew` is called when a node rejects it, to load a
+   * possibly newer certificate. */
   certificate = "";
   renew: () => void = () => {};
   /** For lines that the user must see even without a log. */
   warn: Log = () => {};
   /** The wall clock. Unlike `nowMs`, it also advances while the machine is suspended. */
   wallMs: () => number = () => 0;
-  /** Only such clients are told the members. */
+  /** Whether the client has CURVE keys. Nodes send the member list only to clients that do. */
   hasKeys = false;
   readonly timeoutMs: number;
-  /** The last sign that a page is arriving, or waiting for its turn. */
+  /** When a node last showed that a page is being sent or is queued. */
   pageMovedMs = -Infinity;
   readonly #pageSize = new PageSize();
   readonly #refresh = new Refresh();
@@ -137,7 +138,8 @@ export class Engine {
   #sends = new Map<number, { request: Request; send: number }>();
   #requests = new Set<Request>();
   #number = 0;
-  /** Of the named mirrors. Each has a function that is called whenever a reply shows that reports can have `flags`. */
+  /** The heartbeat message of each named mirror, mapped to a callback that runs whenever a reply shows that reports can
+   * have `flags`. */
   readonly heartbeats = new Map<Fields, () => void>();
   #heartbeatMs = 0;
   /** No request has a timeout before this. */
@@ -151,12 +153,12 @@ export class Engine {
 
   // ---- the beginning and the end of a request ----
 
-  /** Requests that are to be sent. */
+  /** The number of requests that are waiting to be sent. */
   get waiting(): number {
     return this.#queue.length;
   }
 
-  /** What a time limit adds for the most distant node. */
+  /** The time to add to a timeout to allow for the node with the longest round trip. */
   get slackMs(): number {
     return Math.max(...this.nodes.map(({ link }) => link.slackMs));
   }
@@ -192,7 +194,8 @@ export class Engine {
     request.done(request, reply);
   }
 
-  /** The end of an error message. A client that has never reached its cluster may be using the wrong port. */
+  /** Lists the unreachable nodes, for the end of an error message. A client that has never reached its cluster may be
+   * using the wrong port. */
   #unreachable(request: Request): string {
     const text = this.nodes
       .filter((node, slot) => (!node.up || node.state === "foreign") && (request.pinned ? slot === request.preferred : !node.isObsolete))
@@ -213,7 +216,7 @@ export class Engine {
     this.#finish(request);
   }
 
-  /** No node accepts the key or the certificate of this client. */
+  /** Fails all requests with E_DENIED, because no node accepts the key or certificate of this client. */
   denyAll(detail = ""): void {
     for (const request of [...this.#requests]) {
       request.refusal = { error: "E_DENIED", detail };
@@ -246,7 +249,7 @@ export class Engine {
     else if (reply.verb === "heartbeat_is" && reply.feature_level >= STATUS_LEVEL) this.heartbeats.forEach((tell) => tell());
     else if (reply.verb === "failed" && !(reply.req > 0 && reply.req < HELLO_NUMBER)) this.#onHelloFailed(slot, reply);
     const found = this.#sends.get(reply.req ?? 0);
-    if (found === undefined) return; // it has finished; this reply was late
+    if (found === undefined) return; // a late reply to a request that has finished
     const { request, send } = found;
     if (send === request.attempt.count) {
       request.isPending = false;
@@ -282,7 +285,8 @@ export class Engine {
   }
 
   #noteProgress(request: Request, waitMs: number, nowMs: number): void {
-    if (request.isPage) [this.pageMovedMs, request.attempt.movingSends] = [nowMs, 0]; // a page is never given up while it moves
+    // A page is never abandoned while its transfer makes progress.
+    if (request.isPage) [this.pageMovedMs, request.attempt.movingSends] = [nowMs, 0];
     request.overtakenMs = 0;
     if (request.isOverdue) this.#resume(request);
     request.attempt.progress(nowMs, nowMs + waitMs + this.patienceMs);
@@ -321,7 +325,8 @@ export class Engine {
     return !request.isPending || !(link!.isReceiving || link!.isSlow(this.nowMs));
   }
 
-  /** Tries the other nodes. One that is unreachable may be newer, so the request fails only when all have replied. */
+  /** Handles a node that is too old for the request by trying the other nodes. An unreachable node may be newer, so the
+   * request is retried until all nodes have replied. */
   #onOutdated(request: Request, send: number, slot: number, feature: string): void {
     const outdated = (request.outdated ??= new Set()).add(slot);
     const retryable = this.nodes.some((node, other) => node.state !== "foreign" && !node.isObsolete && !outdated.has(other));
@@ -335,7 +340,8 @@ export class Engine {
     this.#bornMs = nowMs;
   }
 
-  /** Nodes reject a new write whose `born` is older than the outcomes that they keep. */
+  /** Returns true if the known log time is recent enough to be a new write's `born`. Nodes reject a new write whose
+   * `born` is older than the outcomes that they keep. */
   hasRecentBorn(nowMs: number): boolean {
     return nowMs - this.#bornMs <= OLD_MS && this.wallMs() - this.#bornWallMs <= OLD_MS;
   }
@@ -350,7 +356,8 @@ export class Engine {
     this.seen = Math.max(this.seen, newest ?? 0);
   }
 
-  /** After a restore, reads must not wait for ids of the lost history. */
+  /** Records the current history. If a restore has changed it, this forgets the ids seen so far, because reads must not
+   * wait for ids of the lost history. */
   #noteHistory(history: string): void {
     if (this.history && history !== this.history) {
       this.seen = 0;
@@ -366,7 +373,8 @@ export class Engine {
       this.log("the cluster has two histories; run `changeagent doctor` with all endpoints, including", node.endpoint);
   }
 
-  /** With nodes of two histories, the last hello does not tell which of them the client is using. */
+  /** Adopts the history of the node that served a request. When the nodes have two histories, the last hello does not
+   * tell which history the client is using. */
   #noteServed(slot: number, reply: Fields): void {
     if (reply.verb !== "hello_is" && (reply.error ?? "E_AHEAD") === "E_AHEAD")
       this.#noteHistory(this.nodes[slot]!.history || this.history);
@@ -388,7 +396,7 @@ export class Engine {
     node.knowsBatch = hello.verbs?.includes("batch") ?? false;
     updateMembers(this.nodes, [...hello.endpoints ?? [], ...hello.long_endpoints ?? []]);
     const now = BigInt(hello.now ?? 0);
-    // An older server has none: that counts only if no other has replied lately.
+    // An older server sends no log time. Accept that only if no other server has sent one recently.
     if (now > 0n || nowMs - this.#logNowMs >= TOO_OLD_MS) {
       this.#logNow = now;
       this.#logNowMs = nowMs;
@@ -398,7 +406,8 @@ export class Engine {
     if (node.state === "unknown" && cluster === this.cluster) node.state = "answers";
   }
 
-  /** What one node says of a certificate, the others say as well. The second time the file was read anew. */
+  /** Handles a rejected hello. All nodes validate a certificate in the same way, so all requests fail once every
+   * connected node has denied it twice. The credentials file is reloaded after each denial. */
   #onHelloFailed(slot: number, failed: Fields): void {
     this.nodes[slot]!.link.helloAnswered(-1);
     if (failed.error !== "E_DENIED") return;
@@ -407,8 +416,9 @@ export class Engine {
     if (this.nodes.every((node) => node.denials > 1 || !node.up)) this.denyAll(failed.detail);
   }
 
-  /** The node was restarted, or the certificate was renewed: shows it again, once, and to all nodes, since each
-   * connection keeps the one that it showed. */
+  /** Returns true if a denied request should be retried, which happens once: the node may have restarted, or the
+   * certificate may have been renewed. The certificate is reloaded and sent to all nodes again, since each connection
+   * keeps the certificate that it presented. */
   #canRenew(request: Request, failed: Fields): boolean {
     if (failed.error !== "E_DENIED" || !this.certificate || request.renewed) return false;
     request.renewed = true;
@@ -424,15 +434,15 @@ export class Engine {
     if (verb === "outcome" && failed.error === "E_UNKNOWN_VERB") return eachOnce;
     if (verb === "checkpoints" && failed.error === "E_UNKNOWN_VERB") return eachOnce;
     if (failed.error === "E_AHEAD" && NEWER_VERBS[verb]) return verb !== "watch_keys" && (fields.id ?? 0) <= this.seen;
-    // It only lags, unless the position is from elsewhere.
+    // The node is merely lagging, unless the position came from outside this client.
     if (failed.error === "E_AHEAD" && verb !== "put") return !fields.cursor && (fields.since ?? 0) <= this.seen;
-    // Another node may be able to read it.
+    // Another node may be able to read the data.
     if (REPAIRABLE.includes(failed.error) && verb !== "put") return eachOnce;
     return Boolean(failed.retryable);
   }
 
-  /** The write was rejected before this call began, so this call is a new attempt. Replies to its earlier sends no
-   * longer count: they say nothing about sends with the newer `born`. */
+  /** Resends a write that was rejected before this call began, as a new attempt with a newer `born`. Replies to the
+   * earlier sends are ignored from now on, because they say nothing about the new attempt. */
   #passRejection(request: Request, rejectedAt: bigint): void {
     for (const number of request.numbers) this.#sends.delete(number);
     if (request.fields.born < rejectedAt) request.fields.born = rejectedAt;
@@ -443,7 +453,7 @@ export class Engine {
   #onFailed(request: Request, send: number, failed: Fields, nowMs: number): void {
     const attempt = request.attempt;
     if (failed.error === "E_OUTCOME_EXPIRED" && request.fields.born < this.born && attempt.isWrite && attempt.takeBack(send)) {
-      request.fields.born = 0n; // nobody else knows this identity, so it can get a newer time
+      request.fields.born = 0n; // no other call knows this write id, so it can get a newer `born`
       this.#enqueue(request);
       return;
     }
@@ -480,11 +490,12 @@ export class Engine {
     return out;
   }
 
-  /** The connection to this node is lost, and with it what was on its way. */
+  /** Handles the loss of the connection to a node, and queues the requests that were in flight on it for a retry. */
   lost(slot: number, nowMs: number): void {
     if (this.nodes[slot]!.state === "answers") this.log("connection lost to", this.nodes[slot]!.endpoint);
     this.#silent(slot, nowMs);
-    this.nodes[slot]!.state = "unknown"; // the next connection may reach another node, also after a foreign one
+    // Reset even a foreign node, because the next connection may reach a different server.
+    this.nodes[slot]!.state = "unknown";
     const { link } = this.nodes[slot]!;
     for (const request of this.#requests) {
       if (request.slot !== slot) continue;
@@ -498,7 +509,7 @@ export class Engine {
     link.reset();
   }
 
-  /** When step() has something to do, if nothing arrives. */
+  /** Returns the time at which step() must be called next if no message arrives. */
   nextMs(): number {
     let due = this.#dueMs;
     for (const node of this.nodes) if (node.state === "unknown" && node.up) due = Math.min(due, node.helloDueMs);
@@ -516,8 +527,9 @@ export class Engine {
     this.#refresh.restart(nowMs);
   }
 
-  /** Whether its last send, or the reply, can be behind other bytes. A reply to a later request shows that it has
-   * arrived. A reply to one that was sent after that would be behind its own. */
+  /** Returns true if the request's last send, or its reply, may still be queued behind other data on the connection. A
+   * reply to a later request proves that this request has reached the node (`overtakenMs`). If a request sent after
+   * that moment is answered too, this request's reply cannot be queued, or it would have arrived first. */
   #mayBeInLine(request: Request, nowMs: number): boolean {
     if (!request.isPending) return false;
     const { answeredMs } = this.nodes[request.slot]!.link;
@@ -525,12 +537,13 @@ export class Engine {
     return !request.overtakenMs || answeredMs <= request.overtakenMs;
   }
 
-  /** A request also waits while other bytes move on its connection. One that is not sent yet may be behind any. */
+  /** Extends the request's timers while other data is being transferred on its connection. For a request that has not
+   * been sent yet, a transfer on any connection counts. */
   #allowForMotion(request: Request, nowMs: number): void {
     const { attempt } = request, nodes = attempt.count === 0 ? this.nodes : this.#mayBeInLine(request, nowMs) ? [this.nodes[request.slot]!] : [];
     for (const { link } of nodes)
       if (link.movedMs > (attempt.count > 0 ? request.sentMs : -Infinity)) attempt.progress(link.movedMs, link.expectedMs + this.patienceMs);
-    // An older node does not show that the page is moving.
+    // Restart the timeout of a pending page, because an older node does not report the progress of the transfer.
     if (request.isPage && request.isPending && attempt.renew(nowMs))
       request.onOverdue?.(new TimedOut("E_TIMEOUT", SENTENCES.E_TIMEOUT + this.#unreachable(request)));
   }
@@ -557,7 +570,7 @@ export class Engine {
     }
   }
 
-  /** Puts need the log time before they are first sent. */
+  /** Returns true if a hello must be sent to learn the log time, which puts need before their first send. */
   #needsHello(): boolean {
     return this.#needsLogNow || (this.#needsBorn && !this.hasRecentBorn(this.nowMs));
   }
@@ -595,7 +608,8 @@ export class Engine {
     this.#current = slot;
   }
 
-  /** The slot of a node that answers; -1: there is none. The current one is kept while it does. */
+  /** Returns the slot of a responsive node for the request, or -1 if there is no such node. The current node is kept
+   * while it responds. */
   #choose(request: Request): number {
     const { nodes } = this, { attempt } = request;
     const preferred = attempt.sameNode ? request.slot : request.preferred;
@@ -609,8 +623,9 @@ export class Engine {
     return other ?? answering[0] ?? -1;
   }
 
-  /** A quiet node may be dead. And if the link has paused, each node would serve its copy afterwards. The first send of a
-   * read does without where the proof is a burden: at a distance, and in the background. */
+  /** Returns true if the node must answer a hello before it gets the request. A quiet node may be dead; and if the
+   * network has only stalled, every node that got a retry would serve it afterwards. The first send of a read skips
+   * this check where it costs too much: for distant nodes, and for background requests other than watches. */
   #needsProof(request: Request, slot: number, nowMs: number): boolean {
     const { link } = this.nodes[slot]!, { attempt } = request;
     if (request.pinned || this.nodes.length === 1) return false;
@@ -619,7 +634,7 @@ export class Engine {
     return nowMs - link.heardMs > QUIET_MS || (request.isOverdue && link.heardMs < attempt.dueMs - PROOF_MS);
   }
 
-  /** As #choose(), but -1 also while the node is asked for a sign of life. */
+  /** Like #choose(), but also returns -1 while waiting for the chosen node to prove that it is alive. */
   #chooseAlive(request: Request, nowMs: number, out: Send[]): number {
     for (;;) {
       const slot = this.#choose(request);
@@ -635,7 +650,8 @@ export class Engine {
     }
   }
 
-  /** Whether a put has the log times that it needs. They are the same in each retry. */
+  /** Fills in the log times that a put needs (`born` and the deadline), and returns false if they are not available.
+   * Retries keep the same values. */
   #isComplete(request: Request, nowMs: number): boolean {
     const { fields, attempt } = request;
     if (request.verb !== "put") return true;
@@ -666,7 +682,8 @@ export class Engine {
     for (const request of waiting) {
       request.queued = false;
       if (request.isOverdue && this.#movesAgain(request)) this.#resume(request);
-      if (request.attempt.state !== "ready") continue; // it has finished, or an earlier send was refused meanwhile
+      // The request has finished, or its state changed while it was queued.
+      if (request.attempt.state !== "ready") continue;
       const maySend = (!blocked || request.pinned) && this.#sends.size < UNDER_WAY_MAX && this.#isComplete(request, nowMs);
       const slot = maySend ? this.#chooseAlive(request, nowMs, out) : -1;
       if (slot >= 0) {
@@ -704,13 +721,13 @@ export class Engine {
   }
 }
 
-/** Each line once, and then once a minute, however often its reason occurs. */
+/** Returns a logger that writes each distinct line at most once a minute. */
 export function logOnce(write: (line: string) => void, nowMs: () => number): Log {
   const logged = new Map<string, number>();
   return (event, about) => {
     const line = `${event} ${about}`, now = nowMs();
     if (now < (logged.get(line) ?? -60000) + 60000) return;
     logged.set(line, now);
-    queueMicrotask(() => write(line)); // an exception in it must not interrupt the engine
+    queueMicrotask(() => write(line)); // an exception in write() must not interrupt the engine
   };
 }

@@ -1,27 +1,29 @@
-/** What a call can fail with. One class for each thing that a program can do about it. */
+/** The errors that a call can throw. There is one class for each way in which a program can react. */
 import { forJson, withJson } from "./json.js";
 import type { Fields } from "./msgpack.js";
 import type { Write } from "./types.js";
 
-/** The base of all others. A write that ended with any but OutcomeOpen was not done. */
+/** The base class of all errors of this library. A write that failed with any error except OutcomeOpen did not take
+ * effect. */
 export class ChangeagentError extends Error {
   /** The error of the protocol, such as "E_NO_LEADER". */
   readonly code: string;
   /** A sentence with advice. */
   readonly detail: string;
-  /** Of a write: its identity, for outcome() or to send it again. */
+  /** For a failed write, its id. Pass it to outcome(), or use it to send the write again. */
   readonly write: Write | undefined;
-  /** Truncated: the first change that is kept. */
+  /** For Truncated: the id of the first change that the log retains. */
   readonly firstId: number;
   /** Truncated, from a read with `at`: the earliest point that can be read. */
   readonly earliestId: number;
   /** Truncated: where a copy of the state is, if the cluster has one. */
   readonly checkpoint: Fields | undefined;
-  /** E_HISTORY: the present history of the log, the one that it continues, and the last change that both have. */
+  /** For E_HISTORY: the log's current history, the history that it forked from, and the last change that both share. */
   readonly history: string;
   readonly parent: string;
   readonly forkId: number;
-  /** Conflict: which condition does not hold, 1 is the first, and the id of the newest change found; 0: none. */
+  /** For Conflict: `unmet` is the number of the failed condition, counted from 1. `current` is the id of the newest
+   * change found for that condition, or 0 if there is no such change. */
   readonly unmet: number;
   readonly current: number;
 
@@ -49,7 +51,7 @@ export class ChangeagentError extends Error {
   }
 }
 
-/** The cluster does not do it, and a retry does not help. `code` says why. */
+/** The cluster rejected the request, and a retry will not help. `code` says why. */
 export class Refused extends ChangeagentError {}
 
 /** An argument is wrong. Nothing was sent. */
@@ -59,17 +61,17 @@ export class UsageError extends ChangeagentError {
   }
 }
 
-/** No node did it in time. A write was not done, and will not be. */
+/** No node completed the request in time. If it was a write, it did not take effect and never will. */
 export class TimedOut extends ChangeagentError {}
 
-/** It is not known whether the write was done, or still will be: ask outcome(error.write). */
+/** The write may have taken effect, or still may. Call outcome(error.write) to find out. */
 export class OutcomeOpen extends ChangeagentError {}
 
-/** The cluster had no leader for all that time. A write was not done. */
+/** The request failed because no leader was available. If it was a write, it did not take effect. */
 export class NoLeader extends ChangeagentError {}
 
 /** The changes asked for were removed from the log, which begins at `firstId`. */
 export class Truncated extends ChangeagentError {}
 
-/** A condition of the write does not hold. It was not done. */
+/** A condition of the write does not hold, so the write did not take effect. */
 export class Conflict extends ChangeagentError {}

@@ -1,5 +1,5 @@
-/** A follower: reads the live stream of a node, reads pages to fill gaps, and moves to another node when its own is
- * silent. What is returned is decided in rules.ts. Pure, but for the stream that it is given. */
+/** A follower: reads the live stream of a node, reads pages to fill gaps, and moves to another node when the current
+ * node is silent. rules.ts decides which changes are delivered. Pure, except for the stream that is passed in. */
 import { NO_HASH, parseCursor, positionOf, printCursor } from "./codec.js";
 import { Request, type Engine } from "./engine.js";
 import { NoLeader, Refused, TimedOut, Truncated, type ChangeagentError } from "./errors.js";
@@ -10,7 +10,8 @@ import { CONTACT_MS, Rules } from "./rules.js";
 import { Change } from "./types.js";
 
 const LIST_LIMIT = 1000, BLOCK_MS = 5000;
-/** Between two moves; before a silent node is left; between two requests to a node that lags. */
+/** The minimum time between two node switches, the minimum time on a node before leaving it for silence, and the pause
+ * between requests to a lagging node. */
 const STEP_MS = 50, MOVE_MS = 1000, LAG_MS = 50;
 /** How long the stream is avoided after a page that was slow. */
 const POLL_MS = 600000;
@@ -18,7 +19,7 @@ const POLL_MS = 600000;
 /** A SUB socket. `open` replaces the connection that it had. */
 export interface Stream {
   open(slot: number, topics: readonly string[]): void;
-  /** The next message, frame by frame; undefined: there is none now. */
+  /** Returns the frames of the next message, or undefined if no message is waiting. */
   receive(): readonly Buffer[] | undefined;
   close(): void;
 }
@@ -35,24 +36,25 @@ export interface Start {
   cursor: string;
   now: boolean;
   oldest: boolean;
-  /** The name under which the cluster keeps the place; empty: none. */
+  /** The name under which the cluster stores the position, or an empty string. */
   consumer: string;
   holdS: number;
   /** The consumer starts here even if the cluster has a position for it. */
   replacesStored?: boolean;
 }
 
-/** What has been returned, as a cursor from which another follower can start. */
+/** The position after the changes delivered so far. It can be printed as a cursor from which another follower can
+ * start. */
 class Position {
   #id: number;
-  /** Empty: not known. */
+  /** Empty if the hash is unknown. */
   #hash: Buffer;
   /** The position before the change that was returned last. */
   #idBefore = 0;
   #hashBefore: Buffer = NO_HASH;
-  /** Of the changes returned; empty: not known yet. */
+  /** The history of the delivered changes; empty until it is known. */
   history: string;
-  /** Sent until the first page has arrived. */
+  /** The starting cursor, which is sent until the first page has arrived. */
   start: string;
 
   constructor(start: Start) {
@@ -75,19 +77,21 @@ class Position {
     this.#hash = hash;
   }
 
-  /** To the cursor of a page: beyond changes that do not match. A hash of zeros is valid; nodes do not compare it. */
+  /** Advances to a page's `next` cursor, which skips changes that do not match. An all-zero hash is valid; nodes do not
+   * check it. */
   moveTo(next: string): void {
     const cursor = parseCursor(next);
     if (cursor && (cursor.id > this.#id || (cursor.id === this.#id && this.#hash.length === 0))) this.move(cursor.id, cursor.hash);
   }
 
-  /** False: the log was replaced. Its changes must not be mixed with those returned before. */
+  /** Returns false if `history` shows that the log was replaced. Changes of the new log must not be mixed with those
+   * already delivered. */
   accepts(history: string): boolean {
     this.history ||= history;
     return !history || history === this.history;
   }
 
-  /** Empty: it is not known yet. */
+  /** Returns the position as a cursor, or an empty string if it is not known yet. */
   print({ cluster, history }: Engine, beforeLast: boolean): string {
     if (this.start) return this.start;
     const own = this.history || history, hash = beforeLast ? this.#hashBefore : this.#hash;
@@ -105,20 +109,20 @@ class Position {
 export class FollowerCore {
   readonly position: Position;
   rules: Rules;
-  /** That ended it. */
+  /** The error that ended the follower. */
   error: ChangeagentError | undefined;
   /** Called when a reply has arrived. */
   wake: () => void = () => {};
   /** Called when a page has arrived. */
   onPage: () => void = () => {};
-  /** Of a named consumer. */
+  /** Stores the position in the cluster. Set only for a named consumer. */
   readonly place: Place | undefined;
   #byPages: boolean;
   readonly #topics: readonly string[];
   #fromNow: boolean;
   /** Until the first page has arrived, a trim only moves the start. */
   #fromOldest: boolean;
-  /** The node of the stream, and the one tried last. */
+  /** The slot of the node whose stream is open (or -1), and the slot that was tried last. */
   #slot = -1;
   #tried: number;
   #movedMs = -MOVE_MS;
@@ -132,7 +136,7 @@ export class FollowerCore {
   #page: Fields | undefined;
   #nextRow = 0;
   #prefix = "";
-  /** Ends it, if its topics have a change that was cut. */
+  /** The error that ends the follower if a trimmed change turns out to match its topics. */
   #truncated: ChangeagentError | undefined;
 
   constructor(private readonly engine: Engine, private readonly stream: Stream, private readonly start: Start, nowMs: number) {
@@ -151,7 +155,7 @@ export class FollowerCore {
           wake: () => this.wake() });
       if (start.replacesStored) this.place.begin(this.position.id());
     } else if (start.now) {
-      this.#requestHead(nowMs); // ahead of the writes that the application makes next
+      this.#requestHead(nowMs); // read the head now, before any writes that the application makes next
     }
   }
 
@@ -192,7 +196,8 @@ export class FollowerCore {
       if (this.rules.row(row.id) === "deliver") return this.#deliver(row);
     }
     const live = this.rules.pageEnd(page.scanned_to ?? 0, page.at_end ?? false, nowMs);
-    if (!live && page.at_end) this.#pauseMs = nowMs + LAG_MS; // it lags behind the node of the stream
+    // The node that sent the page lags behind the node that sends the stream.
+    if (!live && page.at_end) this.#pauseMs = nowMs + LAG_MS;
     this.position.moveTo(page.next ?? "");
     this.#page = undefined;
     return undefined;
@@ -202,7 +207,8 @@ export class FollowerCore {
     while (this.#slot >= 0 && this.rules.state !== "catching up" && !this.error) {
       const frames = this.stream.receive();
       if (frames === undefined) return undefined;
-      const message = frames.length === 2 ? decode(frames[1]!) : undefined; // a welcome has one
+      // Skip the welcome message, which has only one frame.
+      const message = frames.length === 2 ? decode(frames[1]!) : undefined;
       if (message === undefined) continue;
       const topic = this.#topics.indexOf(frames[0]!.toString());
       if (message.verb === "progress") {
@@ -235,7 +241,7 @@ export class FollowerCore {
       this.#slot = slot;
       this.rules.moved(nowMs);
     } else if (this.rules.state === "truncated") {
-      this.error = this.#truncated; // no stream will tell
+      this.error = this.#truncated; // without a stream, we cannot check whether a matching change was trimmed
     } else {
       this.#byPages = true;
       this.rules.topics = 0;
@@ -262,7 +268,8 @@ export class FollowerCore {
     this.#moveTo(slot, nowMs);
   }
 
-  /** On a slow link the stream would repeat what the pages bring, and a large event looks like silence. */
+  /** Switches to polling pages for POLL_MS. On a slow link the stream would duplicate the pages, and the transfer of a
+   * large event would look like silence. */
   #avoidStream(nowMs: number): void {
     if (this.#byPages && !this.#streamDueMs) return;
     this.stream.close();
@@ -284,7 +291,7 @@ export class FollowerCore {
       `from scan() or a checkpoint, or, to skip them, ${skip}`, undefined, { first_id: firstId, checkpoint });
   }
 
-  /** A follower ends only with errors that a retry cannot change. */
+  /** Handles a failed read. The follower ends only on errors that a retry cannot fix. */
   #listFailed(error: ChangeagentError, nowMs: number): void {
     if (error instanceof Truncated && this.#fromOldest && error.firstId - 1 > this.rules.position) {
       this.#startAt(error.firstId - 1, Buffer.alloc(0));
@@ -296,7 +303,7 @@ export class FollowerCore {
     }
     this.#pauseMs = nowMs + LAG_MS;
     if (error instanceof Truncated && this.start.tags.length > 0 && !this.#byPages) {
-      // What was cut may all have been of other tags. A new subscription tells.
+      // The trimmed changes may all have had other tags. A new subscription shows whether that is so.
       this.#truncated = error;
       this.position.start = "";
       this.rules.truncated();
@@ -305,7 +312,7 @@ export class FollowerCore {
       return;
     }
     if (error.code === "E_AHEAD") {
-      // A node that lags refuses the position that another one has shown.
+      // A lagging node rejects a position that came from another node, so retry for a while.
       this.#aheadDueMs ||= nowMs + this.engine.timeoutMs;
       if (nowMs < this.#aheadDueMs) return;
     }
@@ -314,7 +321,7 @@ export class FollowerCore {
       this.engine.warn("waiting for a repair:", error.message);
       return;
     }
-    // The file may have replaced the key that the request was sent with.
+    // Retry one denial: the key in the credentials file may have changed since the request was sent.
     if (error.code === "E_DENIED" && this.engine.certificate && !this.#wasDenied) this.#wasDenied = true;
     else if (error instanceof TimedOut || error instanceof NoLeader) this.engine.warn("a follower is waiting:", error.message);
     else this.error = error;
@@ -384,7 +391,8 @@ export class FollowerCore {
 
   // ---- the next change ----
 
-  /** Undefined: nothing there yet. What ended it is thrown, each time. */
+  /** Returns the next change, or undefined if no change is available yet. Once the follower has failed, every call
+   * throws its error. */
   next(nowMs: number): Change | undefined {
     if (this.error) throw this.error;
     if (this.place && this.place.state !== "running") {

@@ -8,26 +8,28 @@ import type { Change } from "./types.js";
 const YIELD_MS = 20;
 /** After a handler that took AWAY_MS, the next change waits up to HOLD_MS until the position is stored. */
 const AWAY_MS = 1000, HOLD_MS = 1000;
-/** How often a consumer looks for a position that is due while a handler runs, and how long close() waits for the last. */
+/** How often a consumer checks whether to store its position while a handler runs, and how long close() waits for the
+ * final position to be stored. */
 const KEEP_MS = 100, END_MS = 2000;
 
 type Next = IteratorResult<Change, undefined>;
 
-/** Changes as they come. It continues through restarts, elections and the absence of all nodes. Three things end it with
- * an error: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED. A signal, close() or leaving the
- * loop ends it without one. */
+/** Iterates over changes as they arrive. It continues through restarts, elections and the absence of all nodes. Three
+ * things end it with an error: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED. A signal,
+ * close() or leaving the loop ends it without one. */
 export class Follower implements AsyncIterableIterator<Change> {
   readonly #client: Client;
   readonly #core: FollowerCore;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = (): void => void this.close();
   readonly #waiting = new Set<() => void>();
-  /** Of the last call of next(), and whether that call has taken a change. */
+  /** The result of the last call of next(), and whether that call has taken a change. */
   #handover: Handover<Change> | undefined;
   #hasChange = false;
   #deliveredMs = Infinity;
   #yieldDueMs = 0;
-  /** Until then changes are held back: while the position is checked, or with `#holdsForStore` until it is stored. */
+  /** Changes are held back at most until this time: while the stored position is being checked or, with
+   * `#holdsForStore`, until the position is stored. */
   #holdEndMs = 0;
   #holdsForStore = false;
   #keeper: NodeJS.Timeout | undefined;
@@ -124,7 +126,7 @@ export class Follower implements AsyncIterableIterator<Change> {
 
   // ---- the position of a consumer ----
 
-  /** For a consumer: the last change that was received is done. */
+  /** For a consumer, marks the last received change as processed. */
   ack(): void {
     this.#core.place?.ack(this.#core.position.id(this.#isUnreceived()));
   }
@@ -134,7 +136,8 @@ export class Follower implements AsyncIterableIterator<Change> {
     this.#holdsForStore ||= forStore;
   }
 
-  /** Starts the request that is due. The event loop sends it before the next change is delivered. */
+  /** Starts the read or write of the consumer's position if one is due. The event loop sends it before the next change
+   * is delivered. */
   #keep(now: number): void {
     const { place, position, error } = this.#core;
     if (error || !place!.step(position.history, now)) return;

@@ -27,7 +27,8 @@ export class Handover<T> {
       this.wasRead = true;
       return result;
     };
-    if (onResult.length === 0) return onResult(read()); // it only wants to know that there is a change
+    // A callback without parameters only needs to know that there is a change.
+    if (onResult.length === 0) return onResult(read());
     const copy = { get value() { return read().value; }, get done() { return read().done; } };
     Object.defineProperty(copy, "then", { get: () => void read(), configurable: true });
     try {
@@ -49,5 +50,5 @@ class Offer<T> extends Promise<IteratorResult<T, undefined>> {
   }
 }
 
-// `await` takes a promise for a native one if this is its constructor.
+// With Promise as its constructor, `await` treats an Offer as a native promise.
 Offer.prototype.constructor = Promise;

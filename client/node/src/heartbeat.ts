@@ -19,7 +19,8 @@ function bootId(): string {
   }
 }
 
-/** `process` stands for the machine, so that the workers of one server can share a name, however they are started. */
+/** Builds the heartbeat message. Its `process` field identifies the machine, so that the workers of one server can
+ * share a name, however they are started. */
 export function heartbeatOf(name: string, prefix: string): Fields {
   const digest = createHash("sha256").update(`${bootId()}${hostname()}/${name}`).digest();
   return { verb: "heartbeat", consumer: name, prefix, process: digest.readUIntBE(0, 6) };

@@ -1,4 +1,5 @@
-/** JSON.stringify() throws on a bigint, so the values of this library give theirs as decimal strings. Pure. */
+/** Converts this library's values for JSON.stringify(), which throws on a bigint. Bigints become decimal strings.
+ * Pure. */
 
 /** A copy for JSON.stringify(). Bytes take the form that a Buffer has in JSON. */
 export function forJson(value: unknown): unknown {

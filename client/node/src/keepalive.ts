@@ -1,13 +1,14 @@
-/** Keeps a named mirror present while a listener blocks the event loop, as a reload with execSync does. The heartbeats then
- * come from keepalive_worker.ts. */
+/** Keeps the heartbeats of a named mirror going while a listener blocks the event loop, as a reload with execSync does.
+ * The heartbeats then come from keepalive_worker.ts. */
 import { Worker } from "node:worker_threads";
 import type { ClientOptions } from "./client.js";
 import type { Log } from "./engine.js";
 import type { Fields } from "./msgpack.js";
 
-/** The numbers that both threads share. PULSE keeps changing while listeners are pending and the event loop turns. */
+/** Indexes into the array that both threads share. The value at PULSE keeps changing while listeners are pending and
+ * the event loop turns. */
 export const PULSE = 0, IS_CONNECTED = 1;
-/** Other values of PULSE. */
+/** Special values at PULSE: no listener is pending, and the mirror is closed. */
 export const IDLE = 0, CLOSED = -1;
 const PULSE_MS = 1000, EXIT_MS = 2000;
 
@@ -24,7 +25,8 @@ export interface KeepaliveData extends Access {
 
 const running = new Set<Int32Array>();
 
-/** zeromq.js can abort the process if a thread is ended while it has sockets. */
+/** Tells all workers to stop, and waits for them to disconnect. zeromq.js can abort the process if a thread is ended
+ * while it has sockets. */
 function stopAll(): void {
   for (const shared of running) Atomics.store(shared, PULSE, CLOSED);
   for (const shared of running) Atomics.wait(shared, IS_CONNECTED, 1, EXIT_MS);
@@ -40,7 +42,7 @@ export class Keepalive {
 
   constructor(private readonly access: Access, private readonly heartbeat: Fields, private readonly warn: Log) {}
 
-  /** Covers `listeners` until their promise has settled. */
+  /** Calls `listeners`, and keeps the heartbeats going until the returned promise has settled. */
   async during<T>(listeners: () => Promise<T>): Promise<T> {
     if (!this.#hasStarted) this.#start();
     if (this.#pending++ === 0) this.#timer = setInterval(() => this.#pulse(), PULSE_MS).unref();
@@ -64,7 +66,8 @@ export class Keepalive {
     Atomics.notify(this.#shared, PULSE);
   }
 
-  /** A bundler may have left out the file of the worker, and a sandbox may forbid threads. */
+  /** Starts the worker. A failure only causes a warning: a bundler may have left out the file of the worker, and a
+   * sandbox may forbid threads. */
   #start(): void {
     const onError = (error: Error): void => this.warn("a mirror cannot send heartbeats while its listener blocks, because a thread failed:", error.message);
     const workerData: KeepaliveData = { ...this.access, heartbeat: this.heartbeat, shared: this.#shared };

@@ -1,18 +1,21 @@
-/** What the connection to a node has shown: its round trip, and bytes in motion. Pure: time is an argument.
+/** Tracks the round-trip time and the transfer progress ("motion") of the connection to a node. Pure: time is an
+ * argument.
  *
- * Time limits measure silence, but libzmq shows only whole messages. So the node sends a large reply in parts, and
- * `working` while a large request arrives. Replies that come quickly do not count as motion: they cannot have delayed
- * another one, and must not hide that a request was lost. */
+ * Timeouts measure silence, but libzmq delivers only whole messages. The node therefore sends a large reply in parts,
+ * and sends `working` while it receives a large request. Fast replies do not count as progress: they cannot have
+ * delayed another reply, and must not hide that a request was lost. */
 
-/** Between hellos without reply. Older nodes disconnect a client that is silent for 5 s. */
+/** The initial and the maximum interval between unanswered hellos. Older nodes disconnect a client that is silent for 5
+ * s. */
 const HELLO_MS = 500, HELLO_MAX_MS = 3000;
-/** Shorter round trips need no allowance, and longer ones are not believed. */
+/** Round trips below NEAR_MS do not extend timeouts. Measurements above ROUND_TRIP_MAX_MS are ignored. */
 export const NEAR_MS = 100, ROUND_TRIP_MAX_MS = 4000;
 /** A node that was not heard for QUIET_MS must answer a hello within PROOF_MS. */
 export const QUIET_MS = 5000, PROOF_MS = 250;
 /** A transfer that takes longer can delay other requests. */
 export const SLOW_MS = 500;
-/** Such a transfer may pause for STALL_MS while TCP recovers from a loss, and its link counts as slow for REMEMBER_MS. */
+/** A slow transfer may pause for STALL_MS while TCP recovers from a loss, and its link counts as slow for
+ * REMEMBER_MS. */
 export const STALL_MS = 5000, REMEMBER_MS = 600000;
 const REPLY_BYTES_MAX = 8 << 20;
 /** Only an older node sends a larger reply in one piece. */
@@ -21,7 +24,7 @@ export const PAGE_BYTES_MIN = 32 << 10, PAGE_BYTES_MAX = 1 << 20;
 
 export class Link {
   roundTripMs = 0;
-  /** The last motion, and the last one in the middle of a slow transfer. */
+  /** When any transfer last made progress, and when a slow transfer last did. */
   movedMs = -Infinity;
   #slowMs = -Infinity;
   /** The round trip has jumped, so another hello measures it again. */
@@ -30,19 +33,20 @@ export class Link {
   heardMs = -Infinity;
   /** When the newest request that has a reply was sent. */
   answeredMs = -Infinity;
-  /** Those without a reply, and when the first of them was sent. */
+  /** The number of unanswered hellos, and when the first of them was sent. */
   #hellos = 0;
   askedMs = 0;
   /** The connection is to be replaced: see abandon(). */
   isAbandoned = false;
   #parts: Uint8Array[] = [];
-  /** Of the reply that the parts belong to. */
+  /** The start time, request number, total size and received size of the reply that is arriving in parts. */
   beganMs = 0;
   #number = 0;
   #size = 0;
   #received = 0;
 
-  /** The connection is lost. The next one probably takes the same path. */
+  /** Resets the state after the connection is lost. The round-trip time is kept, because the next connection probably
+   * takes the same path. */
   reset(): void {
     this.movedMs = -Infinity;
     this.#hellos = 0;
@@ -52,7 +56,7 @@ export class Link {
 
   // ---- the round trip ----
 
-  /** What a time limit adds for the distance: enough for a lost packet to be sent again. */
+  /** The time to add to a timeout for a distant node: enough to retransmit a lost packet. */
   get slackMs(): number {
     return this.roundTripMs >= NEAR_MS ? 4 * this.roundTripMs : 0;
   }
@@ -61,7 +65,7 @@ export class Link {
     return this.#hellos > 0;
   }
 
-  /** Returns when to send another one if there is no reply. */
+  /** Records that a hello was sent. Returns when to send the next hello if there is no reply. */
   helloSent(nowMs: number): number {
     if (!this.awaitsHello) this.askedMs = nowMs;
     this.isDoubted = false;
@@ -77,7 +81,7 @@ export class Link {
     this.#hellos = 0;
   }
 
-  /** A request has succeeded. It allowed the node to wait for `blockMs`. */
+  /** Records the duration of a successful request. `blockMs` is how long the request allowed the node to wait. */
   replied(tookMs: number, blockMs: number, nowMs: number): void {
     if (tookMs < this.roundTripMs) this.roundTripMs = tookMs;
     else if (tookMs >= SLOW_MS + this.roundTripMs + blockMs) this.movedMs = nowMs;
@@ -89,7 +93,7 @@ export class Link {
     this.movedMs = this.#slowMs = nowMs;
   }
 
-  /** Until this time, silence says nothing about the node. */
+  /** The time until which silence is expected, and does not suggest that the node has failed. */
   get expectedMs(): number {
     return this.movedMs + this.slackMs + (this.#slowMs === this.movedMs ? STALL_MS : 0);
   }
@@ -102,7 +106,8 @@ export class Link {
     return this.#parts.length > 0;
   }
 
-  /** This request goes to another node. If its reply is stuck halfway, the rest must not take up the link. */
+  /** Called when request `number` moves to another node. If its reply is partly received, this marks the connection for
+   * replacement, so that the rest of the reply does not occupy the link. */
   abandon(number: number): void {
     if (this.isReceiving && number === this.#number) this.isAbandoned = true;
   }
@@ -122,10 +127,10 @@ export class Link {
   }
 }
 
-/** The `bytes` that watches and followers ask for. */
+/** Adapts the page size (`bytes`) that watches and followers request. */
 export class PageSize {
   bytes = PAGE_BYTES_MAX;
-  /** What the patience for a page adds, because an older node does not show its motion. */
+  /** Extra time to wait for a page, because an older node does not report transfer progress. */
   transferMs = 0;
 
   onLost(): void {
@@ -137,7 +142,8 @@ export class PageSize {
     this.transferMs = tookMs >= SLOW_MS ? Math.min(2 * tookMs, 2 * STALL_MS) : 0;
   }
 
-  /** A page twice as large must still arrive within the patience, because an older node sends no parts. */
+  /** Doubles the page size if a full page arrived quickly. The larger page must still arrive before the request is
+   * retried, because an older node does not send it in parts. */
   onFullPage(tookMs: number, link: Link): void {
     if (tookMs < SLOW_MS + 2 * link.roundTripMs) this.bytes = Math.min(2 * this.bytes, PAGE_BYTES_MAX);
   }

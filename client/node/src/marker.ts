@@ -1,12 +1,14 @@
-/** The marker behind which `changeagent publish --large` changes a prefix in several puts. Pure.
+/** Handles the marker key that exists while `changeagent publish --large` changes a prefix in several puts. Pure.
  *
- * Its value is {} while the writer only claims the prefix, and names the last complete state once keys may have changed. */
+ * Its value is {} while the writer only claims the prefix, and names the last complete state once keys may have
+ * changed. */
 import { ChangeagentError } from "./errors.js";
 import type { Snapshot, Updates } from "./snapshot.js";
 
 const OVERDUE_MS = 60000;
 
-/** Returns undefined for a claim. Any value without a valid base counts as one. */
+/** Returns the id of the last complete state that the marker names. Returns undefined if the marker has no valid
+ * `base`, which means that it only claims the prefix. */
 function baseOf(marker: Buffer): number | undefined {
   try {
     const { base } = JSON.parse(marker.toString()) as { base?: unknown };
@@ -31,7 +33,8 @@ export class MarkerHold {
     return isReset || updates.has(key) ? updates.get(key)?.data : state?.get(key);
   }
 
-  /** Call it for every "synced" event. A claim guards nothing, so it is removed from the updates. */
+  /** Returns true if the state must be held back because a large publish is incomplete. Call it for every "synced"
+   * event. A marker that only claims the prefix holds nothing back, and is removed from the new state. */
   holds(state: Snapshot | undefined, updates: Updates, isReset: boolean, nowMs: number): boolean {
     const marker = this.#find(state, updates, isReset);
     this.base = marker && baseOf(marker);

@@ -48,7 +48,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   readonly #onAbort = (): void => void this.close();
   readonly #closing = new AbortController();
   readonly #running: Promise<void>;
-  /** Each checks whether its wait has ended. */
+  /** One callback for each pending wait, which checks whether that wait has ended. */
   readonly #waiting = new Set<() => void>();
   readonly #hold = new StaleHold();
   readonly #marker: MarkerHold;
@@ -64,7 +64,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   #eventMs = -Infinity;
   /** The current watch, unless it is in the middle of a state. */
   #idleWatcher: Watcher | undefined;
-  /** What the listeners made of the last state that changed: undefined, or the reason for their failure. */
+  /** The result of the listeners for the last changed state: undefined on success, or the reason for their failure. */
   #outcome: Promise<string | undefined> = Promise.resolve(undefined);
   /** These count "synced" events, so that a slow listener cannot replace the report of a later state. */
   #synced = 0;
@@ -167,8 +167,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
 
   // ---- waiting ----
 
-  /** Waits for the first state from the cluster. Rejects with TimedOut, or with Refused if the cluster rejects the watch.
-   * If the file has a state, it waits for less than a second, and then uses that one. */
+  /** Waits for the first state from the cluster. Rejects with TimedOut, or with Refused if the cluster rejects the
+   * watch. If the file has a state, it waits for less than a second, and then uses the file's state. */
   async waitReady(options: WaitOptions = {}): Promise<void> {
     checkNames("waitReady", options, ["timeout", "signal"]);
     if (this.ready && !this.#hasAnswer) await this.#waitForAnswer(options);
@@ -192,7 +192,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     await this.#wait(`change ${id}`, () => this.ready && this.id >= id && isComparable(), options).finally(() => clearTimeout(refresh));
   }
 
-  /** Unless the program has set a timeout, it counts from the last progress of a download. */
+  /** Waits until `isReached` returns true. Unless the program has set a timeout, the default timeout counts from the
+   * last progress of a download. */
   #wait(what: string, isReached: () => boolean, options: WaitOptions): Promise<void> {
     const { engine } = this.#client, { timeout = engine.timeoutMs, signal } = options;
     const isFixed = (options.timeout ?? engine.givenTimeoutMs) !== undefined;
@@ -270,8 +271,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     this.#answered();
   }
 
-  /** Returns when the watcher is closed, or the state before a marker was published. Events after the last published state
-   * are then dropped, and the next watch repeats them. */
+  /** Runs one watch. Returns when the watcher is closed, or the state before a marker was published. Events after the
+   * last published state are then dropped, and the next watch repeats them. */
   async #watch(): Promise<void> {
     const { engine } = this.#client, start = { prefix: this.prefix, ...(this.#cursor && { cursor: this.#cursor }) };
     const watcher = new Watcher(this.#client, this.#ask, start, this.#closing.signal);
@@ -305,7 +306,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     }
   }
 
-  /** Returns false if that state cannot be read. */
+  /** Publishes the state at `base`, the last complete state before a large publish. Returns false if it cannot be
+   * read. */
   async #publishBase(synced: Synced, base: number): Promise<boolean> {
     const { signal } = this.#closing, cursor = parseCursor(synced.cursor), updates: Updates = new Map();
     if (!cursor) return false;

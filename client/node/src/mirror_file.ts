@@ -16,16 +16,17 @@ import { removeAbandoned, temporaryPath } from "./temporary.js";
 const CHUNK_BYTES = 256 << 10;
 /** The pause between two writes, and after one that has failed. */
 const PAUSE_MS = 100, RETRY_MS = 1000;
-/** Another process gets this long to write a state. Its confirmations may be older than ours by the interval of a watch. */
+/** GRACE_MS is how long we wait for another process to write a state. Its confirmation time may be older than ours by
+ * CONFIRMED_SLACK_MS, which covers the sync interval of a watch. */
 const GRACE_MS = 400, CONFIRMED_SLACK_MS = 6000;
 /** The file is rewritten when it has grown by its initial size plus this. */
 const GROWTH_BYTES = 64 << 10;
 /** If more keys than this have changed in one state, rewriting the file is about as fast as appending them. */
 const APPEND_KEYS_MAX = 20000;
-/** A confirmation that is further in the future has an unknown age. */
+/** If the file's confirmation time is more than this far in the future, the age of its state is unknown. */
 const CLOCK_SLACK_MS = 5000;
 const SYMLINKS_MAX = 40;
-/** The name of the header, as it appears in the fields of an entry. */
+/** The name of the change header that marks a value as private, as it appears in Entry.fields. */
 const PRIVATE_MARK = "changeagent-private";
 /** The temporary file of a process that has crashed may have private values, and is removed at this age. */
 const ABANDONED_MS = 60000;
@@ -33,11 +34,12 @@ const ABANDONED_MS = 60000;
 export interface SavedState {
   readonly snapshot: Snapshot;
   readonly cursor: string;
-  /** As in the header. */
+  /** See Header.confirmed. */
   readonly confirmed: number;
 }
 
-/** A rename would replace the symlink itself. Unlike realpath(), this also works if the target does not exist yet. */
+/** Returns the final target of a symlink, because a rename would replace the symlink itself. Unlike realpath(), this
+ * also works if the target does not exist yet. */
 function followSymlinks(path: string): string {
   try {
     for (let count = 0; count < SYMLINKS_MAX; count++) path = resolve(realpathSync(dirname(path)), readlinkSync(path));
@@ -47,7 +49,8 @@ function followSymlinks(path: string): string {
   return path;
 }
 
-/** Opening a pipe would block, and a device must not be replaced. */
+/** Throws if the file exists and is not a regular file. Opening a pipe would block, and a device must not be
+ * replaced. */
 function checkRegular(stats: Stats | undefined): void {
   if (stats && !stats.isFile()) throw new Error("it is not a regular file");
 }
@@ -64,7 +67,7 @@ class OwnFile {
     return this.#length > this.#lengthMax;
   }
 
-  /** Also returns false if someone has let other users read it. */
+  /** Returns true if `path` still refers to this file, and other users have no access to it. */
   async isAt(path: string): Promise<boolean> {
     const [own, other] = await Promise.all([this.handle.stat({ bigint: true }), stat(path, { bigint: true }).catch(() => undefined)]);
     return own.ino === other?.ino && own.dev === other.dev && (own.mode & 0o077n) === 0n;
@@ -75,7 +78,8 @@ class OwnFile {
       done += (await this.handle.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
   }
 
-  /** The records reach the disk before the header that commits them. After a failure, the file must be closed. */
+  /** Appends records and updates the header. The records reach the disk before the header that commits them. After a
+   * failure, the file must be closed. */
   async append(records: Iterable<[string, Entry | null | undefined]>, { snapshot, cursor, confirmed }: SavedState): Promise<void> {
     const before = this.#length;
     for (const chunk of encodeRecords(records, CHUNK_BYTES)) {
@@ -115,7 +119,7 @@ export class MirrorFile {
 
   // ---- reading ----
 
-  /** Returns undefined if there is no file, and with a warning if it cannot be used. */
+  /** Returns the saved state, or undefined if the file is missing or unusable. An unusable file causes a warning. */
   load(): SavedState | undefined {
     let found = this.#read();
     if (typeof found === "string") found = this.#read(); // another process may have been writing the header

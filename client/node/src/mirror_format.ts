@@ -12,9 +12,9 @@ const MAGIC = Buffer.from("changeagent mirror for Node 1\n"), HASH_BYTES = 32;
 const SIZES_BYTES = 12;
 
 export interface Header {
-  /** The SHA-256 of the prefix, which itself may be too long. */
+  /** The SHA-256 of the prefix. The prefix itself may be too long for the header. */
   prefix: Buffer;
-  /** It has the ids of the cluster and of its history. */
+  /** The cursor of the state, which includes the cluster id and the history id. */
   cursor: string;
   id: number;
   /** When the cluster last confirmed the state, in milliseconds since 1970; 0 if it never has. */

@@ -1,15 +1,16 @@
 /** The part of msgpack that the protocol uses. Integers above 2^53 are bigints, and never rounded. Pure.
- * docs/dependencies.md says why it is not that of npm. */
+ * docs/dependencies.md says why no npm package is used for this. */
 
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- replies.ts checks the types of what arrives
 export type Fields = { [name: string]: any };
 
 const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
-/** Where each message is put together, unless it is larger: memory of its own takes longer than to fill it. */
+/** A buffer that is reused to encode every message that fits, because allocating a buffer takes longer than filling
+ * it. */
 const SHARED = Buffer.allocUnsafeSlow(16 << 10);
 
-/** Writes maps, arrays, texts, bytes, integers from 0 on and booleans, each in its shortest form. */
+/** Writes maps, arrays, strings, bytes, non-negative integers and booleans, each in its shortest form. */
 class Writer {
   #bytes = SHARED;
   #size = 0;
@@ -21,7 +22,8 @@ class Writer {
     this.#bytes = larger;
   }
 
-  /** `short`: head byte of a size that fits into it, up to `most`; then those with 1, 2 and 4 bytes; 0: there is none. */
+  /** Writes a type byte and a size. Sizes up to `most` are stored in the type byte `short`. `one`, `two` and `two + 1`
+   * are the type bytes for sizes of 1, 2 and 4 bytes; `one` is 0 if the type has no such form. */
   #head(size: number, short: number, most: number, one: number, two: number): void {
     this.#reserve(5);
     if (size <= most) this.#bytes[this.#size++] = short | size;
@@ -88,10 +90,11 @@ export function encode(value: unknown): Buffer {
   return writer.take();
 }
 
-/** Short keys of maps, by a hash of their bytes. Each change has the same few, and creating a string again is slow. */
+/** A cache of short map keys, indexed by a hash of their bytes. All changes have the same few keys, and creating a
+ * string is slow. */
 const KEYS: string[] = Array(256).fill("");
 
-/** Reads one value. It throws at the first byte that does not fit, and reserves nothing for sizes merely claimed. */
+/** Reads one value. It throws at the first invalid byte, and never allocates memory based on a declared size alone. */
 class Reader {
   #at = 0;
 
@@ -196,7 +199,7 @@ class Reader {
   }
 }
 
-/** Undefined: it is not exactly one value in msgpack. */
+/** Returns undefined unless the bytes are exactly one msgpack value. */
 export function decodeValue(bytes: Uint8Array): unknown {
   const reader = new Reader(Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes));
   try {
@@ -207,7 +210,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
   }
 }
 
-/** Undefined: it is no map in msgpack. */
+/** Returns undefined unless the bytes are exactly one msgpack map. */
 export function decodeMap(bytes: Uint8Array): Fields | undefined {
   const value = decodeValue(bytes);
   return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)

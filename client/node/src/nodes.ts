@@ -5,7 +5,7 @@ export const NODES_MAX = 64;
 const REFRESH_MIN_MS = 250, REFRESH_MAX_MS = 300000;
 const ENDPOINT = /^(tcp:\/\/(\[[0-9A-Fa-f:.%\w]+\]|[^\s:/,]+):([0-9]{1,5})|ipc:\/\/\S{1,107})$/;
 
-/** An endpoint. It is used after it has replied to a hello, until it leaves a request without reply. */
+/** The state of one endpoint. A node is used once it has replied to a hello, and until it fails to answer a request. */
 export class Node {
   state: "unknown" | "answers" | "foreign" = "unknown";
   helloDueMs = 0;
@@ -13,17 +13,17 @@ export class Node {
   up = false;
   /** Why its host name has no address. */
   failure = "";
-  /** The last hello named it. */
+  /** The last member list in a hello reply included this node. */
   isMember: boolean;
   stream = "";
-  /** From its last hello. */
+  /** The history id in the node's last hello reply. */
   history = "";
-  /** Of its hellos in a row. */
+  /** The number of consecutive hellos that the node denied. */
   denials = 0;
   knowsBatch = false;
   readonly link = new Link();
 
-  /** `isGiven`: the program named it, so it keeps its slot. */
+  /** `isGiven` is true if the program named the endpoint. The slot of such a node is never reused. */
   constructor(readonly endpoint: string, public isGiven = true) {
     this.isMember = !isGiven;
   }
@@ -33,7 +33,8 @@ export class Node {
   }
 }
 
-/** When to ask for the members, and which node: right after a node is lost, and then less and less often. */
+/** Decides when to refresh the member list, and which node to ask. A refresh is due right after a node is lost, and
+ * then at growing intervals. */
 export class Refresh {
   dueMs = -Infinity;
   #pauseMs = REFRESH_MIN_MS;
@@ -62,7 +63,8 @@ export function isEndpoint(text: unknown): text is string {
   return match !== null && (!match[3] || (Number(match[3]) > 0 && Number(match[3]) < 65536));
 }
 
-/** A new member takes the slot of an obsolete node, so the list does not grow when addresses change. */
+/** Updates `nodes` from the member list in a hello reply. A new member takes the slot of an obsolete node, so the list
+ * does not grow when addresses change. */
 export function updateMembers(nodes: Node[], endpoints: readonly unknown[]): void {
   const members = endpoints.filter(isEndpoint);
   if (members.length === 0) return;
@@ -77,7 +79,8 @@ function hostOf(endpoint: string): string {
   return endpoint.slice(0, endpoint.lastIndexOf(":"));
 }
 
-/** A stream on all addresses of its host, or on the host of `endpoint`, is at the `address` that we are connected to. */
+/** Returns the endpoint at which to reach a node's stream. If the host in `stream` is a wildcard or the host of
+ * `endpoint`, it is replaced with the host of `address`, to which we are connected. */
 export function resolveStream(stream: string, endpoint: string, address: string): string {
   const host = hostOf(stream), isTcp = address.startsWith("tcp://");
   if (!["tcp://*", "tcp://0.0.0.0", "tcp://[::]"].includes(host) && !(isTcp && host === hostOf(endpoint))) return stream;

@@ -1,7 +1,7 @@
 /** The position of a named consumer, which the cluster stores. Pure: time is an argument.
  *
- * It is read first. A new consumer stores its start before it receives anything, so that a restart continues from there.
- * After that the position is sent at most once a second, and at the end. */
+ * The stored position is read first. A new consumer stores its start before it receives anything, so that a restart
+ * continues from there. After that the position is sent at most once a second, and at the end. */
 import { randomBytes } from "node:crypto";
 import { Request, type Engine } from "./engine.js";
 import { NoLeader, TimedOut, type ChangeagentError } from "./errors.js";
@@ -12,7 +12,8 @@ const SEND_MS = 1000, RETRY_MS = 200, CHECK_MS = 10000;
 const SHORT_NAME_MAX = 32;
 /** After these errors the position can never be stored, which the application must know. */
 const FOR_EVER = ["E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT", "E_BAD_REQUEST"];
-/** The start is not in the log. The first read then reports the error, or finds a way to continue. */
+/** Errors that mean that the start position is not in the log. The follower's first read then reports the error, or
+ * finds a way to continue. */
 const BAD_START = ["E_TRUNCATED", "E_AHEAD", "E_HISTORY"];
 
 export interface PlaceOwner {
@@ -63,12 +64,13 @@ export class Place {
     return this.#stored !== undefined && this.#stored >= this.#done;
   }
 
-  /** Whether a position that is due waits for the reply to #check(). */
+  /** Whether a read of the consumer's row is in flight. A position write waits for that read. */
   get isChecking(): boolean {
     return this.#request !== undefined && this.#sending === undefined;
   }
 
-  /** Starts the request that is due, and returns true if there is one. `history` is that of the changes delivered. */
+  /** Starts a request if one is due, and returns true in that case. `history` is the history id of the delivered
+   * changes. */
   step(history: string, nowMs: number): boolean {
     if (this.#request || nowMs < this.#dueMs || this.state === "new") return false;
     if (this.state === "reading") this.#read(nowMs);
@@ -90,7 +92,8 @@ export class Place {
     this.engine.start(request, nowMs);
   }
 
-  /** Linearizable, because a node that lags may have an older row. Older nodes ignore `name` and return all rows. */
+  /** Reads the consumer's row. The read is linearizable, because a node that lags may have an older row. Older nodes
+   * ignore `name` and return all rows. */
   #readRow(nowMs: number, onRow: (row: Fields | undefined, slot: number) => void,
     onError: (error: ChangeagentError) => void): void {
     const request = new Request("consumers", { consistency: "linearizable", name: this.name });
@@ -146,7 +149,7 @@ export class Place {
   }
 
   #onNotStored(error: ChangeagentError): void {
-    // The file may have replaced the key that the write was sent with.
+    // Retry one denial: the key in the credentials file may have changed since the write was sent.
     if (error.code === "E_DENIED" && this.engine.certificate && !this.#wasDenied) this.#wasDenied = true;
     else if (FOR_EVER.includes(error.code)) this.owner.failed(error);
     else if (this.state === "registering" && BAD_START.includes(error.code)) this.state = "running";

@@ -19,7 +19,7 @@ const IS: { [kind in Kind]: (value: unknown) => boolean } = {
   "text or number": (value) => typeof value === "string" || Number.isSafeInteger(value),
 };
 
-// What the library reads from replies, and from changes in them. Other fields are left alone.
+// The expected types of the fields that the library reads from replies and their changes. Other fields are not checked.
 const REPLY: { [name: string]: Kind } = {
   req: "number", born: "time", now: "time", error: "text", detail: "text", retryable: "flag", outcome: "text",
   retry_after_ms: "number", first_id: "number", last_id: "number", id: "number", ts: "time", hash: "bytes",
@@ -47,7 +47,7 @@ function rowIsValid(row: unknown): boolean {
   return typeof row === "object" && row !== null && Number.isSafeInteger((row as Fields).id) && fits(row as Fields, ROW);
 }
 
-/** Returns the page with its `changes`, or a failure in its place. */
+/** Returns the page with its `changes` decompressed, or a `failed` reply if they are invalid. */
 function expand({ encoded, ...page }: Fields): Fields {
   const decoded = decompress(page.encoding, encoded, page.decoded_size), changes = decoded && decodeValue(decoded);
   if (Array.isArray(changes) && changes.every(rowIsValid)) return { ...page, changes };
@@ -55,7 +55,7 @@ function expand({ encoded, ...page }: Fields): Fields {
     detail: `a node sent a compressed page that is corrupt or larger than ${DECODED_MAX} bytes` };
 }
 
-/** Undefined: it is no message of this protocol. */
+/** Decodes and validates a message. Returns undefined if it is not a valid message of the protocol. */
 export function decode(body: Uint8Array): Fields | undefined {
   const reply = decodeMap(body);
   if (reply === undefined || typeof reply.verb !== "string") return undefined;
@@ -81,7 +81,8 @@ export const SENTENCES: { [code: string]: string } = {
 /** A node could not read its data. That ends a single call, but followers and watches wait for the node to repair it. */
 export const REPAIRABLE = ["E_CORRUPT", "E_IO"], REPAIR_PAUSE_MS = 1000;
 
-/** Only a final error is one of the write that outcome() asks about. */
+/** Returns the error class for a failed request. For outcome(), only a final error describes the write itself; any
+ * other error leaves the outcome unknown. */
 function classOf(attempt: Attempt, asksOutcome: boolean): typeof ChangeagentError {
   if ((attempt.isWrite && attempt.outcome === "open") || (asksOutcome && attempt.outcome !== "final")) return OutcomeOpen;
   if (attempt.error === "E_ABORTED" && (attempt.isWrite || asksOutcome)) return TimedOut;
@@ -91,7 +92,8 @@ function classOf(attempt: Attempt, asksOutcome: boolean): typeof ChangeagentErro
   return attempt.retryable ? TimedOut : Refused;
 }
 
-/** `refusal`: the last reply `failed`, if there was one. Its detail counts if it has the error that is thrown. */
+/** Builds the error for a failed request. `refusal` is the last `failed` reply, if any. Its detail is used only if it
+ * has the same error code as the attempt. */
 export function errorOf(attempt: Attempt, verb: string, refusal: Fields | undefined, write: Write | undefined,
   unreachable: string): ChangeagentError {
   const code = attempt.error, last = refusal?.error === code ? refusal : undefined;

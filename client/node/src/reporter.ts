@@ -17,7 +17,7 @@ const NAME_MAX = 128, FAILURE_BYTES_MAX = 200;
 /** How servers reject a report that they do not know. */
 const TOO_OLD = ["E_UNSUPPORTED", "E_BAD_REQUEST"];
 
-/** Cuts at a character boundary. */
+/** Makes a failure reason fit into a report: replaces control characters, and truncates it at a character boundary. */
 function shorten(reason: string): string {
   const bytes = Buffer.alloc(FAILURE_BYTES_MAX);
   return bytes.toString("utf8", 0, bytes.write(reason.replace(/\p{Cc}+/gu, " ").trim() || "unknown error"));
@@ -62,7 +62,8 @@ export class Reporter {
     this.#schedule();
   }
 
-  /** Call it for every "synced" event. `hasChanged` is false if no other event came before it. */
+  /** Records a state for the next report; call it for every "synced" event. `hasChanged` is false if no other event has
+   * arrived since the previous "synced" event. */
   note(id: number, cursor: string, hasChanged: boolean, failure: string | undefined): void {
     const history = parseCursor(cursor)?.history ?? "", isNewHistory = history !== this.#history;
     if (isNewHistory) {
@@ -94,12 +95,14 @@ export class Reporter {
     });
   }
 
-  /** Reads its own row until the next report is due, and repeats `stored` if someone else has changed it. */
+  /** Periodically reads this consumer's row until the next report is due, and reports again if the row no longer
+   * matches `stored`. */
   async #checkRow(stored: Fields, storedTs: bigint): Promise<void> {
     const { name } = this, { signal } = (this.#checking = new AbortController());
     // Starting just before the name lets the node find the row by a binary search.
     const after = `${name.slice(0, -1)}${String.fromCharCode(name.charCodeAt(name.length - 1) - 1)}~`.slice(0, NAME_MAX);
-    // Workers that share a name report different positions for the same state, so any of those is accepted.
+    // Workers that share a name report different positions for the same state, so any position of that state is
+    // accepted.
     const isTrue = (row: Fields): boolean =>
       ["name", "prefix", "failure", "flags", "detail", "starting", "expire_s"].every((field) => row[field] === stored[field])
       && (stored.failure || stored.position === undefined || (row.position >= stored.position && row.position <= (this.#position ?? 0)));
@@ -122,7 +125,7 @@ export class Reporter {
     return this.ask(request, this.#closing.signal);
   }
 
-  /** It is not repeated: earlier servers reject it, and a real report follows. */
+  /** Announces that the mirror is starting. This is not retried: older servers reject it, and a full report follows. */
   async #sendStart(): Promise<void> {
     this.#hasNews = false;
     await this.#put({ name: this.name, prefix: this.prefix, starting: true }).catch(() => {});

@@ -1,28 +1,28 @@
 /** Which changes a follower returns, and when it must read the log. Pure: time is an argument.
  *
- * All matching changes up to `position` have been returned. Each event of the live stream contains the id of the one
- * before it on its topic. If that is above `position`, something was lost, and the follower catches up by reading pages.
- * A lost change of one topic does not show on another: with several topics an event is only a signal that there is
- * something to read. Where the log was cut behind `position`, the first progress of a new subscription to each topic
- * shows whether a change of it was missed. */
+ * All matching changes up to `position` have been returned. Each event of the live stream contains the id of the
+ * previous change on its topic. If that id is above `position`, an event was lost, and the follower catches up by
+ * reading pages. A loss on one topic cannot be detected on another, so with several topics an event only signals that
+ * there is something to read. If the log was trimmed past `position`, the follower subscribes again, and the first
+ * progress message of each topic shows whether a change on that topic was missed. */
 
 export const SILENCE_MS = 2000, CONTACT_MS = 5000, QUIET_MS = 10000;
 
-/** "missed": it was cut from the log before it was returned. That is the end. */
+/** "missed" means that a matching change was trimmed from the log before it was delivered, which ends the follower. */
 export type Verdict = "ignore" | "deliver" | "gap" | "missed";
 
 export class Rules {
   state: "catching up" | "live" | "truncated" = "catching up";
-  /** Catching up ends here or later. */
+  /** Catching up continues at least until this id. */
   target = 0;
   gaps = 0;
-  /** Topics that sent their first progress. */
+  /** The topics whose first progress message has arrived. */
   #joined = new Set<number>();
-  /** Truncated: the topics that joined have no change up to this id. */
+  /** In the truncated state, the joined topics have no undelivered change up to this id. */
   #proven = Infinity;
-  /** Since then the position has not moved. */
+  /** When the follower last went live or delivered an event. */
   #quietMs = 0;
-  /** When all topics should have joined; 0: not live yet on this node. */
+  /** The deadline for all topics to join, or 0 before going live on this node. */
   #joinDueMs = 0;
   /** When the stream last showed that the node is alive, and for how long it had no contact with a leader then. */
   #heardMs = 0;
@@ -38,7 +38,7 @@ export class Rules {
     return "gap";
   }
 
-  /** To another node: joins the topics anew, and reads a page to cover the time in between. */
+  /** Called after a switch to another node. All topics must join again, and a page is read to cover the gap. */
   moved(nowMs: number): void {
     const truncated = this.state === "truncated";
     if (!truncated) this.#catchUp(this.position);
@@ -53,7 +53,7 @@ export class Rules {
     return this.#joined.size === this.topics;
   }
 
-  /** `prev` is the last change of this topic up to `head`. */
+  /** After a trim, checks whether a change on `topic` was missed. `prev` is the topic's last change up to `head`. */
   #prove(topic: number, head: number, prev: number): Verdict {
     if (prev > this.position) return "missed";
     this.#joined.add(topic);
@@ -83,41 +83,43 @@ export class Rules {
     const first = !this.#joined.has(topic);
     this.#joined.add(topic);
     if (prev <= this.position) return "ignore";
-    if (!first) this.gaps++; // the first one only says where the topic is
+    if (!first) this.gaps++; // the first progress message only gives the topic's position, and is not a gap
     return this.#catchUp(prev);
   }
 
-  /** The progress of the node. */
+  /** Handles a progress message that is about the node as a whole rather than one topic. */
   heartbeat(head: number, contactMs: number, nowMs: number): void {
     this.#heardMs = nowMs;
     this.contactMs = contactMs;
     if (this.state === "live" && head > this.position && nowMs >= this.#quietMs + QUIET_MS) this.#catchUp(this.position);
   }
 
-  /** A change of a page. */
+  /** Decides whether to deliver a change from a page. */
   row(id: number): Verdict {
     if (id <= this.position) return "ignore";
     this.position = id;
     return "deliver";
   }
 
-  /** Instead of a page: it was cut. Only a new subscription leads on (moved). */
+  /** Called when a page cannot be read because the log was trimmed. The follower can continue only with a new
+   * subscription; see moved(). */
   truncated(): void {
     this.state = "truncated";
   }
 
-  /** True: live from now on. False: another page is needed. */
+  /** Handles the end of a page. Returns true if the follower is now live, or false if it needs another page. */
   pageEnd(scannedTo: number, atEnd: boolean, nowMs: number): boolean {
     this.position = Math.max(this.position, scannedTo);
     if (!atEnd || this.position < this.target) return false;
     this.state = "live";
-    this.#heardMs = this.#quietMs = nowMs; // its frames waited in the socket
+    this.#heardMs = this.#quietMs = nowMs; // the stream was not read while catching up, so that time is not silence
     this.#joinDueMs ||= nowMs + SILENCE_MS;
     return true;
   }
 
-  /** Another node should be used: this one is silent, has not joined in time, or has no leader. `slackMs` allows for the
-   * distance, and counts twice for joining, which takes a handshake. */
+  /** Returns true if the follower should switch nodes, because the node is silent, has not confirmed all topics in
+   * time, or has no leader. `slackMs` allows for network latency, and counts twice while joining, which takes a
+   * handshake. */
   isSilent(nowMs: number, slackMs = 0): boolean {
     if (this.state === "catching up") return false;
     nowMs -= this.isJoined() ? slackMs : 2 * slackMs;

@@ -11,7 +11,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 export const BODY_MAX = 4096;
 
-/** Only the plain form, in which every URL parser finds the same host. */
+/** Matches only plain URLs, in which every URL parser finds the same host. */
 const PLAIN_URL = /^(https?):\/\/([\w.-]+|\[[0-9a-f:.]+\])(?::(\d+))?(?:\/[^?#]*)?$/i;
 const AWS_ORIGIN = /^https:\/\/(.+)\.amazonaws\.com:443$/;
 const ENTITIES: Record<string, string> = { amp: "&", lt: "<", gt: ">", quot: '"', "#34": '"', apos: "'", "#39": "'" };
@@ -22,7 +22,8 @@ function originOf(url: string): string {
   return scheme ? `${scheme}://${host}:${Number(port ?? (scheme.toLowerCase() === "https" ? 443 : 80))}`.toLowerCase() : "";
 }
 
-/** True if the URL has the scheme, host and port of an endpoint, or matches https://NAME.amazonaws.com. */
+/** True if the URL has the scheme, host and port of AWS_ENDPOINT_URL or AWS_ENDPOINT_URL_S3, or matches
+ * https://NAME.amazonaws.com. */
 export function isTrusted(url: string, environment: Environment): boolean {
   const origin = originOf(url), endpoints = [environment.AWS_ENDPOINT_URL ?? "", environment.AWS_ENDPOINT_URL_S3 ?? ""];
   return origin !== "" && (endpoints.map(originOf).includes(origin) || AWS_ORIGIN.test(origin));
@@ -60,7 +61,7 @@ function regionInHost(url: string): string {
   return label.split("-").length > 2 ? label : "";
 }
 
-/** Spells an ASCII path as S3 does when it computes the signature. */
+/** Percent-encodes an ASCII path as S3 does when it computes the signature. */
 function encodePath(path: string): string {
   return path.replace(/%([0-9a-f]{2})/gi, (_, digits: string) => String.fromCharCode(parseInt(digits, 16)))
     .replace(/[^\w/.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
@@ -71,20 +72,22 @@ function element(body: string, name: string, sizeMax: number): string {
   return text.replace(/&(amp|lt|gt|quot|apos|#34|#39);/g, (_, entity: string) => ENTITIES[entity]!).replace(/[^ -~]/g, " ").slice(0, sizeMax);
 }
 
-/** Only Code and Message are shown. The rest of the body can repeat the request, including its session token. */
+/** Formats an S3 error reply. Only Code and Message are shown. The rest of the body can repeat the request, including
+ * its session token. */
 export function describeError(status: number, body: string, advice: string): string {
   const code = element(body, "Code", 63), message = element(body, "Message", 199);
   return `the server answered with status ${status}${code && ` (${code}${message && `: ${message}`})`}${advice && `; ${advice}`}`;
 }
 
-/** The next request of a read. */
+/** The state of one read, which determines the URL and the signature of its next request. */
 export class S3Read {
   url: URL;
   /** The region to sign for; empty if the request is not signed. */
   region = "";
   /** Why a read that was denied is not signed. */
   advice = "";
-  /** A credential_process, whose result setKeys() must get before the next request. */
+  /** If not empty, a credential_process command. The caller must run it, and pass the result to setKeys() before the
+   * next request. */
   command = "";
   #keys: Environment = {};
   #wasRedirected = false;

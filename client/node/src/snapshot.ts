@@ -8,7 +8,8 @@ import { decodeMap, encode, type Fields } from "./msgpack.js";
 import { Pacer } from "./pacer.js";
 import { Change } from "./types.js";
 
-/** The newest change of a key. A Change takes several times the memory, and keeps the whole reply that contained it. */
+/** The newest change of a key, in compact form. A Change would take several times the memory, and keep its whole reply
+ * alive. */
 export interface Entry {
   readonly data: Buffer;
   /** The other fields, as msgpack in a latin1 string. */
@@ -18,8 +19,8 @@ export interface Entry {
 /** New entries by key; null deletes the key. */
 export type Updates = Map<string, Entry | null>;
 
-/** @internal A small buffer from Node's pool keeps the whole pool in memory, so only the values of a scan, which fill the
- * pool together, may use it. */
+/** @internal Copies a change into an Entry. A small buffer from Node's pool keeps the whole pool in memory, so only the
+ * values of a scan, which fill the pool together, may use it. */
 export function toEntry({ id, ts, type, tags, ctype, headers, hash, writer, data }: Change, isFromScan: boolean): Entry {
   const fields: Fields = { id, ts, hash };
   if (type) fields.type = type;
@@ -65,7 +66,8 @@ export class Snapshot implements Iterable<[string, Buffer]> {
     return own === undefined ? this.#shared.get(key) : own;
   }
 
-  /** Takes over what later states have replaced, so that the next read does not follow the links again. */
+  /** Merges the entries that later states have replaced into #replaced, and returns that map. The next read then need
+   * not follow the links again. */
   #allReplaced(): Updates {
     const replaced = this.#replaced!;
     for (let next = this.#next!; next.#next; next = this.#next = next.#next)
@@ -118,7 +120,8 @@ export class Snapshot implements Iterable<[string, Buffer]> {
 
   // ---- the next state ----
 
-  /** @internal Returns the state after the updates, and the keys that differ from this one, which must be the newest. */
+  /** @internal Returns the state after the updates, and the keys that differ from this state. Call it only on the
+   * newest state. */
   async updated(id: number, updates: Updates): Promise<[Snapshot, string[]]> {
     const keys: string[] = [], replaced: Updates = new Map(), pacer = new Pacer();
     let { size } = this;

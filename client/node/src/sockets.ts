@@ -19,7 +19,8 @@ export function nowMs(): number {
 }
 
 /** The live stream of one node at a time. It stops reading while many messages wait. Silence is noticed in rules.ts.
- * There are no heartbeats: if a connection ends while nothing is read, libzmq ends the process at the next one. */
+ * ZMTP heartbeats are off: if a connection closes while the socket is not being read, libzmq aborts the process at the
+ * next heartbeat. */
 export class Subscription implements Stream {
   /** Called when there may be something to receive. */
   wake: () => void = () => {};
@@ -30,7 +31,8 @@ export class Subscription implements Stream {
 
   constructor(private readonly sockets: Sockets) {}
 
-  /** If it fails, the stream is silent, and the follower reads pages and opens it again. */
+  /** Subscribes to a node's stream. If that fails, the stream stays silent, so the follower reads pages and opens it
+   * again. */
   open(slot: number, topics: readonly string[]): void {
     this.close();
     this.#open(slot, topics).catch((error: Error) => this.sockets.engine.log("cannot open the stream:", error.message));
@@ -55,7 +57,7 @@ export class Subscription implements Stream {
         if (socket !== this.#socket) return;
         this.#messages.push(frames);
       } catch {
-        return; // it was closed
+        return; // the socket was closed
       }
       this.wake();
       if (this.#messages.length >= BUFFERED_MAX) await new Promise<void>((resolve) => (this.#resume = resolve));
@@ -79,7 +81,7 @@ export class Subscription implements Stream {
 /** `work` is called soon after something has arrived or changed. `credentials` is a file, which is read again when a node
  * refuses its certificate, or has another key than we expect. */
 export class Sockets {
-  /** To the nodes of the engine, in their order. */
+  /** One connection for each of engine.nodes, in the same order. */
   #connections: Connection[] = [];
   #renews = false;
 
@@ -96,7 +98,7 @@ export class Sockets {
 
   // ---- connections ----
 
-  /** For a socket to this node: with the key that it has shown. */
+  /** Returns the options for another socket to the node in `slot`, with the server key that its connection uses. */
   options(slot: number) {
     return socketOptions(this.keys, this.#connections[slot]!.serverKey, this.engine.nodes[slot]!.link.isSlow(nowMs()));
   }
@@ -118,7 +120,7 @@ export class Sockets {
       changed: () => {
         const connection = this.#connections[slot]!;
         if (!connection.up) {
-          engine.lost(slot, nowMs()); // the node must see a hello again, before anything else
+          engine.lost(slot, nowMs()); // the next connection must begin with a hello
           connection.fitTimeLimits(node.link.isSlow(nowMs()));
         }
         work();
@@ -132,8 +134,8 @@ export class Sockets {
     });
   }
 
-  /** Connects to the nodes that are new, at the end of the list or in the slot of another one. Returns the endpoint and the
-   * cause if that fails. */
+  /** Connects to new nodes, whether they were appended to the list or took over a slot. On failure, returns the
+   * endpoint and the cause. */
   #connectAll(): string | undefined {
     for (const [slot, node] of this.engine.nodes.entries()) {
       const old = this.#connections[slot];
@@ -149,8 +151,8 @@ export class Sockets {
     return undefined;
   }
 
-  /** After 2, 4, 8 and then every 16 failures, tries a new socket; the file may have other keys by then. While the cluster
-   * replaces its key, the file has both, and each node shows one of them. */
+  /** After 2, 4, 8 and then every 16 failures, tries a new socket; the credentials file may have other keys by then.
+   * While the cluster rotates its key, the file has both server keys, and each node uses one of them. */
   #onFailure(connection: Connection): void {
     const count = connection.failures;
     if (([2, 4, 8].includes(count) || count % 16 === 0) && !this.#readAgain()) {
@@ -161,7 +163,8 @@ export class Sockets {
     if (this.#connections.every(({ failures }, slot) => failures >= most || this.engine.nodes[slot]!.isObsolete)) this.engine.denyAll();
   }
 
-  /** True: the file has another key of this client, and all connections were reopened. */
+  /** Reloads the credentials file. Returns true if the client's key has changed, in which case all connections were
+   * reopened. */
   #readAgain(): boolean {
     this.#renews = false;
     if (this.credentials === undefined) return false;
@@ -188,7 +191,7 @@ export class Sockets {
     const now = nowMs();
     for (;;) {
       if (this.#renews) this.#readAgain();
-      const failure = this.#connectAll(); // a node may have named others
+      const failure = this.#connectAll(); // a hello reply may have listed new members
       if (failure) this.engine.log("cannot create a socket for", failure);
       this.#connections.forEach((connection, slot) => {
         if (this.engine.nodes[slot]!.link.isAbandoned) connection.reopen(this.keys, connection.serverKey);

@@ -19,7 +19,8 @@ export class StaleHold {
   #sinceMs = 0;
   #beganMs = 0;
 
-  /** Call it for every "synced" event. `replacesState`: the mirror has a state, and events have arrived since then. */
+  /** Returns true if the state must be held back. Call it for every "synced" event. `replacesState` is true if the
+   * mirror has a state, and events have arrived since it was published. */
   holds(id: number, isStale: boolean, replacesState: boolean, nowMs: number): boolean {
     if (id !== this.#id) this.#sinceMs = nowMs;
     if (this.#id === -1) this.#beganMs = nowMs;
@@ -30,14 +31,15 @@ export class StaleHold {
 }
 
 export class StaleNodes {
-  /** The result of the last read. */
+  /** Whether the result of the last read was stale. */
   isStale = false;
-  /** The first stale reply since the last current one. */
+  /** When the current run of stale replies began. */
   #sinceMs: number | undefined;
 
   constructor(readonly engine: Engine) {}
 
-  /** Nodes that are still connecting count for a limited time, since they may never reply. */
+  /** Returns true if a node that the request has not tried is ready or still connecting. Connecting nodes count only
+   * for a limited time, since they may never reply. */
   #hasOther(request: Request): boolean {
     const { nodes, nowMs, patienceMs, timeoutMs, slackMs } = this.engine;
     const waits = nowMs < (this.#sinceMs ??= nowMs) + Math.min(patienceMs, timeoutMs / 2) + slackMs;
@@ -49,7 +51,7 @@ export class StaleNodes {
     const { verb, fields } = request, isStale = Boolean(reply.stale), isResult = !reply.retryable;
     const needsConsent = NEED_CONSENT.has(verb), isRead = needsConsent || verb === "head" || verb === "watch_keys";
     if (!isRead && verb !== "put") return reply;
-    // A write waits for any node that may get a leader soon.
+    // For a write, only stale nodes count as tried, because any other node may get a leader soon.
     if (isStale || isRead) (request.tried ??= new Set()).add(slot);
     const hasOther = isStale && this.#hasOther(request);
     if (isResult && !isStale) this.#sinceMs = undefined;
@@ -58,7 +60,8 @@ export class StaleNodes {
       return givesUp ? { ...reply, retryable: false } : reply;
     }
     if (isStale && (request.isForFollower || !fields.consistency)) {
-      if (isResult && hasOther && !fields.block_ms) return TRY_OTHERS; // a long poll has used up its time
+      // A long poll is not retried on other nodes, because it has used up its time.
+      if (isResult && hasOther && !fields.block_ms) return TRY_OTHERS;
       if (!isResult && !hasOther && needsConsent && !fields.allow_stale) {
         fields.allow_stale = true;
         return undefined;

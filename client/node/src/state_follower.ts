@@ -24,8 +24,8 @@ function needsReset(error: unknown): error is ChangeagentError {
   return error instanceof Truncated || (error instanceof ChangeagentError && ["E_HISTORY", "E_AHEAD"].includes(error.code));
 }
 
-/** The events that keep a copy of the newest change of each key. It continues through trims and restores, and waits for
- * stores that fail. A signal, close() or leaving the loop ends it without an error. */
+/** Iterates over the events needed to maintain a copy of the newest change of each key. It continues through trims and
+ * restores, and waits for stores that fail. A signal, close() or leaving the loop ends it without an error. */
 export class StateFollower implements AsyncIterableIterator<StateEvent> {
   readonly #client: Client;
   readonly #ask: Ask;
@@ -36,7 +36,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   readonly #events: Events<undefined>;
   /** Set while the log is read. */
   #follower: Follower | undefined;
-  /** Set from the last event of a reset until the log is read: where it continues. */
+  /** Where to resume the log. It is set from the last event of a reset until the log is opened. */
   #continuation: Start | undefined;
   /** The cursor while there is no follower, and the one from before the last call of next(). */
   #cursor: string;
@@ -82,7 +82,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     return this.#handover.offer();
   }
 
-  /** For a consumer: the last event that was received is done. */
+  /** For a consumer, marks the last received event as processed. */
   ack(): void {
     if (this.#isUnreceived()) return;
     if (this.#continuation && this.#start.consumer && !this.#client.isClosed) this.#openLog(this.#continuation);
@@ -161,7 +161,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
       return;
     }
     try {
-      // Another node might find the trim harmless for these tags, and let a consumer resume that has only some of the rows.
+      // Remove the stored position first. Otherwise another node might find the trim harmless for these tags, and let
+      // the consumer resume with only some of the rows.
       if (isTrimmed && loader.selectedTags.length > 0) await this.#removePosition();
       yield* this.#readRows(loaded);
     } finally {
@@ -180,7 +181,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     }
   }
 
-  /** `cursor` is given if no rows follow. */
+  /** Returns the reset event. `cursor` is where the log resumes, and is given only if no checkpoint rows follow. */
   #beginReset(id: number, cursor: string | undefined): StateEvent {
     const event = this.#deliver({ type: "reset", id });
     this.#resetMs = nowMs();
@@ -194,7 +195,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     this.#continuation = { ...this.#start, cursor, replacesStored: true };
   }
 
-  /** At a reset the application drops its rows, so a first page must show before that no match was trimmed. */
+  /** Reads a first page, and returns true if no matching change was trimmed. This must be known before a reset, which
+   * makes the application drop its rows. */
   async #logIsComplete(): Promise<boolean> {
     const probe = new Follower(this.#client, { ...this.#start, cursor: "", consumer: "" }, this.#closing.signal);
     try {
@@ -232,7 +234,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     const name = this.#start.consumer;
     if (!name) return;
     await this.#askUntilAnswered("put", () => ({ txid: randomBytes(16), born: 0n, consumer: true, body: encode({ name }) }))
-      .catch(() => {}); // there is none, or storing the next position reports the same error
+      .catch(() => {}); // either no position is stored, or storing the next one reports the same error
   }
 
   // ---- the end ----

@@ -26,7 +26,7 @@ export async function findHistory(engine: Engine, ask: (request: Request) => Pro
     request.pinned = true;
     request.isCall = false;
     const head = ask(request);
-    node.isGiven = isGiven; // the slot is not reserved forever
+    node.isGiven = isGiven; // undo the permanent reservation of the slot that a pinned request makes
     requests.push(request);
     if (historyIn(await head) !== history) throw new Error("the node has another history");
     return slot;

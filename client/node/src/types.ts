@@ -1,8 +1,8 @@
-/** What programs give and get. */
+/** The public types of arguments and results. */
 import { forJson } from "./json.js";
 import type { Fields } from "./msgpack.js";
 
-/** The identity of a write. Sent again under it, even by another process, a write takes effect only once. */
+/** The id of a write. A write that is sent again with the same id, even by another process, takes effect only once. */
 export interface Write {
   /** 16 bytes. */
   readonly txid: Uint8Array;
@@ -24,19 +24,19 @@ export class WriteId implements Write {
   }
 }
 
-/** A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none. With a
- * prefix: no key that begins with it has changed after this id. A cursor takes the place of the id, and also makes the
- * write fail if a restore has discarded that position. */
+/** A condition of a write: the newest change of this key, or of this tag, must have this id, where 0 means that no such
+ * change exists. With a prefix: no key that begins with it has changed after this id. A cursor takes the place of the
+ * id, and also makes the write fail if a restore has discarded that position. */
 export type Expect = ({ key: string } | { tag: string } | { prefix: string }) & ({ id: number } | { cursor: string });
 
 /** A change to be written. All of it is optional. */
 export interface NewChange {
   data?: string | Uint8Array;
-  /** What it is about: get({ key }) finds the newest change of a key. */
+  /** The key that the change writes. get({ key }) finds the newest change of a key. */
   key?: string;
-  /** What readers can select by. */
+  /** Labels by which readers can select changes. */
   tags?: readonly string[];
-  /** A number of your own. */
+  /** An application-defined number. */
   type?: number | bigint;
   /** Content type of the data. */
   ctype?: string;
@@ -47,7 +47,7 @@ export interface NewChange {
   ttl?: number;
 }
 
-/** The milliseconds of log time, in which its last six digits are lost. */
+/** Converts a log time in nanoseconds to a Date, truncated to milliseconds. */
 function toDate(ts: bigint): Date {
   return new Date(Number(ts / 1000000n));
 }
@@ -60,7 +60,7 @@ export class Change {
   readonly id: number;
   /** Log time, nanoseconds since 1970. */
   readonly ts: bigint;
-  /** A number of the writer; a bigint where a number would round it. */
+  /** The application-defined number that the writer set. It is a bigint if a number cannot hold it exactly. */
   readonly type: number | bigint;
   readonly key: string | undefined;
   readonly tags: readonly string[];
@@ -69,16 +69,16 @@ export class Change {
   /** The key was deleted. */
   readonly delete: boolean;
   readonly data: Buffer;
-  /** Bytes of the data, also where it was left out. */
+  /** The size of the data in bytes, even if the data was left out. */
   readonly size: number;
-  /** Covers the log up to this change: equal hashes, equal logs. */
+  /** A hash of the log up to this change. If two hashes are equal, the logs are equal up to here. */
   readonly hash: Buffer;
-  /** First half of the writer's public key; empty: it had none. */
+  /** The first half of the writer's public key, or empty if the writer had no key. */
   readonly writer: Buffer;
   /** The position after this change: a follower that starts there continues at any node, in any language. */
   readonly cursor: string;
 
-  /** For the library: a row of a reply, and the first half of its cursor. */
+  /** For use by the library. `row` comes from a reply, and `position` is the cursor prefix ca1.CLUSTER.HISTORY. */
   constructor(row: Fields, position: string) {
     this.id = row.id;
     this.ts = BigInt(row.ts ?? 0);
@@ -103,7 +103,7 @@ export class Change {
     return this.data.toString();
   }
 
-  /** The data, read as JSON. SyntaxError: it is none. */
+  /** Parses the data as JSON. Throws SyntaxError if it is not valid JSON. */
   json(): unknown {
     return JSON.parse(this.text());
   }
@@ -126,17 +126,17 @@ export type StateEvent =
   | { readonly type: "reset"; readonly id: number }
   | { readonly type: "change"; readonly change: Change };
 
-/** What became of a write. */
+/** The result of a successful write. */
 export interface Result {
-  /** Of its first change; 0 with the ack "sent", which has only the identity. */
+  /** The id of the write's first change. It is 0 with the ack "sent", whose result only identifies the write. */
   readonly id: number;
   readonly lastId: number;
   readonly ts: bigint;
   readonly hash: Buffer;
   readonly history: string;
-  /** The position after it. */
+  /** The position after the write. */
   readonly cursor: string;
-  /** What was reached. */
+  /** The acknowledgement level that the write reached. */
   readonly ack: string;
   readonly write: Write;
 }
@@ -144,24 +144,24 @@ export interface Result {
 /** Some changes in the order of the log, and where the pages around them are. */
 export interface Page {
   readonly changes: readonly Change[];
-  /** list({ cursor }) continues after this page; scan({ after }) behind this key. */
+  /** Pass this as `cursor` to list(), or as `after` to scan(), to read the next page. */
   readonly next: string;
   /** list({ before }) gives the page before this one. */
   readonly prev: string;
   readonly atStart: boolean;
-  /** Nothing after it matches; a page may be short, or empty, and not at the end. */
+  /** True if no later change matches. A short or empty page is not necessarily the last one. */
   readonly atEnd: boolean;
   readonly firstId: number;
   /** In a scan with `at`, the id of that point: pass it as `at` for the next page. */
   readonly lastId: number;
-  /** No match up to this id is missing. */
+  /** The log was searched for matches up to this id. */
   readonly scannedTo: number;
 }
 
 export interface Count {
   /** Always exact. */
   readonly count: number;
-  /** As list() would transfer them; estimated from a sample unless `exact`. */
+  /** The size of the changes as list() would transfer them. It is estimated from a sample unless `exact` is true. */
   readonly bytes: number;
   readonly exact: boolean;
   readonly firstId: number;
@@ -178,20 +178,20 @@ export interface Head {
   readonly stale: boolean;
 }
 
-/** One node. */
+/** The status of one node. */
 export interface Status {
   readonly node: string;
   readonly name: string;
   readonly role: string;
   readonly leader: string;
-  /** For new work. */
+  /** Whether the node is ready for new work. */
   readonly ready: boolean;
   readonly firstId: number;
   readonly lastId: number;
   readonly cluster: string;
   readonly history: string;
-  /** In words; empty: nothing. */
+  /** A description of what the node is waiting for, or an empty string. */
   readonly waitsFor: string;
-  /** All that docs/internals/protocol.md lists, by the names there. */
+  /** All fields of the status reply, named as in docs/internals/protocol.md. */
   readonly fields: Fields;
 }

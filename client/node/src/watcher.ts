@@ -1,5 +1,6 @@
-/** A watch. The nodes decide between a scan, the log, a difference and a reset, and keep no state: the client sends back
- * the position of the last page, to any node. */
+/** A watch. The node decides whether to answer with a scan, changes from the log, a difference between two states, or a
+ * reset. Nodes keep no state for a watch: each request carries the position of the last page, and can go to any
+ * node. */
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "./client.js";
 import { DECODED_MAX, ENCODINGS } from "./encodings.js";
@@ -16,7 +17,7 @@ import { Change, type WatchEvent } from "./types.js";
 const BLOCK_MS = 5000;
 /** While events are waiting, the event loop still runs this often. */
 const YIELD_MS = 20;
-/** After a page of another history was ignored. */
+/** The pause after ignoring a page from another history. */
 const PAUSE_MS = 50;
 
 type Next = IteratorResult<WatchEvent, undefined>;
@@ -103,7 +104,7 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
         return page;
       } catch (error) {
         this.#slot = -1;
-        // The credentials file may have replaced the key that the request was sent with.
+        // Retry one denial: the key in the credentials file may have changed since the request was sent.
         if (error instanceof Refused && error.code === "E_DENIED" && engine.certificate && !wasDenied) wasDenied = true;
         else if (error instanceof Refused && REPAIRABLE.includes(error.code)) await this.#awaitRepair(error);
         else if (!(error instanceof TimedOut || error instanceof NoLeader)) throw error;
@@ -113,7 +114,8 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
     }
   }
 
-  /** Returns true if the page has another history, and the watch can continue in its own at another node. */
+  /** Returns true if the page must be ignored, because it is from a different history and another node still serves
+   * `history`. */
   async #ignores(history: string, page: Fields, slot: number): Promise<boolean> {
     const { engine } = this.#client, { signal } = this.#closing;
     if (!history || history === historyIn(page)) return false;
@@ -139,7 +141,8 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
     return this.#request === undefined || this.#client.engine.mayReplace(this.#request);
   }
 
-  /** Returns the next node that answers, which is the same one if no other does, or -1. */
+  /** Returns the slot of the next responsive node after `slot`, wrapping around to `slot` itself, or -1 if no node
+   * responds. */
   #nodeAfter(slot: number): number {
     const { nodes } = this.#client.engine;
     return nodes.map((_, step) => (slot + 1 + step) % nodes.length).find((next) => nodes[next]!.state === "answers") ?? -1;
