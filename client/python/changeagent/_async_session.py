@@ -14,13 +14,13 @@ from ._request import Reply, Request
 from ._sockets import Sockets, clock_ms
 from .errors import UsageError
 
-POLL_S = 0.002  # while a consumer stores its last position
+POLL_S = 0.002  # the poll interval while a consumer stores its last position
 
 
 class AsyncSession:
     def __init__(self, engine: Engine, access: Access) -> None:
         self.engine, self.followers, self._access = engine, Followers(), access
-        self._loop: Optional[asyncio.AbstractEventLoop] = None  # that of the first call
+        self._loop: Optional[asyncio.AbstractEventLoop] = None  # the event loop of the first call
         self._sockets: Optional[Sockets] = None
         self._scheduled: Optional[asyncio.Handle] = None
         self._timer: Optional[asyncio.TimerHandle] = None
@@ -42,7 +42,7 @@ class AsyncSession:
         return self._sockets
 
     def schedule(self) -> None:
-        """What several tasks begin in one turn of the loop is sent together."""
+        """Schedules work(), so that requests that tasks start in the same turn of the loop are sent together."""
         if self._scheduled is None and self._loop is not None:
             self._scheduled = self._loop.call_soon(self.work)
 
@@ -88,7 +88,7 @@ class AsyncSession:
     # ---- closing ----
 
     def _is_inherited(self) -> bool:
-        """After fork(), the child shares the selector with its parent and must leave it alone."""
+        """Returns True in a forked child, which shares the selector with its parent and must not touch it."""
         return self._pid not in (0, os.getpid())
 
     def _can_wait(self) -> bool:
@@ -99,7 +99,8 @@ class AsyncSession:
         await asyncio.sleep(POLL_S)
 
     async def close_follower(self, core: Source[object]) -> None:
-        """If the caller is cancelled, the position is still sent while the client is open."""
+        """Stops a follower, and waits for a consumer to store its position. If the caller is cancelled, the position is
+        still sent while the client is open."""
         if not self._is_inherited():
             core.stop(clock_ms())
             while not core.is_finished() and self._can_wait():
@@ -126,7 +127,7 @@ class AsyncSession:
             self._sockets.close()
 
     def release_soon(self) -> None:
-        """For a finalizer, which may run in any thread."""
+        """Schedules release() in the event loop. It is called by a finalizer, which may run in any thread."""
         if self._loop is not None and not self._closed and not self._is_inherited():
             try:
                 self._loop.call_soon_threadsafe(self.release)

@@ -23,12 +23,13 @@ from .types import Change, Count, Head, Page, Result, StateEvent, Status, WatchE
 
 T = TypeVar("T")
 Self = TypeVar("Self")
-YIELD_EVERY = 100  # changes of a follower, after which other tasks get their turn
+YIELD_EVERY = 100  # a follower yields to other tasks after this many changes
 
 
 class AsyncClient:
-    """As Client, for one event loop: each call is awaited, and cancelling its task ends it at once. A put that was sent
-    may still be done then: draw its `write` before, and ask for the outcome."""
+    """Like Client, but for one event loop. Each call is awaited, and ends immediately if its task is cancelled. A
+    cancelled put may still take effect; to find out, create its `write` beforehand with new_write(), and call
+    outcome()."""
 
     def __init__(self, *endpoints: str, timeout: Optional[float] = None, linearizable: bool = False,
                  max_lag: Optional[float] = None, server_key: Optional[str] = None, public_key: Optional[str] = None,
@@ -198,7 +199,7 @@ class AsyncChanges:
         self._client, self._fields = client, fields
 
     async def page(self) -> Page:
-        """The first page, of `limit` changes or 100."""
+        """Returns the first page, which has at most `limit` changes (100 by default)."""
         page, _ = await self._client._run(self._client._calls.page(self._fields))
         return page
 
@@ -216,13 +217,13 @@ class AsyncChanges:
 
 
 class _AsyncEvents(Generic[T]):
-    """How a follower and a watcher wait for their next event."""
+    """The base class of followers and watchers, which waits for their next event."""
 
     def __init__(self, client: AsyncClient, core: Source[T], stream: Optional[Subscription] = None) -> None:
         self._client, self._session, self._core, self._given = client, client._session, core, 0
         waits: Set[asyncio.Future[None]] = set()
 
-        def wake() -> None:  # it must not refer to the follower, which could then not be dropped
+        def wake() -> None:  # must not refer to `self`, or a dropped follower would never be freed
             for wait in waits:
                 if not wait.done():
                     wait.set_result(None)
@@ -244,7 +245,7 @@ class _AsyncEvents(Generic[T]):
             now = clock_ms()
             change = core.next(now)
             if change is not None:
-                return change  # without an await, where a cancellation would lose it
+                return change  # no await may come before this return, or a cancellation could lose the change
             if core.is_waiting():
                 await self._wait(core.next_ms(now) - now)
         raise StopAsyncIteration
@@ -262,7 +263,7 @@ class _AsyncEvents(Generic[T]):
             self._waits.discard(wait)
 
     async def close(self) -> None:
-        """Ends it, also while a task waits for its next change. A consumer stores its position first."""
+        """Ends the iteration, even while a task waits for the next change. A consumer stores its position first."""
         await self._session.close_follower(self._core)
 
     async def __aenter__(self: Self) -> Self:
@@ -274,7 +275,7 @@ class _AsyncEvents(Generic[T]):
 
 
 class _AsyncPositioned(_AsyncEvents[T]):
-    """What both kinds of follower have."""
+    """The base class of AsyncFollower and AsyncStateFollower."""
 
     _core: FollowerCore[T]
 
@@ -289,7 +290,7 @@ class _AsyncPositioned(_AsyncEvents[T]):
 
 
 class AsyncFollower(_AsyncPositioned[Change]):
-    """See Follower. A cancelled task ends the wait for a change, not the follower: it goes on where it was."""
+    """See Follower. Cancelling a task ends only its wait for a change; the follower keeps its position."""
 
 
 class AsyncStateFollower(_AsyncPositioned[StateEvent]):

@@ -1,20 +1,23 @@
 """The retries of one request, and what is known about its outcome. Pure: time is an argument.
 
-A write is sent again under the same identity. A node refuses one send, not the write: while any other send has no
-definite reply, the outcome is open."""
+Every retry of a write uses the same write id. A rejection applies to one send, not to the write as a whole: while any
+other send has no definite reply, the outcome is unknown ("open")."""
 from __future__ import annotations
 
 from typing import Any, Mapping, NamedTuple, Set
 
 PAUSE_MS, PAUSE_MAX_MS = 20, 500
-SETTLE_MS = 1000  # how long a write that missed its end without a reply is asked about: as an election may take
-MOVING_SENDS_MAX = 5  # a transfer that is cut again and again must not postpone the timeout forever
+# How long to keep asking for the outcome of a write whose deadline passed without a reply. This allows for an election.
+SETTLE_MS = 1000
+# Only this many sends can extend the timeout, so that a transfer that keeps being interrupted cannot postpone it
+# forever.
+MOVING_SENDS_MAX = 5
 
 READY, SENT, PAUSED, DONE, FAILED = "ready", "sent", "paused", "done", "failed"
 
 
 class Refusal(NamedTuple):
-    """From a reply `failed`."""
+    """The fields of a `failed` reply that control retries."""
 
     error: str
     retryable: bool = False
@@ -42,17 +45,18 @@ class Attempt:
         self.deadline_ms, self.due_ms = now_ms + timeout_ms, 0
         self.end_ms = self.reply_ms = 0           # see set_end()
         self.unsettled: Set[int] = set()          # sends that were not refused
-        self.stays_open = False                   # no refusal can change that the outcome is open
+        self.stays_open = False                   # the outcome stays unknown even if every send is rejected
         self.error, self.retryable, self.outcome = "", False, ""
-        self.has_error = False                    # the error is news: no send was left without a reply since
+        # `error` is still current: no send has timed out since it was received.
+        self.has_error = False
         self.pauses = 0
         self.renewal_ms = 0                       # the timeout if it counts from the last progress, otherwise 0
         self.moving_send, self.moving_sends = -1, 0  # the last send that made progress, and how many did
         self.was_in_vain = False                  # a send was refused, or left without a reply
-        self.held_ms = 0                          # the last send may outlast the deadline until then
+        self.held_ms = 0                          # the last send may continue until this time, even past the deadline
 
     def is_open(self) -> bool:
-        """A write that may have been done, or may still be."""
+        """Returns True for a write with an unknown outcome: it may have taken effect, or still may."""
         return self.is_write and (self.stays_open or bool(self.unsettled))
 
     def fail(self, error: str, retryable: bool, outcome: str) -> None:
@@ -62,18 +66,21 @@ class Attempt:
         self.fail(error, retryable, "open" if self.is_open() else "none")
 
     def end(self, error: str) -> None:
-        """For good, and not by a reply: the caller does not wait, no node accepts it, or none can do it."""
+        """Fails the request without further retries. This is used when the caller stops waiting, no node accepts the
+        client, or no node supports the request."""
         if self.state not in (DONE, FAILED):
             self._fail_as("E_OPEN" if self.is_open() and error == "E_CLOSED" else error, error == "E_CLOSED")
 
     def set_end(self, end_ms: int, reply_ms: int) -> None:
-        """A write not done by then never will be. The reply may come so much later; without one, it is open soon."""
+        """Sets the time after which the write can no longer take effect. The reply may arrive up to `reply_ms` later.
+        If there is still no reply SETTLE_MS after that, the write fails with an unknown outcome."""
         self.end_ms, self.reply_ms = end_ms, reply_ms
         self.renewal_ms = 0
         self.deadline_ms = min(self.deadline_ms, end_ms + reply_ms + SETTLE_MS)
 
     def sent(self, now_ms: int, patience_ms: int) -> None:
-        """Until the end of a write, and a little longer, only one node is asked: then its "not done" is certain."""
+        """Records a send. For a write with a deadline, the send does not time out until shortly after that deadline.
+        Only one node is asked, so its reply that the write did not take effect is conclusive."""
         self.state = SENT
         self.count, self.held_ms = self.count + 1, 0
         self.unsettled.add(self.count)
@@ -81,9 +88,10 @@ class Attempt:
         self.due_ms = self.end_ms + self.reply_ms if now_ms < self.end_ms else now_ms + patience_ms
 
     def progress(self, moved_ms: int, due_ms: int) -> None:
-        """Bytes moved at the first time, so no other copy is sent before the second.
+        """Records that bytes were transferred at `moved_ms`, and postpones the next retry until `due_ms`.
 
-        To upload a write again that was sent in vain is no progress, but a copy that moves may finish."""
+        Uploading a write again after a failed send does not restart the timeout, but the upload may finish as long as
+        it makes progress."""
         if self.state == SENT:
             self.due_ms = max(self.due_ms, due_ms)
         if self.moving_send != self.count:
@@ -96,7 +104,7 @@ class Attempt:
             self.deadline_ms = max(self.deadline_ms, moved_ms + self.renewal_ms, due_ms)
 
     def resume(self) -> None:
-        """The last send was overdue, but moves again."""
+        """Goes back to waiting for the last send, which was overdue but is making progress again."""
         self.state, self.other_node = SENT, False
 
     def done(self) -> None:
@@ -109,7 +117,8 @@ class Attempt:
         return pause + jitter % (pause // 4 + 1)
 
     def refused(self, send: int, refusal: Refusal, now_ms: int, jitter: int) -> None:
-        """This send was refused. `jitter`, any number, spreads the retries of many clients."""
+        """Records that a node rejected `send`. `jitter` is an arbitrary number that spreads out the retries of many
+        clients."""
         if self.state in (DONE, FAILED):
             return
         if refusal.outcome == "open":
@@ -118,14 +127,15 @@ class Attempt:
             self.unsettled.discard(send)
         self.error, self.retryable, self.has_error = refusal.error, refusal.retryable, True
         self.was_in_vain = True
-        # The node gave up the write at its end, but another send may still be done: the next reply settles it.
+        # If the node aborted the write at its deadline but another send may have taken effect, the next reply decides
+        # the outcome.
         unsettled = refusal.error == "E_ABORTED" and refusal.outcome == "none" and self.is_open()
         if not refusal.retryable and not unsettled:
             if not self.is_write or refusal.outcome == "final":
                 self.fail(refusal.error, False, refusal.outcome)
             else:
                 self._fail_as(refusal.error, False)
-        elif send == self.count and self.state == SENT:  # else the last one may still succeed
+        elif send == self.count and self.state == SENT:  # otherwise the last send may still succeed
             self.state = PAUSED
             self.same_node = refusal.error == "E_QUOTA"  # that node reserves a time for the retry
             self.other_node = refusal.error not in ("E_BUSY", "E_QUOTA")
@@ -133,12 +143,12 @@ class Attempt:
                                     else self._pause_ms(refusal.retry_after_ms, jitter))
 
     def again(self) -> None:
-        """No send so far can take effect; the next one is due immediately."""
+        """Schedules an immediate retry on the same node. The caller must know that no earlier send can take effect."""
         self.state, self.same_node = READY, True
         self.unsettled.clear()
 
     def lost(self) -> None:
-        """The connection of the last send is lost: tries another node at once."""
+        """Schedules an immediate retry on another node, because the connection of the last send was lost."""
         if self.state == SENT:
             self.state, self.other_node = READY, True
 
@@ -164,6 +174,6 @@ class Attempt:
             self.state = READY
 
     def next_ms(self) -> int:
-        """When tick() has something to do."""
+        """Returns the time at which tick() must be called next."""
         due = min(self.due_ms, self._limit_ms()) if self.state in (SENT, PAUSED) else self.deadline_ms
         return min(due, self.end_ms) if self.end_ms and self.state != SENT else due

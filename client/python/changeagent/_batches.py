@@ -1,6 +1,7 @@
-"""Requests that are ready together, as one message. Pure.
+"""Combines requests that are ready at the same time into one message. Pure.
 
-libzmq's thread sends the first of single messages at once, and the nodes commit the rest in further, smaller groups."""
+With separate messages, libzmq's thread would send the first one immediately, and the nodes would commit the rest in
+further, smaller groups."""
 from __future__ import annotations
 
 from typing import Iterator, List, Sequence, Tuple
@@ -16,7 +17,7 @@ def _message(bodies: List[bytes]) -> bytes:
 
 
 def in_batches(sends: Sequence[Tuple[int, bytes]], nodes: Sequence[Node]) -> Iterator[Tuple[int, bytes]]:
-    """The same requests to the same nodes, in the same order."""
+    """Merges consecutive requests for the same node into batch messages, and preserves their order."""
     bodies: List[bytes] = []
     last = size = most = 0
     for slot, body in sends:

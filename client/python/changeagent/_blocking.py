@@ -1,4 +1,4 @@
-"""The client for programs that wait."""
+"""The blocking client."""
 from __future__ import annotations
 
 import os
@@ -32,9 +32,9 @@ Self = TypeVar("Self")
 class Client:
     """Writes, reads and follows a log of changes. Several threads may use it at once; after fork(), make a new one.
 
-    It knows several nodes of one cluster, uses one of them, and another one when that does not reply. No retry loop is
-    needed: a write is sent again until its outcome is known or the time is up, and takes effect at most once. A read
-    shows at least what this client has seen before, at whichever node."""
+    It knows several nodes of one cluster, uses one of them, and switches to another if that node does not reply. No
+    retry loop is needed: a write is sent again until its outcome is known or the time is up, and takes effect at most
+    once. A read shows at least what this client has seen before, at whichever node."""
 
     def __init__(self, *endpoints: str, timeout: Optional[float] = None, linearizable: bool = False,
                  max_lag: Optional[float] = None, server_key: Optional[str] = None, public_key: Optional[str] = None,
@@ -88,24 +88,24 @@ class Client:
             ttl: Optional[float] = None) -> Result:
         """Writes one change, and returns when the outcome is known or the time is up.
 
-        With `deadline`, in seconds, it is done by then or never. With `write`, from new_write(), a write that may have
-        been sent before takes effect only once. With `ttl`, in whole seconds, the key is deleted after that time unless
-        it is written again."""
+        With `deadline`, in seconds, the write takes effect within that time or never. With `write`, from new_write(), a
+        write that may have been sent before takes effect only once. With `ttl`, in whole seconds, the key is deleted
+        after that time unless it is written again."""
         return self.put_many([Change(data, key, tags, type, ctype, headers, ttl=ttl)], expect, deadline, ack, write)
 
     def put_many(self, changes: Sequence[Change], expect: Expects = None, deadline: Optional[float] = None,
                  ack: str = "quorum", write: Optional[Write] = None) -> Result:
-        """Writes up to 1024 changes as one: all or none of them, with consecutive ids."""
+        """Writes up to 1024 changes atomically, with consecutive ids."""
         put = self._calls.put(changes, expect, deadline, ack, write)
         return result_of(put, self._ask(put))
 
     def put_each(self, changes: Iterable[Change], under_way: int = 64) -> Iterator[Result]:
-        """Writes each change by itself, many at a time, and gives their results. Those under way together may take
-        effect in another order. Iterate to the end: what is left when you stop is given up. A list is written faster
-        than an iterator."""
+        """Writes each change as a separate put, with up to `under_way` puts in flight, and yields their results. Puts
+        that are in flight together may take effect in any order. Iterate to the end, because stopping early abandons
+        the remaining puts. A list is written faster than an iterator."""
         if check_number("under_way", under_way) == 0:
             raise UsageError("under_way: must be at least 1")
-        # An iterator may block, so what it has given is sent before it is asked again.
+        # An iterator may block, so each of its changes is sent before the next one is requested.
         together = (under_way + 1) // 2 if isinstance(changes, (list, tuple)) else 1
         source, plain_put, session = iter(changes), self._calls.plain_put, self._session
         loop, finish = session.loop, session.finish
@@ -130,19 +130,21 @@ class Client:
         return self.put_many([Change(key=key, tags=tags, delete=True)], expect)
 
     def new_write(self) -> Write:
-        """The identity of a write. Store it before put(), and you can ask for the outcome after a crash."""
+        """Creates a write id. If you store it before put(), you can ask for the write's outcome after a crash."""
         return self._run(self._calls.new_write(clock_ms()))
 
     def outcome(self, write: Write, abort: bool = False) -> Result:
-        """What became of a write: what its put() would return or raise now. OutcomeOpen: it is not in the log so far.
-        With `abort`, it then never will be: TimedOut, with E_ABORTED."""
+        """Looks up the outcome of a write, and returns or raises what its put() would now. Raises OutcomeOpen if the
+        write is not in the log yet. With `abort`, such a write is prevented from ever taking effect, and the call
+        raises TimedOut with E_ABORTED."""
         return self._run(self._calls.outcome(write, abort))
 
     # ---- reading ----
 
     def get(self, id: Optional[int] = None, *, key: Optional[str] = None,
             at: Optional[Point] = None) -> Optional[Change]:
-        """The change with this id, or the newest one of this key. None: there is none, or the key was deleted.
+        """Returns the change with this id, or the newest change of this key. Returns None if there is no such change,
+        or if the key was deleted.
 
         With `at`, the id of a change or a datetime, it reads the key as it was at that point."""
         return self._run(self._calls.get(id, key, at))
@@ -183,7 +185,7 @@ class Client:
         return self._run(self._calls.head())
 
     def status(self, endpoint: Optional[str] = None) -> Status:
-        """Of the node at this endpoint, or of any."""
+        """Returns the status of the node at `endpoint`, or of any node if no endpoint is given."""
         return self._run(self._calls.status(endpoint))
 
     # ---- following ----
@@ -258,7 +260,7 @@ class Changes:
         self._client, self._fields = client, fields
 
     def page(self) -> Page:
-        """The first page, of `limit` changes or 100."""
+        """Returns the first page, which has at most `limit` changes (100 by default)."""
         page, _ = self._client._run(self._client._calls.page(self._fields))
         return page
 
@@ -275,7 +277,7 @@ class Changes:
 
 
 class _Events(Generic[T]):
-    """How a follower and a watcher wait for their next event."""
+    """The base class of followers and watchers, which waits for their next event."""
 
     def __init__(self, client: Client, core: Source[T], stream: Optional[Subscription] = None) -> None:
         self._client, self._session, self._core, self._stream = client, client._session, core, stream
@@ -308,7 +310,7 @@ class _Events(Generic[T]):
             raise
 
     def _wait(self, end_ms: int) -> Optional[T]:
-        """Looks at the sockets at least once, so that a timeout of 0 makes progress."""
+        """Waits for an event until `end_ms`. Polls the sockets at least once, so that a timeout of 0 makes progress."""
         session, core, waiter = self._session, self._core, Waiter()
         core.wake = lambda: session.loop.notify(waiter)
         if self._stream is not None:
@@ -325,7 +327,8 @@ class _Events(Generic[T]):
                 return change
 
     def close(self) -> None:
-        """Ends it, also while another thread waits for its next change. A consumer stores its position first."""
+        """Ends the iteration, even while another thread waits for the next change. A consumer stores its position
+        first."""
         self._session.close_follower(self._core)
 
     def __enter__(self: Self) -> Self:
@@ -337,23 +340,24 @@ class _Events(Generic[T]):
 
 
 class _Positioned(_Events[T]):
-    """What both kinds of follower have."""
+    """The base class of Follower and StateFollower."""
 
     _core: FollowerCore[T]
 
     @property
     def cursor(self) -> str:
-        """The position after the last change. It also passes changes that do not match, so store it regularly.
-        Empty: it is not known yet."""
+        """The position after the last change. It also advances over changes that do not match, so store it regularly.
+        It is empty until the position is known."""
         self._session.check_process()
         with self._session.loop.lock:
             return self._core.cursor()
 
     def ack(self) -> None:
-        """For a consumer: the last change is done, too."""
+        """For a consumer, marks the last delivered change as processed."""
         session = self._session
         session.check_process()
-        if not session.loop.is_entered():  # else next() may be taking a change that the application has not seen
+        # Ignore a reentrant call: next() may be taking a change that the application has not seen.
+        if not session.loop.is_entered():
             with session.loop.lock:
                 try:
                     self._core.ack(clock_ms())
@@ -363,14 +367,15 @@ class _Positioned(_Events[T]):
 
 
 class Follower(_Positioned[Change]):
-    """Changes as they come. It continues through restarts, elections and the absence of all nodes. Three things end
-    it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
+    """Iterates over changes as they arrive. It continues through restarts, elections and the absence of all nodes.
+    Three things end it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
 
 
 class StateFollower(_Positioned[StateEvent]):
     """Like a Follower, but without a position, or if the log was trimmed past it or replaced, it delivers a Reset, then
     the newest change of each key from a checkpoint, and then the log. Rows of a checkpoint have no hash and no cursor,
-    and the follower's cursor is empty until the last of them. Truncated: there is no checkpoint to start from."""
+    and the follower's cursor is empty until the last of them. Raises Truncated if the log was trimmed and there is no
+    checkpoint to start from."""
 
 
 class Watcher(_Events[WatchEvent]):

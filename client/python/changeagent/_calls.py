@@ -1,8 +1,8 @@
 """The calls of both clients: arguments to requests, replies to results.
 
 A put is one request. Each other call is a generator: it yields requests, gets their replies, and returns the result. So
-the blocking client and the one for asyncio differ only in how they wait. Pure, but for the random identity of a
-write."""
+the blocking client and the one for asyncio differ only in how they wait. Pure, except for generating random write
+ids."""
 from __future__ import annotations
 
 import dataclasses
@@ -34,7 +34,7 @@ CONSUMER = re.compile("[A-Za-z0-9._-]{1,128}")
 
 
 def request(verb: str, fields: Mapping[str, Any]) -> Request:
-    """The client sets what is called when it is done."""
+    """Builds a request, leaving out empty fields. The client sets its `done` callback later."""
     return Request(verb, {"verb": verb, **{name: value for name, value in fields.items() if value}})
 
 
@@ -46,7 +46,7 @@ def result_of(put: Request, done: Reply) -> Result:
 
 
 def check_seconds(name: str, value: Any, most: float) -> int:
-    """In milliseconds."""
+    """Validates a duration in seconds, and returns it in milliseconds."""
     if not isinstance(value, (int, float)) or isinstance(value, bool):
         raise UsageError("%s: a number of seconds is expected, not %s" % (name, type(value).__name__))
     if not 0.001 <= value <= most:
@@ -76,7 +76,7 @@ def check_key(key: Any) -> str:
 
 
 def check_point(at: Any) -> Dict[str, Any]:
-    """As fields of the request."""
+    """Validates the argument `at`, and returns it as the fields of a scan_at request."""
     if isinstance(at, datetime.datetime):
         return {"verb": "scan_at", "time": check_time("at", at)}
     if not isinstance(at, int):
@@ -87,7 +87,7 @@ def check_point(at: Any) -> Dict[str, Any]:
 class Calls:
     def __init__(self, engine: Engine, linearizable: bool, max_lag_ms: int) -> None:
         self.engine, self._reads = engine, {}
-        self._txids: List[bytes] = []  # random, and not used yet; threads need no lock for pop()
+        self._txids: List[bytes] = []  # unused random write ids; threads need no lock for pop()
         if max_lag_ms:
             self._reads = {"consistency": "bounded", "max_lag_ms": max_lag_ms}
         elif linearizable:
@@ -96,14 +96,14 @@ class Calls:
     _reads: Dict[str, Any]
 
     def _read(self, verb: str, fields: Mapping[str, Any]) -> Request:
-        """It shows at least what this client has seen before."""
+        """Builds a read request whose result is at least as new as anything that this client has seen."""
         return request(verb, {"min_id": self.engine.seen, **self._reads, **fields})
 
     # ---- writing ----
 
     def put(self, changes: Sequence[Change], expect: Expects, deadline: Optional[float], ack: str,
             write: Optional[Write]) -> Request:
-        """One request, whose reply goes to result_of()."""
+        """Builds the request for a put. Pass its reply to result_of()."""
         conditions = [expect] if isinstance(expect, Expect) else list(expect or ())
         if ack not in ACKS:
             raise UsageError("ack: %r is not one of %s" % (ack, ", ".join(ACKS)))
@@ -188,8 +188,8 @@ class Calls:
         return self._changes([found["change"]])[0] if found.get("change") else None
 
     def page(self, fields: Mapping[str, Any]) -> Call[Tuple[Page, Mapping[str, Any]]]:
-        """One page of a list, or of the request that `verb` names. Also returns the fields for next_page(), in which
-        the point of a read in the past is an id."""
+        """Reads one page of a list, or of the request type in `verb`. Also returns the fields for next_page(); for a
+        read at a past point, they give that point as an id."""
         verb = fields.get("verb", "list")
         ask = self._read(verb, fields)
         ask.patience_ms = self.engine.patience_ms + (fields.get("block_ms") or 0)
@@ -229,7 +229,8 @@ class Calls:
     # ---- counting ----
 
     def count(self, fields: Mapping[str, Any]) -> Call[Count]:
-        """The size is exact where it takes few requests."""
+        """Counts the matching changes. Their size is exact if computing it takes few requests, and otherwise
+        estimated."""
         count = yield from self._sum_up(fields, False)
         if not count.exact and count.count <= COUNT_EXACT_MAX:
             until = min(fields.get("until") or count.last_id, count.last_id)
@@ -305,16 +306,19 @@ def check_watch(prefix: Any, cursor: Any, page_size: Any) -> Tuple[str, str, int
 
 
 def first_page(fields: Mapping[str, Any], most: int) -> Dict[str, Any]:
-    """`limit` is that of all pages together; 0: there is none."""
+    """Returns the fields with `limit` set for one page. `most` is the limit for all remaining pages together, or 0 for
+    no limit."""
     return {**fields, "limit": min(most or 1000, PAGE_LIMIT_MAX)}
 
 
 def next_page(fields: Mapping[str, Any], page: Page) -> Optional[Dict[str, Any]]:
-    """None: that was all. An end such as `last` or `before` is one page, but for `reverse`, which reads back."""
+    """Returns the request fields for the next page, or None after the last page. A query with `last`, `before` or
+    `at_time` has only one page, unless `reverse` makes it read backwards."""
     if fields.get("verb") == "key_history":
         return None if page.at_end else {**fields, "before": int(page.next or 1)}
     if fields.get("reverse"):
-        if not (page.at_start or page.changes) and page.prev == fields.get("before"):  # it would come again forever
+        # After a trim, the node would return the same empty page forever.
+        if not (page.at_start or page.changes) and page.prev == fields.get("before"):
             raise Truncated("E_TRUNCATED", "earlier changes were trimmed; the log begins at change %d" % page.first_id,
                             reply={"first_id": page.first_id})
         return None if page.at_start else {**fields, "before": page.prev}

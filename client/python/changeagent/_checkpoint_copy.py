@@ -25,7 +25,7 @@ BUFFER_BYTES, FAILURES_MAX, RESTARTS_MAX, REDIRECTS_MAX, PAUSE_S = 1 << 20, 3, 3
 
 
 class Checkpoint(NamedTuple):
-    """As the cluster lists it."""
+    """A checkpoint as the cluster lists it."""
 
     url: str
     cursor: str
@@ -38,7 +38,8 @@ class Rejected(Exception):
 
 
 class Interrupted(Rejected):
-    """The server has sent a part of the file, so waiting for the rest is better than turning to an older one."""
+    """The server sent only part of the file. Resuming the download later is better than falling back to an older
+    checkpoint."""
 
 
 def _no_room(error: OSError) -> Refused:
@@ -64,14 +65,15 @@ class _Redirects(urllib.request.HTTPRedirectHandler):
 
 
 def _tls_context(url: str) -> Optional[ssl.SSLContext]:
-    """Returns None for the default."""
+    """Returns a TLS context with AWS_CA_BUNDLE for a trusted server, or None to use the default context."""
     bundle = os.environ.get("AWS_CA_BUNDLE", "")
     is_used = os.access(bundle, os.R_OK) and _s3.is_trusted(url, os.environ)
     return ssl.create_default_context(cafile=bundle) if is_used else None
 
 
 def _open(url: str, offset: int, signature: Dict[str, str], redirects: _Redirects, timeout_s: float) -> Any:
-    """Only HTTP and HTTPS are used, also after a redirect, whose target gets no credentials."""
+    """Sends a GET request. Only HTTP and HTTPS are allowed, even after a redirect. The target of a redirect gets no
+    credentials."""
     opener = urllib.request.OpenerDirector()
     for handler in (urllib.request.ProxyHandler(), urllib.request.UnknownHandler(), urllib.request.HTTPHandler(),
                     urllib.request.HTTPSHandler(context=_tls_context(url)), urllib.request.HTTPDefaultErrorHandler(),
@@ -111,7 +113,8 @@ def _request(url: str, offset: int, timeout_s: float, cancelled: threading.Event
 
 
 class Copy:
-    """One thread uses it; another may call cancel(). A failure of the temporary file raises Refused."""
+    """The temporary copy of a checkpoint. One thread uses it, and another may call cancel(). A failure of the temporary
+    file raises Refused."""
 
     def __init__(self, silence_s: float) -> None:
         self._silence_s, self._directory = silence_s, os.environ.get("TMPDIR") or "/var/tmp"
@@ -139,7 +142,7 @@ class Copy:
         if not self._path:
             path, fd = os.path.join(self._directory, "changeagent-" + os.urandom(8).hex()), self._file.fileno()
             try:
-                os.link("/proc/self/fd/%d" % fd, path, src_dir_fd=fd)  # with this argument, it follows the symlink
+                os.link("/proc/self/fd/%d" % fd, path, src_dir_fd=fd)  # src_dir_fd makes os.link() follow the symlink
             except OSError as error:
                 raise _no_room(error) from None
             self._path = path
@@ -170,7 +173,7 @@ class Copy:
             raise _no_room(error) from None
 
     def _append(self, read: Callable[[int], bytes], size: int) -> None:
-        """Until the copy has this size or the source ends. What the source has beyond that is not read."""
+        """Appends data from `read` until the copy has `size` bytes or the source ends. Further bytes are not read."""
         while self._size < size and not self._cancelled.is_set():
             data, done = read(min(BUFFER_BYTES, size - self._size)), 0
             if not data:
@@ -196,7 +199,8 @@ class Copy:
             raise Rejected(getattr(error, "strerror", None) or str(error)) from None
 
     def _receive(self, checkpoint: Checkpoint) -> bool:
-        """Uses one connection. Returns False if the server cannot continue where the copy ends."""
+        """Downloads as much as possible over one connection. Returns False if the server cannot continue where the copy
+        ends."""
         try:
             response = _request(checkpoint.url, self._size, self._silence_s, self._cancelled)
         except _StatusError as error:
@@ -215,7 +219,8 @@ class Copy:
         return True
 
     def _from_server(self, checkpoint: Checkpoint) -> None:
-        """While each connection brings some bytes, another one is opened immediately."""
+        """Downloads the rest of the file. After a connection that delivered some bytes, it reconnects without a
+        pause."""
         failures = restarts = 0
         has_new = False
         while self._size < checkpoint.size and not self._cancelled.wait(PAUSE_S if failures > 1 else 0):
@@ -235,7 +240,8 @@ class Copy:
                 raise Interrupted(reason) if has_new else Rejected(reason)
 
     def fetch(self, checkpoint: Checkpoint) -> None:
-        """Continues the previous call if that was for the same file. Raises Rejected."""
+        """Copies and verifies the checkpoint, resuming an earlier download of the same file. Raises Rejected on
+        failure."""
         if self._checkpoint is None or self._checkpoint.sha256 != checkpoint.sha256:
             self._clear()
         self._checkpoint, is_resumed = checkpoint, self._size > 0

@@ -23,11 +23,12 @@ ROWS = ("SELECT id, tags, key, ts, type, ctype, CAST(writer AS BLOB), CAST(data 
 
 
 class NewerFormat(Rejected):
-    """Waiting does not help."""
+    """The checkpoint has a format that this library cannot read, so retrying does not help."""
 
 
 class CheckpointFile:
-    """Raises Rejected if the file is not a checkpoint. Only changes with one of `tags` are read, if there are any."""
+    """Raises Rejected if the file is not a checkpoint. Only changes with one of `tags` are read, unless `tags` is
+    empty."""
 
     def __init__(self, path: str, tags: Sequence[str]) -> None:
         self._tags, self._paths = frozenset(tags), tuple(tag[:-1] for tag in tags if tag.endswith("/*"))
@@ -66,7 +67,8 @@ class CheckpointFile:
         return decode_change(row, "")
 
     def read(self, after: int) -> Tuple[List[Change], int]:
-        """Returns some of the changes after this id, and the id to continue after, which is the same at the end."""
+        """Returns a batch of changes with ids above `after`, and the id to pass to the next call. At the end of the
+        file, that id equals `after`."""
         changes, size = [], 0
         try:
             for values in self._db.execute(ROWS, (after, STEP_ROWS)):

@@ -1,4 +1,4 @@
-"""Finds the newest checkpoint that is intact, and opens a copy of it. A thread does that, because it blocks."""
+"""Finds the newest intact checkpoint, and opens a copy of it. The work blocks, so it runs in a thread."""
 from __future__ import annotations
 
 import threading
@@ -22,7 +22,8 @@ def _scopes_of(tag: str) -> List[str]:
 
 
 def choose(rows: Sequence[Any], tags: Sequence[str]) -> List[Checkpoint]:
-    """Returns those whose scope covers all tags, the narrowest first. The cluster lists the newest first."""
+    """Returns the usable checkpoints whose scope covers all tags, the narrowest first. The cluster lists the newest
+    first."""
     above = [_scopes_of(tag) for tag in tags] or [[]]
     scopes = dict.fromkeys([*(scope for scope in above[0] if all(scope in each for each in above)), "*"])
     found = [Checkpoint(row.get("url", ""), row.get("cursor", ""), row.get("bytes", 0), row.get("sha256", b""))
@@ -32,14 +33,15 @@ def choose(rows: Sequence[Any], tags: Sequence[str]) -> List[Checkpoint]:
 
 
 class Loader:
-    """It keeps a download that was interrupted, and the next attempt continues it."""
+    """Loads a checkpoint in a thread. An interrupted download is kept, and the next attempt resumes it."""
 
     def __init__(self, tags: Sequence[str], silence_s: float, log: Log) -> None:
         self._tags, self._silence_s, self._log = tags, silence_s, log
         self._copy: Optional[Copy] = None
         self._lock, self._is_closed = threading.RLock(), False
         self.is_busy = False
-        self.result: Union[Loaded, Error, None] = None  # None after an attempt: a later one may succeed
+        # Stays None if an attempt failed but a later attempt may succeed.
+        self.result: Union[Loaded, Error, None] = None
 
     def start(self, checkpoints: Sequence[Checkpoint]) -> None:
         thread = threading.Thread(target=self._run, args=(checkpoints,), name="changeagent-checkpoint", daemon=True)
@@ -82,7 +84,8 @@ class Loader:
                 self.close()
 
     def close(self) -> None:
-        """Does not wait for the thread, which removes the copy when it ends."""
+        """Cancels the load and closes its files. It does not wait for a running thread, which removes the copy when it
+        exits."""
         with self._lock:
             self._is_closed, copy = True, self._copy
             if copy is not None and self.is_busy:

@@ -1,4 +1,4 @@
-"""Bytes and texts of the protocol: bodies of puts, cursors, changes. Pure."""
+"""Encodes, parses and validates protocol values: put bodies, cursors and changes. Pure."""
 from __future__ import annotations
 
 import hashlib
@@ -13,14 +13,15 @@ from .types import TTL_HEADER, Change, Expect
 
 DATA_BYTES_MAX, BODY_BYTES_MAX, CHANGES_MAX = 1 << 20, 4 << 20, 1024
 TAGS_MAX, TAG_BYTES_MAX, KEY_BYTES_MAX, CTYPE_BYTES_MAX, HEADERS_BYTES_MAX = 64, 256, 1024, 128, 16 << 10
-TAG_ITEMS_MAX = 256  # of a change, counting repeated tags
+TAG_ITEMS_MAX = 256  # the maximum length of a change's tag list, including duplicates
 NUMBER_MAX = (1 << 63) - 1
 TTL_MAX_S, TTL_FEATURE_LEVEL = 315360000, 4
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 CURSOR = re.compile(r"ca1\.([0-9a-f]{32})\.([0-9a-f]{16})\.([0-9]{1,20})\.([0-9a-f]{64})")
 CHANGES = b"\xa7changes"
-ONE_CHANGE = b"\x81" + CHANGES + b"\x91"  # the beginning of a body that has nothing else
-DEADLINE_AT = 1 + 1 + 8 + 1  # behind the head of the map, the first key, and the type of a number with 8 bytes
+ONE_CHANGE = b"\x81" + CHANGES + b"\x91"  # the start of a put body with one change and no other fields
+# The offset of the deadline in a put body: after the map header, the key "deadline" and the uint64 type byte.
+DEADLINE_AT = 1 + 1 + 8 + 1
 NO_HASH = bytes(32)
 # The C packer runs under the GIL from start to end, so it can be shared, which saves a new buffer of 1 MiB for each
 # call. The one in pure Python can be interrupted by other threads and by signal handlers.
@@ -29,7 +30,7 @@ pack: Callable[[Any], bytes] = (
 
 
 class Cursor(NamedTuple):
-    """A position in the log, taken apart."""
+    """A parsed cursor, which identifies a position in the log."""
 
     cluster: str
     history: str
@@ -38,7 +39,7 @@ class Cursor(NamedTuple):
 
 
 def cursor_parse(text: str) -> Optional[Cursor]:
-    """None: it is not a cursor."""
+    """Returns None if the text is not a valid cursor."""
     match = CURSOR.fullmatch(text)
     if match is None or int(match.group(3)) > 2 ** 64 - 1:
         return None
@@ -53,7 +54,7 @@ def cursor_print(cursor: Cursor) -> str:
 
 
 def check_text(name: str, text: Any, most: int) -> str:
-    """UsageError: it is no text of at most so many bytes."""
+    """Returns `text`. Raises UsageError unless it is a string of at most `most` bytes in UTF-8."""
     if not isinstance(text, str):
         raise UsageError("%s: a string is expected, not %s" % (name, type(text).__name__))
     try:
@@ -81,14 +82,16 @@ def _check_tag(name: str, tag: Any) -> None:
 
 
 def check_tags(name: str, tags: Any, paths: bool) -> List[str]:
-    """The tags as a list. With `paths`, PATH/* is one, too."""
+    """Validates the tags and returns them as a list. With `paths`, a star is allowed only in a pattern of the form
+    PATH/*."""
     if isinstance(tags, (str, bytes)) or not hasattr(tags, "__iter__"):
         raise UsageError("%s: a list of strings is expected, not %s" % (name, type(tags).__name__))
     found = list(tags)
     if len(found) > TAGS_MAX:
         raise UsageError("%s: %d tags; the limit is %d" % (name, len(found), TAGS_MAX), "E_LIMIT")
     for tag in found:
-        if not (isinstance(tag, str) and 0 < len(tag) <= TAG_BYTES_MAX // 4 and tag.isprintable()):  # as most are
+        # Most tags are short and printable, and need no full check.
+        if not (isinstance(tag, str) and 0 < len(tag) <= TAG_BYTES_MAX // 4 and tag.isprintable()):
             _check_tag(name, tag)
         if paths and "*" in tag and not (tag.index("*") == len(tag) - 1 > 1 and tag[-2] == "/"):
             raise UsageError("%s: %r: a star is allowed only at the end of PATH/*" % (name, tag))
@@ -118,7 +121,8 @@ def _check_ttl(change: Change) -> None:
 
 
 def _are_usual_tags(tags: Any) -> bool:
-    """True for most valid ones, and faster than check_tags. Of so few characters, no limit can be passed."""
+    """A fast check that accepts most valid tag lists; the rest need check_tags(). Tags with at most TAGS_MAX characters
+    in total cannot exceed any limit."""
     try:
         text = "".join(tags) if type(tags) in (list, tuple) else "\0"
     except TypeError:
@@ -127,13 +131,14 @@ def _are_usual_tags(tags: Any) -> bool:
 
 
 def _without_excess(tags: Any) -> Any:
-    """A repeated tag counts once."""
+    """Removes duplicates from a list that exceeds TAGS_MAX, because a repeated tag counts only once."""
     is_long = isinstance(tags, (list, tuple)) and TAGS_MAX < len(tags) <= TAG_ITEMS_MAX
     return list(dict.fromkeys(tags)) if is_long and all(isinstance(tag, str) for tag in tags) else tags
 
 
 def encode_change(change: Change) -> bytes:
-    """The same bytes as in the other libraries, so that a write can be sent again from any of them."""
+    """Encodes one change. The bytes are the same as in the other libraries, so that a write can be sent again from any
+    of them."""
     if not isinstance(change, Change):
         raise UsageError("changes: a Change is expected, not %s" % type(change).__name__)
     data, kind, tags = change.data, change.type, change.tags
@@ -190,7 +195,7 @@ def encode_expect(expect: Sequence[Expect]) -> bytes:
 
 
 def encode_body(changes: Sequence[Change], expect: Sequence[Expect] = (), deadline: bool = False) -> bytes:
-    """A deadline is filled in later, by set_deadline."""
+    """Encodes the body of a put. With `deadline`, it includes a placeholder that set_deadline() fills in later."""
     if not 1 <= len(changes) <= CHANGES_MAX:
         raise UsageError("changes: %d were given; a put must have 1 to %d" % (len(changes), CHANGES_MAX), "E_LIMIT")
     count = len(changes)
@@ -232,7 +237,7 @@ def set_deadline(body: bytes, log_time: int) -> bytes:
 
 
 def decode_change(row: Mapping[str, Any], position: str) -> Change:
-    """`position` is the first half of its cursor: ca1.CLUSTER.HISTORY; empty: not known."""
+    """Converts a row to a Change. `position` is the cursor prefix ca1.CLUSTER.HISTORY, or empty if that is unknown."""
     get = row.get
     change = Change.__new__(Change)
     change.id, change.ts, change.hash = row["id"], get("ts") or 0, get("hash") or b""
@@ -255,7 +260,8 @@ def _sized(data: bytes) -> bytes:
 
 
 def change_hash(before: bytes, change: Change) -> bytes:
-    """Of a change that was read, from the hash of the one before it. With it a copy can be verified."""
+    """Computes the hash of a change that was read, given the hash of the previous change. This can verify a copy of the
+    log."""
     kind = 0 if change.key is None else 2 if change.delete else 1
     headers = msgpack.packb(dict(change.headers)) if change.headers else b""
     tags = list(dict.fromkeys(change.tags))

@@ -1,4 +1,4 @@
-"""The DEALER socket to one node, when it has connected again, and what its failed handshakes mean."""
+"""The DEALER socket to one node. This module also detects reconnects, and interprets failed handshakes."""
 from __future__ import annotations
 
 import operator
@@ -11,7 +11,7 @@ import zmq.backend
 from ._context import Context
 from ._credentials import Keys
 
-# As plain numbers: the operators of enums take longer than sending a message.
+# These are plain integers, because operations on enums take longer than sending a message.
 NOBLOCK, POLLIN, POLLOUT = int(zmq.NOBLOCK), int(zmq.POLLIN), int(zmq.POLLOUT)
 CONNECTED, SUCCEEDED = int(zmq.EVENT_CONNECTED), int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
 FAILED = int(zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
@@ -21,11 +21,11 @@ FAILED = int(zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_HANDSHAKE_FAILED_P
 CONNECT_MS, ACKNOWLEDGE_MS, KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S = 3000, 5000, 30, 5
 SLOW_ACKNOWLEDGE_MS = 30000
 
-# Attributes of a socket take more time, and have no type.
+# These call getsockopt, because the equivalent socket attributes are slower and untyped.
 events_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.EVENTS)
 fd_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.FD)
 
-# zmq.Socket.send first looks at arguments that we do not use, which takes as long as the rest.
+# Bypasses zmq.Socket.send, whose checks of arguments that we do not use take as long as the send itself.
 send_frame: Callable[[zmq.Socket[bytes], bytes, int], object] = zmq.backend.Socket.send
 
 
@@ -43,8 +43,8 @@ class Target(NamedTuple):
 
     endpoint: str        # empty while the host name of the node has no address
     server: bytes = b""  # the key that the node is expected to have
-    ipv6: bool = False   # a host name stands for its IPv6 address; libzmq tries only one address of a name
-    is_slow: bool = False  # the link to the node
+    ipv6: bool = False   # resolve a host name to IPv6; libzmq tries only one address of a name
+    is_slow: bool = False  # whether the link to the node is slow
 
     def connect(self, socket: zmq.Socket[bytes], keys: Optional[Keys]) -> None:
         if not self.endpoint:
@@ -64,24 +64,25 @@ class Target(NamedTuple):
 
 
 class Connection:
-    """With keys, it counts the handshakes in a row that the node rejected: the node does not know the key of this
-    client, or has another one than the target says.
+    """The connection to one node. With keys, `failures` counts consecutive handshakes that the node rejected, because
+    it does not know this client's key or because its own key differs from `target.server`.
 
     A node rejects a handshake by closing the connection, which libzmq cannot tell from a TCP forwarder whose node is
     down. So a failure counts only after a probe, a raw connection, has received the greeting of a node."""
 
-    MOST = 7  # for each key of the cluster: no passing problem any more, such as a node that is stopping
+    # After this many failures per cluster key, the cause is not a transient one, such as a node that is stopping.
+    MOST = 7
 
     def __init__(self, context: Context, events: Events, target: Target, keys: Optional[Keys], failures: int) -> None:
         self._context, self._events, self.target, self.failures = context, events, target, failures
-        self.awake = True  # its events must be read: a descriptor says so, or something was sent
-        self.down_ms = 0   # since when it is known to be down; 0 if it is not
+        self.awake = True  # the socket's events must be read, because a descriptor fired or a message was sent
+        self.down_ms = 0   # when the connection was found to be down; 0 if it is not down
         self._is_new = False
         self._probe: Optional[zmq.Socket[bytes]] = None
         self._fds: List[int] = []
         dealer = self.dealer = context.open(zmq.DEALER)
         try:
-            dealer.immediate = True  # it is writable while it has a connection, and only then
+            dealer.immediate = True  # the socket is writable only while it is connected
             dealer.sndhwm = dealer.rcvhwm = 0
             self._monitor = context.monitor(dealer, CONNECTED if keys is None else CONNECTED | FAILED | SUCCEEDED)
             target.connect(dealer, keys)
@@ -97,7 +98,7 @@ class Connection:
         self._events.ready()
 
     def needs_other_key(self) -> bool:
-        """Reads the results of handshakes. True after 4, 8, 16 … failures."""
+        """Reads the results of handshakes. Returns True when the failure count reaches 4, 8, 16 and so on."""
         if not self.awake:
             return False
         before = self.failures
@@ -108,8 +109,8 @@ class Connection:
         return self.failures > before and self.failures >= 4 and self.failures & (self.failures - 1) == 0
 
     def has_connected(self) -> bool:
-        """Whether libzmq has made a connection since the last call. It also does so while the program is idle, so the
-        socket may never be seen without one. Call this after reading the events of the socket: libzmq reports a
+        """Whether libzmq has made a connection since the last call. libzmq also reconnects while the program is idle,
+        so we may never see the socket disconnected. Call this after reading the events of the socket: libzmq reports a
         connection before the socket becomes writable."""
         self._read_monitor()
         is_new, self._is_new = self._is_new, False

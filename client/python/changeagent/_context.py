@@ -17,7 +17,8 @@ def no_resources(cause: Exception) -> Error:
 
 
 def check_descriptors(node_count: int) -> None:
-    """libzmq aborts the process if it runs out of descriptors while it starts a context."""
+    """Raises Error unless enough file descriptors are free. libzmq aborts the process if it runs out of descriptors
+    while it starts a context."""
     taken: List[int] = []
     try:
         for _ in range(DESCRIPTORS + DESCRIPTORS_PER_NODE * node_count):
@@ -30,12 +31,13 @@ def check_descriptors(node_count: int) -> None:
 
 
 class Context:
-    """It refers to nothing else of the client, so a finalizer can close it. If the garbage collector finalized a
-    zmq.Context before its sockets, it would wait for them forever."""
+    """Owns a zmq.Context and its sockets. It refers to no other part of the client, so a finalizer can close it. If the
+    garbage collector finalized a zmq.Context before its sockets, it would wait for them forever."""
 
     def __init__(self) -> None:
         self._context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-        self._monitors: Dict[zmq.Socket[bytes], Optional[zmq.Socket[bytes]]] = {}  # of all open sockets
+        # Maps every open socket to its monitor, if it has one.
+        self._monitors: Dict[zmq.Socket[bytes], Optional[zmq.Socket[bytes]]] = {}
         self._pid = os.getpid()
 
     def open(self, kind: int) -> zmq.Socket[bytes]:

@@ -26,7 +26,7 @@ PURPOSE = b"changeagent certificate 1\n"
 
 
 class Keys(NamedTuple):
-    """CURVE keys in Z85. While the cluster replaces its key, `servers` has both."""
+    """CURVE keys in Z85. While the cluster replaces its key, `servers` has the old and the new key."""
 
     servers: Tuple[bytes, ...]
     public: bytes
@@ -142,7 +142,8 @@ def _save(path: str, text: str) -> None:
 
 
 def default_key_file(path: Any, is_default: bool) -> Optional[str]:
-    """Returns CHANGEAGENT_KEY_FILE if it goes with these credentials. `is_default`: they are from the environment."""
+    """Returns CHANGEAGENT_KEY_FILE if it should be used with the credentials at `path`. `is_default` is True if `path`
+    came from the environment."""
     key_file = os.environ.get("CHANGEAGENT_KEY_FILE") or None
     if key_file is None or (is_default and os.path.exists(key_file + ".cred")):
         return key_file
@@ -153,8 +154,9 @@ def default_key_file(path: Any, is_default: bool) -> Optional[str]:
 
 
 class CredentialsFile:
-    """With a key file, the credentials may come from the cluster itself, so they must be a renewal of the last good
-    ones. KEYFILE.cred, if it exists, keeps those across restarts."""
+    """Reads a credentials file. With a separate key file, the credentials may be distributed by the cluster itself, so
+    they are accepted only as a renewal of the last good credentials. KEYFILE.cred, if it exists, keeps the last good
+    credentials across restarts."""
 
     def __init__(self, path: Any, key_file: Any = None) -> None:
         try:  # absolute, because the program may call chdir()
@@ -165,7 +167,8 @@ class CredentialsFile:
         self._warning = ""
 
     def read(self) -> Credentials:
-        """UsageError names the file, the cause and the remedy."""
+        """Returns the credentials to use. On failure, raises a UsageError that names the file, the cause and the
+        remedy."""
         if not self._key_file:
             found = _parse(self._path)
             if not found.keys.secret:

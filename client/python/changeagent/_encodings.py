@@ -1,4 +1,4 @@
-"""The compressed changes of a watch page, in the formats that the standard library has. Pure."""
+"""Decompresses the changes of a watch page, in the formats that the standard library supports. Pure."""
 from __future__ import annotations
 
 import importlib
@@ -19,11 +19,12 @@ def _find_decompressors() -> Dict[str, Callable[[], Any]]:
 
 
 _DECOMPRESSORS = _find_decompressors()
-ENCODINGS = list(_DECOMPRESSORS)  # best first
+ENCODINGS = list(_DECOMPRESSORS)  # the supported encodings, in order of preference
 
 
 def decompress(encoding: str, encoded: bytes, size: int) -> bytes:
-    """Raises an exception unless the result has exactly this size. At most one byte more is produced."""
+    """Returns the decompressed bytes, and raises an exception unless there are exactly `size` of them. It never
+    decompresses more than `size` + 1 bytes."""
     if not 0 < size <= DECODED_MAX:
         raise ValueError("%d bytes; the limit is %d" % (size, DECODED_MAX))
     decompressor = _DECOMPRESSORS[encoding]()

@@ -2,8 +2,8 @@
 
 Pure: it gets the time, the replies and the state of the connections, and returns the messages to send.
 
-Nearly every put is done by its first send, and the state for retries takes time to make. So a plain put gets that state
-only when something other than its `put_done` happens: see _track()."""
+Nearly every put succeeds on its first send, and creating the retry state takes time. A plain put (one without special
+options) therefore gets that state only when something other than its `put_done` reply happens; see _track()."""
 from __future__ import annotations
 
 from collections import deque
@@ -26,7 +26,8 @@ from .errors import Error
 BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 50, 5000, 10000, 1 << 60
 UNDER_WAY_MAX = 4096
 DRIFT_MS = 60000  # after this time an estimate of the log time is refreshed
-TIMEOUT_MS, WAIT_MAX_MS = 30000, 60000  # the default; the longest `wait_ms` of a node that is accepted
+# The default timeout of a call, and the longest `wait_ms` that is accepted from a node.
+TIMEOUT_MS, WAIT_MAX_MS = 30000, 60000
 AWAY_MS = 400     # after this time without a step, a reply may have been left unread
 HELLO: Reply = {"verb": "hello", "notices": True, "parts": True, "quiet": True}
 HELLO_NUMBER = 1 << 32  # `req` of a hello is this plus the time at which it was sent; other requests stay below it
@@ -45,24 +46,25 @@ class Engine:
         self._has_two_histories = False
         self.born = self.seen = 0  # highest log time, and highest id, of all replies
         self._born_ms = -NEVER     # when the newest request whose reply had a `born` was sent
-        self.now_ms = 0            # of the last call
+        self.now_ms = 0            # the time passed to the last receive() or step()
         self.log_now, self.log_now_ms = 0, -TOO_OLD_MS - 1
         self._needs_log_now, self._needs_born, self._born_due_ms = False, False, 0
         self._queue: Deque[Request] = deque()
         self._sends: Dict[int, Tuple[Request, int]] = {}
         self._requests: Dict[Request, None] = {}
-        self._unsent: List[Request] = []         # plain puts without an attempt; only while the queue is empty
-        self._untracked: Dict[int, Request] = {}  # those of them that were sent, by their number
+        # Unsent plain puts without retry state. Used only while `_queue` is empty.
+        self._unsent: List[Request] = []
+        self._untracked: Dict[int, Request] = {}  # sent plain puts without retry state, by request number
         self._number = 0
         self._due_ms = NEVER  # no request has a timeout before this
-        self.certificate = ""                    # shown with each hello; empty: there is none
-        self.renew: Callable[[], None] = lambda: None  # called when it was refused: there may be a new one
-        self.has_keys = False  # only such clients are told the members
+        self.certificate = ""                    # sent with each hello, unless it is empty
+        self.renew: Callable[[], None] = lambda: None  # reloads the certificate after a node has rejected it
+        self.has_keys = False  # Whether the client has CURVE keys. Nodes send the member list only to clients that do.
         self._refresh = Refresh()
         self._page_size, self._stepped_ms = PageSize(), 0
         self._was_waiting = False  # the last step left requests unsent, so the program waits for the nodes
-        self.page_moved_ms = LONG_AGO  # the last sign that a page is arriving, or waiting for its turn
-        self.heartbeat: Optional[Reply] = None  # of a named mirror, which has its own engine
+        self.page_moved_ms = LONG_AGO  # when a node last showed that a page is being sent or is queued
+        self.heartbeat: Optional[Reply] = None  # the heartbeat message, if this engine belongs to a named mirror
         self._heartbeat_ms = 0
         self.cluster_losses = 0  # counts the hellos after which all endpoints were of another cluster
         self.rejects_status = False  # the cluster is too old for `flags` in a report
@@ -70,7 +72,7 @@ class Engine:
     # ---- the beginning and the end of a request ----
 
     def start(self, request: Request, now_ms: int) -> None:
-        """It is sent by the next step()."""
+        """Queues a request, which the next step() sends."""
         if request.is_plain and not self._queue:
             if not self._unsent:
                 self._due_ms = min(self._due_ms, now_ms + self.timeout_ms, now_ms + self.patience_ms)
@@ -91,12 +93,12 @@ class Engine:
             attempt.set_end(now_ms + request.deadline_ms, request.reply_ms + self.slack_ms())
         request.patience_ms = request.patience_ms or self.patience_ms
         if request.pinned:
-            self.nodes[request.preferred].is_given = True  # it keeps its slot
+            self.nodes[request.preferred].is_given = True  # the node's slot is never reused
         self._requests[request] = None
         self._due_ms = min(self._due_ms, attempt.next_ms())
 
     def _track(self) -> None:
-        """Gives the plain puts the state that they would have as any other request."""
+        """Creates the retry state for all plain puts, so that they are handled like any other request."""
         for number, put in self._untracked.items():
             self._add(put, put.start_ms)
             self._note_send(put, number, put.sent_ms, 0)
@@ -106,7 +108,7 @@ class Engine:
         self._untracked, self._unsent = {}, []
 
     def under_way(self) -> int:
-        """Requests that have begun and not ended."""
+        """Returns the number of requests that have started and not finished."""
         return len(self._requests) + len(self._untracked) + len(self._unsent)
 
     def slack_ms(self) -> int:
@@ -128,9 +130,9 @@ class Engine:
                                      request.fields.get("body", b""))
         for number in request.numbers:
             self._sends.pop(number, None)
-        request.done(request, reply)  # before the request is forgotten: see recover()
+        request.done(request, reply)  # runs before the request is removed; see recover()
         del self._requests[request]
-        request.done = ignore  # it knows the request: a circle, which is slow to free
+        request.done = ignore  # breaks the reference cycle with the callback, which would be slow to free
 
     def _finish_plain(self, number: int, reply: Reply) -> None:
         put, last = self._untracked[number], reply.get("last_id") or 0
@@ -166,12 +168,12 @@ class Engine:
             self._finish(request, None)
 
     def log_wait(self, reader: str, error: Error) -> None:
-        """Says why a reader repeats its request, unless that was cancelled."""
+        """Logs why a follower or watch retries its request, unless the request was cancelled."""
         if error.name != "E_CLOSED":
             self.log("a %s is waiting:" % reader, str(error))
 
     def deny_all(self, detail: str = "") -> None:
-        """No node accepts the key or the certificate of this client."""
+        """Fails all requests with E_DENIED, because no node accepts the key or certificate of this client."""
         self._track()
         for request in list(self._requests):
             request.refusal = {"error": "E_DENIED", "detail": detail}
@@ -215,7 +217,7 @@ class Engine:
             self._on_hello_failed(slot, reply)
         found = self._sends.get(number)
         if found is None:
-            return None  # it has finished; this reply was late
+            return None  # a late reply to a request that has finished
         request, send = found
         if send == request.attempt.count:
             request.is_pending = False
@@ -249,7 +251,8 @@ class Engine:
 
     def _note_progress(self, request: Request, wait_ms: int, now_ms: int) -> None:
         if request.is_page:
-            self.page_moved_ms, request.attempt.moving_sends = now_ms, 0  # a page is never given up while it moves
+            # A page is never abandoned while its transfer makes progress.
+            self.page_moved_ms, request.attempt.moving_sends = now_ms, 0
         request.overtaken_ms = 0
         if self._is_overdue(request):
             self._resume(request)
@@ -257,7 +260,7 @@ class Engine:
 
     @staticmethod
     def _is_overdue(request: Request) -> bool:
-        """Its last send has had no reply in time, and the next one is still to come."""
+        """Whether the request's last send has timed out, and the retry has not been sent yet."""
         return request.is_pending and request.attempt.state == READY and request.attempt.other_node
 
     def _moves_again(self, request: Request) -> bool:
@@ -300,11 +303,13 @@ class Engine:
         return not request.is_pending or not (link.is_receiving() or link.is_slow(self.now_ms))
 
     def has_fresh_born(self, now_ms: int) -> bool:
-        """Its age counts from the request, because a reply may stay unread for as long as the program is idle."""
+        """Returns True if `born` is recent enough for a new write. Its age counts from when the request was sent,
+        because a reply may stay unread for as long as the program is idle."""
         return self.born != 0 and now_ms - self._born_ms <= OLD_MS
 
     def _note_history(self, history: str) -> None:
-        """After a restore, reads must not wait for ids of the lost history."""
+        """Records the current history. If a restore has changed it, this forgets the ids seen so far, because reads
+        must not wait for ids of the lost history."""
         if self.history and history != self.history:
             self.seen = 0
             for request in self._requests:
@@ -320,7 +325,8 @@ class Engine:
                      node.endpoint)
 
     def _note_served(self, slot: int, reply: Reply) -> None:
-        """With nodes of two histories, the last hello does not tell which of them the client is using."""
+        """Adopts the history of the node that served a request. When the nodes have two histories, the last hello does
+        not tell which history the client is using."""
         if reply["verb"] != "hello_is" and reply.get("error") in (None, "E_AHEAD"):
             self._note_history(self.nodes[slot].history or self.history)
 
@@ -330,7 +336,8 @@ class Engine:
         if not is_timely and not node.link.round_trip_ms:
             node.link.round_trip_ms = self.nodes[self.current].link.round_trip_ms  # the best guess
         node.link.hello_answered(now_ms - sent_ms if is_timely else -1)
-        heard_ms = now_ms if is_timely or self._was_waiting else min(sent_ms, now_ms)  # it may have stayed unread
+        # If the program was idle, the reply may have been unread for a long time.
+        heard_ms = now_ms if is_timely or self._was_waiting else min(sent_ms, now_ms)
         node.link.heard_ms = max(node.link.heard_ms, heard_ms)
         if cluster and self.cluster and cluster != self.cluster:
             node.state = FOREIGN
@@ -347,13 +354,16 @@ class Engine:
         node.denials, node.knows_batch = 0, "batch" in (hello.get("verbs") or ())
         update_members(self.nodes, [*(hello.get("endpoints") or ()), *(hello.get("long_endpoints") or ())])
         now = hello.get("now") or 0
-        if now or now_ms - self.log_now_ms >= TOO_OLD_MS:  # an older server has none: only if no other replied lately
+        # An older server sends no log time. Accept that only if no other server has sent one recently.
+        if now or now_ms - self.log_now_ms >= TOO_OLD_MS:
             self.log_now, self.log_now_ms, self._needs_log_now = now, now_ms, False
-        if cluster == self.cluster:  # a node that has none may yet bootstrap another one
+        # A node without a cluster is not used, because it may yet bootstrap a different cluster.
+        if cluster == self.cluster:
             node.state = ANSWERS
 
     def _on_hello_failed(self, slot: int, failed: Reply) -> None:
-        """What one node says of a certificate, the others say as well. The second time the file was read anew."""
+        """Handles a rejected hello. All nodes validate a certificate in the same way, so all requests fail once every
+        connected node has denied it twice. The credentials file is reloaded after each denial."""
         self.nodes[slot].link.hello_answered(-1)
         self.nodes[slot].link.heard_ms = self.now_ms
         if failed.get("error") != "E_DENIED":
@@ -364,8 +374,9 @@ class Engine:
             self.deny_all(failed.get("detail") or "")
 
     def _can_renew(self, request: Request, failed: Reply) -> bool:
-        """The node was restarted, or the certificate was renewed: shows it again, once, and to all nodes, since each
-        connection keeps the one that it showed."""
+        """Returns True if a denied request should be retried, which happens once: the node may have restarted, or the
+        certificate may have been renewed. The certificate is reloaded and sent to all nodes again, since each
+        connection keeps the certificate that it presented."""
         if failed.get("error") != "E_DENIED" or not self.certificate or request.renewed:
             return False
         request.renewed = True
@@ -375,8 +386,8 @@ class Engine:
         return True
 
     def _pass_rejection(self, request: Request, rejected_at: int) -> None:
-        """The write was rejected before this call began, so this call is a new attempt. Replies to its earlier sends no
-        longer count: they say nothing about sends with the newer `born`."""
+        """Resends a write that was rejected before this call began, as a new attempt with a newer `born`. Replies to
+        the earlier sends are ignored from now on, because they say nothing about the new attempt."""
         for number in request.numbers:
             self._sends.pop(number, None)
         request.fields["born"] = max(request.fields["born"], rejected_at)
@@ -403,7 +414,7 @@ class Engine:
         if 0 < (failed.get("rejected_at") or 0) <= request.began:
             self._pass_rejection(request, failed["rejected_at"])
             return
-        if failed.get("error") == "E_BEHIND":  # or the log was restored, which a hello reveals
+        if failed.get("error") == "E_BEHIND":  # the cause may also be a restore, which a hello will reveal
             self._needs_born = True
         request.refusal = failed
         is_worth = is_worth_retry(request, failed, len(self.nodes), self.seen) or self._can_renew(request, failed)
@@ -435,11 +446,13 @@ class Engine:
         return out
 
     def lost(self, slot: int, now_ms: int) -> None:
-        """The connection to this node is lost, and with it what was on its way."""
+        """Handles the loss of the connection to a node, and queues the requests that were in flight on it for a
+        retry."""
         if self.nodes[slot].state == ANSWERS:
             self.log("connection lost to", self.nodes[slot].endpoint)
         self._silent(slot, now_ms)
-        self.nodes[slot].state = UNKNOWN  # the next connection may reach another node, also after a foreign one
+        # Reset even a foreign node, because the next connection may reach a different server.
+        self.nodes[slot].state = UNKNOWN
         self._track()
         link = self.nodes[slot].link
         for request in self._requests:
@@ -454,7 +467,7 @@ class Engine:
         link.reset()
 
     def next_ms(self) -> int:
-        """When step() has something to do, if nothing arrives."""
+        """Returns the time at which step() must be called next if no message arrives."""
         due = self._due_ms
         for node in self.nodes:
             if self.heartbeat is not None and node.state == ANSWERS:
@@ -475,8 +488,10 @@ class Engine:
             self._refresh.restart(now_ms)
 
     def _may_be_in_line(self, request: Request, now_ms: int) -> bool:
-        """Whether its last send, or the reply, can be behind other bytes. A reply to a later request shows that it has
-        arrived. A reply to one that was sent after that would be behind its own."""
+        """Returns True if the request's last send, or its reply, may still be queued behind other data on the
+        connection. A reply to a later request proves that this request has reached the node (`overtaken_ms`). If a
+        request sent after that moment is answered too, this request's reply cannot be queued, or it would have arrived
+        first."""
         if not request.is_pending:
             return False
         answered_ms = self.nodes[request.slot].link.answered_ms
@@ -485,13 +500,15 @@ class Engine:
         return not 0 < request.overtaken_ms < answered_ms
 
     def _allow_for_motion(self, request: Request, now_ms: int) -> None:
-        """A request also waits while other bytes move on its connection. One that is not sent yet may be behind any."""
+        """Extends the request's timers while other data is being transferred on its connection. For a request that has
+        not been sent yet, a transfer on any connection counts."""
         attempt, is_in_line = request.attempt, self._may_be_in_line(request, now_ms)
         for node in self.nodes if not attempt.count else [self.nodes[request.slot]] if is_in_line else []:
             if node.link.moved_ms > (request.sent_ms if attempt.count else LONG_AGO):
                 attempt.progress(node.link.moved_ms, node.link.expected_ms() + self.patience_ms)
         if request.is_page and request.is_pending and not attempt.has_error and now_ms >= attempt.deadline_ms:
-            attempt.deadline_ms = now_ms + attempt.renewal_ms  # an older node does not show that the page is moving
+            # Restart the timeout of a pending page, because an older node does not report the progress of the transfer.
+            attempt.deadline_ms = now_ms + attempt.renewal_ms
 
     def _tick(self, now_ms: int) -> None:
         self._track()
@@ -515,11 +532,12 @@ class Engine:
             self._due_ms = min(self._due_ms, attempt.next_ms())
 
     def _needs_hello(self) -> bool:
-        """Puts need the log time before they are first sent."""
+        """Returns True if a hello must be sent to learn the log time, which puts need before their first send."""
         return self._needs_log_now or self._needs_born
 
     def _lacks_hello(self, node: Node) -> bool:
-        """While the program was idle, libzmq may have reconnected a foreign endpoint to a node of our cluster."""
+        """Returns True if the node needs a hello. That includes a foreign node if requests are queued: while the
+        program was idle, libzmq may have reconnected a foreign endpoint to a node of our cluster."""
         return node.up and (node.state == UNKNOWN or (node.state == FOREIGN and bool(self._queue)))
 
     def _send_hellos(self, now_ms: int, out: List[Tuple[int, bytes]]) -> None:
@@ -546,7 +564,8 @@ class Engine:
             out.append((slot, pack({**heartbeat, "req": self._number})))
 
     def _choose(self, request: Request) -> int:
-        """The slot of a node that answers; -1: there is none. The current one is kept while it does."""
+        """Returns the slot of a responsive node for the request, or -1 if there is no such node. The current node is
+        kept while it responds."""
         nodes, attempt = self.nodes, request.attempt
         preferred = request.slot if attempt.same_node else request.preferred
         if request.pinned:
@@ -567,8 +586,9 @@ class Engine:
         return avoid if avoid >= 0 and nodes[avoid].state == ANSWERS else -1
 
     def _needs_proof(self, request: Request, slot: int, now_ms: int) -> bool:
-        """A quiet node may be dead. And if the link has paused, each node would serve its copy afterwards. The first
-        send of a read does without where the proof is a burden: at a distance, and in the background."""
+        """Returns True if the node must answer a hello before it gets the request. A quiet node may be dead; and if the
+        network has only stalled, every node that got a retry would serve it afterwards. The first send of a read skips
+        this check where it costs too much: for distant nodes, and for background requests other than watches."""
         link, attempt = self.nodes[slot].link, request.attempt
         if request.pinned or len(self.nodes) == 1:
             return False
@@ -579,7 +599,7 @@ class Engine:
         return now_ms - link.heard_ms > QUIET_MS or (is_overdue and link.heard_ms < attempt.due_ms - PROOF_MS)
 
     def _choose_alive(self, request: Request, now_ms: int, out: List[Tuple[int, bytes]]) -> int:
-        """As _choose(), but -1 also while the node is asked for a sign of life."""
+        """Like _choose(), but also returns -1 while waiting for the chosen node to prove that it is alive."""
         slot = self._choose(request)
         while slot >= 0 and self._needs_proof(request, slot, now_ms):
             link = self.nodes[slot].link
@@ -594,7 +614,8 @@ class Engine:
         return slot
 
     def _is_complete(self, request: Request, now_ms: int) -> bool:
-        """Whether a put has the log times that it needs. They are the same in each retry."""
+        """Fills in the log times that a put needs (`born` and the deadline), and returns False if they are not
+        available. Retries keep the same values."""
         if request.verb != "put":
             return True
         if not request.named and request.attempt.count == 0:
@@ -626,7 +647,7 @@ class Engine:
             if self._is_overdue(request) and self._moves_again(request):
                 self._resume(request)
             if attempt.state != READY:
-                continue  # it has finished, or an earlier send was refused meanwhile
+                continue  # the request has finished, or its state changed while it was queued
             slot = -1
             if (not blocked or request.pinned) and len(self._sends) < UNDER_WAY_MAX and \
                     self._is_complete(request, now_ms):
@@ -640,7 +661,8 @@ class Engine:
                 self._enqueue(request)
 
     def send_plain_puts(self, now_ms: int) -> List[Tuple[int, bytes]]:
-        """That part of step(). Nothing: something is in the way, and they wait for step()."""
+        """Encodes and returns the unsent plain puts; this is the fast path of step(). If the fast path cannot be used,
+        it moves them to the queue for step(), and returns an empty list."""
         slot, puts = self.current, self._unsent
         if (now_ms >= self._due_ms or self.nodes[slot].state != ANSWERS or now_ms - self._born_ms > OLD_MS
                 or self.nodes[slot].link.round_trip_ms >= NEAR_MS or now_ms - self.nodes[slot].link.heard_ms > QUIET_MS

@@ -1,5 +1,5 @@
-"""A follower: reads the live stream of a node, reads pages to fill gaps, and moves to another node when its own is
-silent. What is returned is decided in _rules.py. Pure, but for the stream that it is given."""
+"""A follower: reads the live stream of a node, reads pages to fill gaps, and moves to another node when the current
+node is silent. _rules.py decides which changes are delivered. Pure, except for the stream that is passed in."""
 from __future__ import annotations
 
 import copy
@@ -16,16 +16,17 @@ from .errors import Error, NoLeader, Refused, TimedOut, Truncated
 from .types import Change
 
 LIST_LIMIT, BLOCK_MS = 1000, 5000
-STEP_MS, MOVE_MS = 50, 1000  # between two moves; before a silent node is left
-LAG_MS = 50                  # between two requests to a node that lags
+# The minimum time between two node switches, and the minimum time on a node before leaving it for silence.
+STEP_MS, MOVE_MS = 50, 1000
+LAG_MS = 50                  # the pause between requests to a lagging node
 POLL_MS = 600000             # how long the stream is avoided after a page that was slow
 NEW_CONSUMER = "E_NO_START"  # ends a follower whose consumer has no position yet and must start from a checkpoint
 ALL_FOREIGN = "all endpoints belong to another cluster; check them, or restart without a cursor to follow that cluster"
 
 
 class Stream(Protocol):
-    """A SUB socket. `open` connects it to the stream of this node, and to no other any more. It returns false
-    if that is impossible."""
+    """A SUB socket. `open` replaces its connection with one to the stream of the node in `slot`, and returns False on
+    failure."""
 
     def open(self, slot: int, topics: Sequence[bytes]) -> bool: ...
     def receive(self) -> Optional[Sequence[bytes]]: ...
@@ -41,7 +42,7 @@ class Start(NamedTuple):
     since: int = 0
     cursor: str = ""
     now: bool = False
-    consumer: str = ""  # the name under which the cluster keeps the place
+    consumer: str = ""  # the name under which the cluster stores the position
     hold_s: int = 0
     oldest: bool = False
     key: str = ""
@@ -50,32 +51,35 @@ class Start(NamedTuple):
 
 
 class Position:
-    """What has been returned, as a cursor from which another follower can start."""
+    """The position after the changes delivered so far. It can be printed as a cursor from which another follower can
+    start."""
 
     def __init__(self, start: Start) -> None:
         cursor = cursor_parse(start.cursor) if start.cursor else None
         self.id = cursor.id if cursor else start.since
         is_first = self.id == 0 and not (start.now or start.oldest or start.consumer)
-        self.hash = cursor.hash if cursor else NO_HASH if is_first else b""  # empty: not known
-        self.history = cursor.history if cursor else ""  # of the changes returned; empty: not known yet
-        self.start = start.cursor  # sent until the first page has arrived
+        self.hash = cursor.hash if cursor else NO_HASH if is_first else b""  # empty if the hash is unknown
+        self.history = cursor.history if cursor else ""  # the history of the delivered changes; empty until it is known
+        self.start = start.cursor  # the starting cursor, which is sent until the first page has arrived
 
     def move(self, id: int, hash: bytes) -> None:
         self.id, self.hash = id, hash
 
     def move_to(self, next_cursor: str) -> None:
-        """To the cursor of a page: beyond changes that do not match. A hash of zeros is valid; nodes skip its check."""
+        """Advances to a page's `next` cursor, which skips changes that do not match. An all-zero hash is valid; nodes
+        do not check it."""
         cursor = cursor_parse(next_cursor)
         if cursor and (cursor.id > self.id or (cursor.id == self.id and not self.hash)):
             self.move(cursor.id, cursor.hash)
 
     def accepts(self, history: str) -> bool:
-        """False: the log was replaced. Its changes must not be mixed with those returned before."""
+        """Returns False if `history` shows that the log was replaced. Changes of the new log must not be mixed with
+        those already delivered."""
         self.history = self.history or history
         return not history or history == self.history
 
     def print(self, engine: Engine) -> str:
-        """Empty: it is not known yet."""
+        """Returns the position as a cursor, or an empty string if it is not known yet."""
         if self.start:
             return self.start
         history = self.history or engine.history
@@ -85,7 +89,8 @@ class Position:
 
 
 class Follower:
-    """`work` sends and receives without waiting. A consumer needs it while changes are waiting to be delivered."""
+    """The core of a follower. The callback `work` sends and receives without waiting. A consumer calls it to store its
+    position while changes are waiting to be delivered."""
 
     def __init__(self, engine: Engine, stream: Stream, start: Start, work: Callable[[], object], now_ms: int) -> None:
         self._engine, self._stream, self._start = engine, stream, start
@@ -97,7 +102,8 @@ class Follower:
         self.position = Position(start)
         self.rules = rules.Rules(0 if self._by_pages else len(self._topics), self.position.id, now_ms)
         self._from_now, self._from_oldest = start.now, start.oldest
-        self._slot, self._tried = -1, len(engine.nodes) - 1  # of the stream; tried last
+        # The slot of the node whose stream is open (or -1), and the slot that was tried last.
+        self._slot, self._tried = -1, len(engine.nodes) - 1
         self._moved_ms, self._pause_ms, self._ahead_due_ms = -MOVE_MS, 0, 0
         self._stream_due_ms = 0  # when to return to the stream; 0 unless it was left because the link is slow
         self._request: Optional[Request] = None
@@ -105,21 +111,22 @@ class Follower:
         self._rows: List[Dict[str, Any]] = []
         self._next_row = 0
         self._prefix = ""
-        self._truncated: Optional[Error] = None  # ends it, if its topics have a change that was cut
-        self.error: Optional[Error] = None       # that ended it
+        # The error that ends the follower if a trimmed change turns out to match its topics.
+        self._truncated: Optional[Error] = None
+        self.error: Optional[Error] = None       # the error that ended the follower
         self.wake: Callable[[], None] = lambda: None  # called when a reply has arrived
-        self._was_denied = False        # the last read
+        self._was_denied = False        # whether the last read was denied
         self._greeted = engine.history  # the history in the last hello that this follower has seen
         self._cluster_losses = engine.cluster_losses
         self.is_stopped = False
         self.undo: Optional[Tuple[int, bytes, int, int]] = None  # the state before the change that next() is taking
         self._place: Optional[Place] = None
-        self._is_held = False  # by the consumer's position
+        self._is_held = False  # delivery is waiting for the consumer's position to be read or stored
         if start.consumer:
             owner = Owner(self._on_place, self._fail, lambda: self.wake(),
                           lambda: self.position.history or engine.history, work)
             self._place = Place(engine, start.consumer, start.hold_s, owner)
-        elif start.now:  # ahead of the writes that the program makes next
+        elif start.now:  # read the head now, before any writes that the program makes next
             self._request_head(now_ms)
 
     # ---- the position of a consumer ----
@@ -141,7 +148,7 @@ class Follower:
             self._begin_at(self.position.id, self.position.hash)
 
     def overwrite_position(self) -> None:
-        """A consumer continues from its start, whatever position is stored."""
+        """Makes a consumer continue from the start in its options, ignoring any stored position."""
         if self._place is not None:
             self._place.is_known = self._place.is_started = True
 
@@ -155,7 +162,7 @@ class Follower:
         self.error = error
 
     def ack(self, now_ms: int) -> None:
-        """All that was returned is done."""
+        """For a consumer, marks all delivered changes as processed."""
         place = self._place
         if place is None or self.is_stopped:
             return
@@ -186,7 +193,7 @@ class Follower:
         at_end = page.get("at_end") or False
         live = self.rules.page_end(page.get("scanned_to") or 0, at_end, now_ms)
         if not live and at_end:
-            self._pause_ms = now_ms + LAG_MS  # it lags behind the node of the stream
+            self._pause_ms = now_ms + LAG_MS  # the node that sent the page lags behind the node that sends the stream
         self.position.move_to(page.get("next") or "")
         self._page, self._rows = None, []
         return None
@@ -230,7 +237,7 @@ class Follower:
             self._slot = slot
             self.rules.moved(now_ms)
         elif self.rules.state == rules.TRUNCATED:
-            self.error = self._truncated  # no stream will tell
+            self.error = self._truncated  # without a stream, we cannot check whether a matching change was trimmed
         else:
             self._by_pages = True
             self.rules.topics = 0
@@ -259,7 +266,8 @@ class Follower:
         self._move_to(slot, now_ms)
 
     def _avoid_stream(self, now_ms: int) -> None:
-        """On a slow link the stream would repeat what the pages bring, and a large event looks like silence."""
+        """Switches to polling pages for POLL_MS. On a slow link the stream would duplicate the pages, and the transfer
+        of a large event would look like silence."""
         if self._stream_due_ms or not self._by_pages:
             self._stream.close()
             self._slot, self._by_pages, self.rules.topics, self._stream_due_ms = -1, True, 0, now_ms + POLL_MS
@@ -281,7 +289,7 @@ class Follower:
         error.args = ("%s: %s" % (error.name, error.detail),)
 
     def _list_failed(self, error: Error, now_ms: int) -> None:
-        """A follower ends only with errors that a retry cannot change."""
+        """Handles a failed read. The follower ends only on errors that a retry cannot fix."""
         if isinstance(error, Truncated):
             if self._from_oldest and error.first_id - 1 > self.rules.position:
                 self._begin_at(error.first_id - 1, b"")
@@ -290,19 +298,21 @@ class Follower:
             self._return_to_stream()
         self._pause_ms = now_ms + LAG_MS
         if isinstance(error, Truncated) and self._start.tags and not self._by_pages:
-            # What was cut may all have been of other tags. A new subscription tells.
+            # The trimmed changes may all have had other tags. A new subscription shows whether that is so.
             self._truncated = error
             self.position.start = ""
             self.rules.truncated()
             self._stream.close()
             self._slot = -1
             return
-        if error.name == "E_AHEAD":  # a node that lags refuses the position that another one has shown
+        # A lagging node rejects a position that came from another node, so retry for a while.
+        if error.name == "E_AHEAD":
             self._ahead_due_ms = self._ahead_due_ms or now_ms + self._engine.timeout_ms
             if now_ms < self._ahead_due_ms:
                 return
         if error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
-            self._was_denied = True  # the file may have replaced the key that the request was sent with
+            # Retry one denial: the key in the credentials file may have changed since the request was sent.
+            self._was_denied = True
         elif error.name in REPAIRABLE:
             self._pause_ms = now_ms + REPAIR_PAUSE_MS
             self._engine.log("waiting for a repair:", str(error))
@@ -376,7 +386,8 @@ class Follower:
     # ---- the next change ----
 
     def next(self, now_ms: int) -> Optional[Change]:
-        """None: nothing there yet. What ended it is raised, each time."""
+        """Returns the next change, or None if no change is available yet. Once the follower has failed, every call
+        raises its error."""
         if self._place is not None:
             self.ack(now_ms)
         if self.error is not None:
@@ -394,11 +405,13 @@ class Follower:
         return None
 
     def cursor(self) -> str:
-        """Empty until the start is known. For a consumer, a stored position may still replace it."""
+        """Returns the cursor, or an empty string until the start is known. A consumer must first read its stored
+        position, which may replace the start."""
         return self.position.print(self._engine) if self._place is None or self._place.is_known else ""
 
     def _check_history(self) -> None:
-        """After a restore the log may end before the position, and then no page arrives that would show it."""
+        """Ends the follower if a hello has shown another history or cluster. After a restore the log may end before our
+        position, and then no page would arrive to reveal the restore."""
         before, self._greeted = self._greeted, self._engine.history
         if before != self._greeted and self.position.history not in ("", self._greeted) and not self.position.start:
             self.error = Refused("E_HISTORY", SENTENCES["E_HISTORY"])
@@ -418,7 +431,8 @@ class Follower:
                 self._request_page(now_ms)
 
     def take_back(self) -> None:
-        """An exception kept the change that next() was taking from the application, so it is delivered again."""
+        """Undoes the last next() after an exception kept its change from reaching the application, so that the change
+        is delivered again."""
         if self.undo is not None:
             self.position.id, self.position.hash, self.rules.position, self._next_row = self.undo
             self.undo = None
@@ -429,7 +443,8 @@ class Follower:
         return self._page is not None
 
     def is_waiting(self) -> bool:
-        """Whether only a message or time leads on; else next() is worth another call at once."""
+        """Returns True if progress requires a message or a timer, or False if next() should be called again
+        immediately."""
         return (self._page is None or self._is_held) and self.error is None
 
     def next_ms(self, now_ms: int) -> int:

@@ -47,7 +47,8 @@ def _of_log(core: object) -> Optional[Follower]:
 
 
 class Followers:
-    """The thread that frees a follower must not touch the sockets, so the client's next work stops it."""
+    """Tracks the followers of a client. The thread that frees a dropped follower must not touch the sockets, so the
+    client's next work() stops that follower."""
 
     def __init__(self) -> None:
         self._cores: Set[Source[object]] = set()

@@ -13,7 +13,8 @@ PRESENCE = 1      # in `flags`: this watcher sends heartbeats
 
 
 def heartbeat_of(name: str, prefix: str) -> Dict[str, Any]:
-    """`process` stands for the machine, so that the workers of a server can share a name however they start."""
+    """Builds the heartbeat message. Its `process` field identifies the machine, so that the workers of a server can
+    share a name however they start."""
     boot = b""
     with contextlib.suppress(OSError), open("/proc/sys/kernel/random/boot_id", "rb") as file:
         boot = file.read()

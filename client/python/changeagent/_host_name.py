@@ -19,7 +19,7 @@ Result = Tuple[List[str], str]
 
 
 def resolve(endpoint: str) -> Result:
-    """Returns the endpoint with each address of its host, IPv4 first, or else the reason why there is none."""
+    """Returns one numeric endpoint for each address of the host, IPv4 first, and the reason if the lookup failed."""
     host, _, port = endpoint[len("tcp://"):].rpartition(":")
     try:
         found: List[Any] = socket.getaddrinfo(host.encode(), 0, type=socket.SOCK_STREAM)
@@ -61,5 +61,5 @@ class HostName:
         return result
 
     def reset(self) -> None:
-        """The node is connected. The next poll() begins a new lookup."""
+        """Resets the state once the node is connected. The next poll() begins a new lookup."""
         self.due_ms, self._pause_ms, self._results = 0, PAUSE_MS, None

@@ -1,19 +1,23 @@
-"""What the connection to a node has shown: its round trip, and bytes in motion. Pure: time is an argument.
+"""Tracks the round-trip time and the transfer progress ("motion") of the connection to a node. Pure: time is an
+argument.
 
-Time limits measure silence, but libzmq shows only whole messages. So the node sends a large reply in parts, and
-`working` while a large request arrives. Replies that come quickly do not count as motion: they cannot have delayed
-another one, and must not hide that a request was lost."""
+Timeouts measure silence, but libzmq delivers only whole messages. The node therefore sends a large reply in parts, and
+sends `working` while it receives a large request. Fast replies do not count as progress: they cannot have delayed
+another reply, and must not hide that a request was lost."""
 from __future__ import annotations
 
 from typing import List, Optional
 
 LONG_AGO = -1 << 60
-HELLO_MS, HELLO_MAX_MS = 500, 3000      # between hellos without reply; older nodes disconnect a client silent for 5 s
-NEAR_MS, ROUND_TRIP_MAX_MS = 100, 4000  # shorter round trips need no allowance, and longer ones are not believed
+# The initial and the maximum interval between unanswered hellos. Older nodes disconnect a client that is silent for 5
+# s.
+HELLO_MS, HELLO_MAX_MS = 500, 3000
+# Round trips below NEAR_MS do not extend timeouts. Measurements above ROUND_TRIP_MAX_MS are ignored.
+NEAR_MS, ROUND_TRIP_MAX_MS = 100, 4000
 SLOW_MS = 500                           # a transfer that takes longer can delay other requests
-STALL_MS = 5000                         # such a transfer may pause this long while TCP recovers from a loss
-REMEMBER_MS = 600000                    # a link counts as slow for this long after such a transfer
-QUIET_MS, PROOF_MS = 5000, 250          # a node that was not heard for the first must answer a hello in the second
+STALL_MS = 5000                         # a slow transfer may pause this long while TCP recovers from a loss
+REMEMBER_MS = 600000                    # a link counts as slow for this long after a slow transfer
+QUIET_MS, PROOF_MS = 5000, 250          # a node that was silent for QUIET_MS must answer a hello within PROOF_MS
 REPLY_BYTES_MAX, PART_BYTES = 8 << 20, 16 << 10  # only an older node sends a reply above PART_BYTES in one piece
 PAGE_BYTES_MIN, PAGE_BYTES_MAX = 32 << 10, 1 << 20
 
@@ -24,31 +28,35 @@ class Link:
 
     def __init__(self) -> None:
         self.round_trip_ms = 0
-        self.moved_ms = self._slow_ms = LONG_AGO  # the last motion, and the last one in the middle of a slow transfer
+        # When any transfer last made progress, and when a slow transfer last did.
+        self.moved_ms = self._slow_ms = LONG_AGO
         self.heard_ms = LONG_AGO                  # the node was alive at this time
         self.answered_ms = LONG_AGO               # when the newest request that has a reply was sent
-        self.asked_ms = self._hellos = 0          # when the first of the hellos without reply was sent, and their count
+        # When the first unanswered hello was sent, and how many are unanswered.
+        self.asked_ms = self._hellos = 0
         self.is_doubted = False                   # the round trip has jumped, so another hello measures it again
         self.is_abandoned = False                 # the connection is to be replaced: see abandon()
         self._parts: List[bytes] = []
-        self.began_ms = self._number = self._size = self._received = 0  # of the reply that the parts belong to
+        # The start time, request number, total size and received size of the reply that is arriving in parts.
+        self.began_ms = self._number = self._size = self._received = 0
 
     def reset(self) -> None:
-        """The connection is lost. The next one probably takes the same path."""
+        """Resets the state after the connection is lost. The round-trip time is kept, because the next connection
+        probably takes the same path."""
         self.moved_ms, self._hellos, self._parts, self.is_doubted = LONG_AGO, 0, [], False
         self.is_abandoned = False
 
     # ---- the round trip ----
 
     def slack_ms(self) -> int:
-        """What a time limit adds for the distance: enough for a lost packet to be sent again."""
+        """The time to add to a timeout for a distant node: enough to retransmit a lost packet."""
         return 4 * self.round_trip_ms if self.round_trip_ms >= NEAR_MS else 0
 
     def awaits_hello(self) -> bool:
         return self._hellos > 0
 
     def hello_sent(self, now_ms: int) -> int:
-        """Returns when to send another one if there is no reply."""
+        """Records that a hello was sent. Returns when to send the next hello if there is no reply."""
         if not self._hellos:
             self.asked_ms = now_ms
         self._hellos, self.is_doubted = self._hellos + 1, False
@@ -61,13 +69,13 @@ class Link:
         self._hellos = 0
 
     def answered(self, sent_ms: int, now_ms: int) -> None:
-        """A request has a reply of any kind."""
+        """Records a reply, successful or not, to the request that was sent at `sent_ms`."""
         self.heard_ms = now_ms
         if sent_ms > self.answered_ms:
             self.answered_ms = sent_ms
 
     def replied(self, took_ms: int, block_ms: int, now_ms: int) -> None:
-        """A request has succeeded. It allowed the node to wait for `block_ms`."""
+        """Records the duration of a successful request. `block_ms` is how long the request allowed the node to wait."""
         if took_ms < self.round_trip_ms:
             self.round_trip_ms = took_ms
         elif took_ms >= SLOW_MS + self.round_trip_ms + block_ms:
@@ -79,7 +87,7 @@ class Link:
         self.moved_ms = self._slow_ms = now_ms
 
     def expected_ms(self) -> int:
-        """Until this time, silence says nothing about the node."""
+        """The time until which silence is expected, and does not suggest that the node has failed."""
         return self.moved_ms + self.slack_ms() + (STALL_MS if self._slow_ms == self.moved_ms else 0)
 
     def is_slow(self, now_ms: int) -> bool:
@@ -89,7 +97,8 @@ class Link:
         return bool(self._parts)
 
     def abandon(self, number: int) -> None:
-        """This request goes to another node. If its reply is stuck halfway, the rest must not take up the link."""
+        """Called when request `number` moves to another node. If its reply is partly received, this marks the
+        connection for replacement, so that the rest of the reply does not occupy the link."""
         if self._parts and number == self._number:
             self.is_abandoned = True
 
@@ -112,11 +121,11 @@ class Link:
 
 
 class PageSize:
-    """The `bytes` that watches and followers ask for."""
+    """Adapts the page size (`bytes`) that watches and followers request."""
 
     def __init__(self) -> None:
         self.bytes = PAGE_BYTES_MAX
-        self.transfer_ms = 0  # what the patience for a page adds, because an older node does not show its motion
+        self.transfer_ms = 0  # extra time to wait for a page, because an older node does not report transfer progress
 
     def on_lost(self) -> None:
         self.bytes = PAGE_BYTES_MIN
@@ -126,6 +135,7 @@ class PageSize:
         self.transfer_ms = min(2 * took_ms, 2 * STALL_MS) if took_ms >= SLOW_MS else 0
 
     def on_full_page(self, took_ms: int, link: Link) -> None:
-        """A page twice as large must still arrive within the patience, because an older node sends no parts."""
+        """Doubles the page size if a full page arrived quickly. The larger page must still arrive before the request is
+        retried, because an older node does not send it in parts."""
         if took_ms < SLOW_MS + 2 * link.round_trip_ms:
             self.bytes = min(2 * self.bytes, PAGE_BYTES_MAX)

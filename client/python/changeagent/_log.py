@@ -1,4 +1,4 @@
-"""What a client says to the logger `changeagent`."""
+"""Writes a client's warnings to the logger `changeagent`."""
 from __future__ import annotations
 
 import logging
@@ -6,7 +6,7 @@ from typing import Callable, Dict
 
 
 class Log:
-    """Each line once, and then once a minute, however often its reason occurs."""
+    """Logs each distinct line at most once a minute."""
 
     def __init__(self, clock_ms: Callable[[], int]) -> None:
         self._clock_ms, self._logger = clock_ms, logging.getLogger("changeagent")

@@ -18,7 +18,8 @@ class Waiter:
 
     def __init__(self) -> None:
         self.ready = False
-        self.lock: Optional[threading.Lock] = None  # it sleeps on this while another thread looks after the sockets
+        # The thread sleeps on this lock while another thread polls the sockets.
+        self.lock: Optional[threading.Lock] = None
 
     def rouse(self) -> None:
         if self.lock is not None and self.lock.locked():
@@ -41,8 +42,9 @@ class Started(Waiter):
 
 
 class Loop:
-    """Lets the threads of a program share the sockets. One of those that wait looks after them for all, and hands
-    over when it has what it waits for. So no thread of our own is needed, and a single one never changes.
+    """Lets the threads of a program share the sockets. One waiting thread, the driver, polls the sockets for all
+    threads, and hands that role over when its own wait ends. The library therefore needs no thread of its own, and a
+    single-threaded program never switches threads.
 
     A signal handler may call wait() while its thread is already waiting. It then stands in for the outer call."""
 
@@ -60,7 +62,7 @@ class Loop:
         self._closed = False
 
     def is_watched(self) -> bool:
-        """A thread waits for the sockets."""
+        """Returns True if a thread is polling the sockets."""
         return self._driver is not None
 
     def watch(self, fd: int, ready: Callable[[], None]) -> None:
@@ -81,10 +83,10 @@ class Loop:
         try:
             self._wake_there.send(b"x")
         except BlockingIOError:
-            pass  # it has enough to wake up for
+            pass  # the buffer is full, so the driver will wake up anyway
 
     def notify(self, waiter: Waiter) -> None:
-        """What it waits for is there."""
+        """Marks the waiter as ready, and wakes its thread."""
         waiter.ready = True
         if waiter is self._driver:
             self._wake_driver()
@@ -92,7 +94,8 @@ class Loop:
             waiter.rouse()
 
     def wait(self, waiter: Waiter, due_ms: int, work: Callable[[], int]) -> None:
-        """Returns when it is ready, or at this time. The caller has the lock. `work` returns when it is due again."""
+        """Waits until `waiter` is ready, or until `due_ms`. The caller holds the lock. `work` returns the time at which
+        it must be called again."""
         outer = self._driver if self._driver is not None and self._driver_thread == threading.get_ident() else None
         try:
             while not waiter.ready and not self._closed and clock_ms() < due_ms:
@@ -112,7 +115,7 @@ class Loop:
             self._hand_over(outer is not None)
 
     def _wait_for_driver(self, waiter: Waiter, due_ms: int, work: Callable[[], int]) -> None:
-        """Sends first what it waits for."""
+        """Sends any pending requests, and then sleeps while another thread polls the sockets."""
         if min(work(), due_ms) < self._driver_due_ms:
             self._wake_driver()
         if waiter.ready:
@@ -161,7 +164,8 @@ class Loop:
         self._hand_over(True)
 
     def close(self) -> None:
-        """A thread that looks after the sockets does it when it has left them."""
+        """Closes the loop. If a thread is polling the sockets, that thread closes the selector when its poll
+        returns."""
         self._closed = True
         self.rouse_all()
 

@@ -1,4 +1,4 @@
-"""The marker behind which `changeagent publish --large` changes a prefix in several puts. Pure.
+"""Handles the marker key that exists while `changeagent publish --large` changes a prefix in several puts. Pure.
 
 Its value is {} while the writer only claims the prefix, and names the last complete state once keys may have
 changed."""
@@ -14,7 +14,8 @@ OVERDUE_MS = 60000
 
 
 def base_of(marker: bytes) -> Optional[int]:
-    """Returns None for a claim. Any value without a valid base counts as one."""
+    """Returns the id of the last complete state that the marker names. Returns None if the marker has no valid `base`,
+    which means that it only claims the prefix."""
     try:
         base = json.loads(marker)["base"]
     except (ValueError, TypeError, KeyError, RecursionError):
@@ -37,7 +38,8 @@ class MarkerHold:
         return (update.written if is_replaced else state.rows).values.get(key)
 
     def holds(self, state: State, update: Update, now_ms: int) -> bool:
-        """Call it for every Synced event. A claim guards nothing, so it is removed from the update."""
+        """Returns True if the state must be held back because a large publish is incomplete. Call it for every Synced
+        event. A marker that only claims the prefix holds nothing back, and is removed from the new state."""
         marker = self._find(state, update)
         self.base = None if marker is None else base_of(marker)
         if self.base is None:

@@ -31,7 +31,7 @@ C = TypeVar("C", bound=Callback)
 M = TypeVar("M", bound="_Mirror")
 READS = ("get", "__getitem__", "__contains__")
 IN_CALLBACK = "wait_for: the mirror does not advance while on_change runs; wait in another %s"
-POLL_S = 0.1  # while a callback waits for its event loop
+POLL_S = 0.1  # the poll interval while a callback waits for its event loop
 
 
 def _check_path(file: Any) -> str:
@@ -128,7 +128,8 @@ class _Mirror(Mapping[str, bytes]):
         return callback
 
     def _plan_wait(self, id: int) -> Tuple[int, float]:
-        """Returns the id up to which the mirror should hurry, and the earliest confirmation that counts.
+        """Returns the id that the mirror should actively poll for, and the earliest confirmation time that satisfies
+        the wait.
 
         Ids from before a restore, or of another cluster, cannot be compared. If the client knows another log than the
         mirror, either of them may be out of date, so a node must confirm the state first."""
@@ -139,9 +140,10 @@ class _Mirror(Mapping[str, bytes]):
         return id, -math.inf
 
     def _has_reached(self, id: int, confirmed_ms: float) -> bool:
-        """Raises an error that waiting would not end."""
+        """Returns True if the state includes change `id` and was confirmed at `confirmed_ms` or later. Otherwise it
+        raises the mirror's error if waiting cannot resolve that error."""
         error, state = self.error, self._state
-        is_foreign = error is not None and error.name == "E_HISTORY"  # its ids are those of another cluster
+        is_foreign = error is not None and error.name == "E_HISTORY"  # the mirror's ids belong to another cluster
         with State.lock:
             if state.cursor and state.id >= id and state.confirmed_ms >= confirmed_ms and not (id and is_foreign):
                 return True
@@ -150,7 +152,8 @@ class _Mirror(Mapping[str, bytes]):
         return False
 
     def _fallback_s(self, seconds: Optional[float]) -> float:
-        """How long wait_ready() gives the cluster to replace the state of the file. A callback would block that."""
+        """How long wait_ready() gives the cluster to replace the state of the file. Returns 0 inside a callback, which
+        blocks the thread that would do the update."""
         left_s = 0 if self._updater.is_own_thread() else self._updater.fallback_s()
         return left_s if seconds is None else min(left_s, seconds)
 
@@ -181,7 +184,7 @@ class Mirror(_Mirror):
 
     def wait_ready(self, timeout: Optional[float] = None) -> None:
         """Waits for the first state from the cluster. Raises TimedOut, or Refused if access is denied or the servers
-        are too old. If the file has a state, it waits for less than a second, and then uses that one."""
+        are too old. If the file has a state, it waits for less than a second, and then uses the file's state."""
         seconds, woken = self._fallback_s(_check_timeout(timeout)), threading.Event()
         if seconds > 0:
             try:
@@ -310,7 +313,7 @@ class AsyncMirror(_Mirror):
 
 
 async def close_soon(updaters: List[Updater]) -> None:
-    """Waits in another thread, so that the event loop keeps running."""
+    """Closes the updaters in another thread, so that the event loop keeps running."""
     for updater in updaters:
         updater.is_stopped = not updater.is_refreshing()
     if updaters:

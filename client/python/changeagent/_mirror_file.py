@@ -28,11 +28,12 @@ if sys.platform != "win32":
     import fcntl
 
 MAGIC = b"ca-mirror-1\n"
-PRIVATE_MARK = b"changeagent-private"  # the name of the header, as it appears in packed details
+# The change header that marks a value as private, as it appears in packed details.
+PRIVATE_MARK = b"changeagent-private"
 FIELDS = struct.Struct("<12s32s160sdQQI")
 HEADER_BYTES = FIELDS.size + 4
 GROUP_KEYS, READ_BYTES, SLACK_BYTES = 1000, 1 << 20, 64 << 10
-VERIFY_S = 3600  # between two checks of a body that is too large to check at every write
+VERIFY_S = 3600  # the interval between checks of a body that is too large to check at every write
 
 
 class Unusable(Exception):
@@ -42,7 +43,7 @@ class Unusable(Exception):
 class Header(NamedTuple):
     cursor: str
     confirmed: float     # seconds since 1970; minus infinity if the state has only been seen on a stale node
-    length: int = 0      # of the body
+    length: int = 0      # the length of the body
     rewritten: int = 0   # the length after the last rewrite
     checksum: int = 0
 
@@ -51,7 +52,8 @@ class Header(NamedTuple):
 
 
 def distance(older: str, newer: str) -> Optional[int]:
-    """The number of changes between two cursors, which can be negative. None: they belong to different logs."""
+    """The number of changes between two cursors, which can be negative. Returns None if they belong to different
+    logs."""
     first, second = cursor_parse(older), cursor_parse(newer)
     if first is None or second is None or (first.cluster, first.history) != (second.cluster, second.history):
         return None
@@ -60,7 +62,8 @@ def distance(older: str, newer: str) -> Optional[int]:
 
 @contextlib.contextmanager
 def _opened(path: str, flags: int) -> Iterator[int]:
-    """There is no buffer, which a child could flush a second time after fork(). It does not wait for a pipe."""
+    """Opens a raw descriptor, because a child could flush a buffer a second time after fork(). O_NONBLOCK keeps the
+    open from blocking on a pipe."""
     fd = os.open(path, flags | os.O_NONBLOCK | os.O_NOFOLLOW, 0o600)
     try:
         if not flags & os.O_DIRECTORY and not stat.S_ISREG(os.fstat(fd).st_mode):
@@ -90,7 +93,8 @@ def _verify(fd: int, header: Header) -> None:
 
 
 def _append(fd: int, header: Header, keys: Iterable[str], rows: Rows) -> Header:
-    """Keys that `rows` does not have are written as deletions."""
+    """Appends `keys` to the body, and returns the updated header. Keys that `rows` does not have are written as
+    deletions."""
     length, checksum, source = header.length, header.checksum, iter(keys)
     while group := list(islice(source, GROUP_KEYS)):
         packed = msgpack.packb((group, list(map(rows.values.get, group)), list(map(rows.details.get, group))))
@@ -128,7 +132,8 @@ class MirrorFile:
         return header
 
     def load(self) -> Tuple[Header, Rows, bool]:
-        """Also returns whether any value in the file, current or not, is private. Raises Unusable or OSError."""
+        """Returns the header, the rows, and whether any value in the file, current or not, is private. Raises Unusable
+        or OSError."""
         has_private = False
         rows, unpacker = Rows({}, {}), msgpack.Unpacker(max_buffer_size=0)
         with _opened(self.path, os.O_RDONLY) as fd:
@@ -170,7 +175,7 @@ class MirrorFile:
         self._lock_fd = os.open(self._temporary, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         try:
             fcntl.flock(self._lock_fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            if not self._holds_lock():  # its last holder has renamed or removed it
+            if not self._holds_lock():  # the previous lock holder has renamed or removed the temporary file
                 raise BlockingIOError()
             try:
                 yield
@@ -191,7 +196,8 @@ class MirrorFile:
         _write(fd, data + struct.pack("<I", zlib.crc32(data)), 0)
 
     def append(self, header: Header, keys: Collection[str], rows: Rows) -> None:
-        """`header` is that of the file, with the new cursor and time. Without keys, nothing is synced."""
+        """Appends `keys` and commits them. `header` is the file's current header, with the new cursor and time. If
+        `keys` is empty, nothing is synced."""
         with _opened(self.path, os.O_RDWR) as fd:
             header = _append(fd, header, keys, rows)  # even without keys, this removes an unfinished append
             if keys:

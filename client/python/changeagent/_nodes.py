@@ -13,18 +13,20 @@ REFRESH_MIN_MS, REFRESH_MAX_MS = 250, 300000
 
 
 class Node:
-    """An endpoint. It is used after it has replied to a hello, until it leaves a request without reply."""
+    """The state of one endpoint. A node is used once it has replied to a hello, and until it fails to answer a
+    request."""
 
     __slots__ = ("endpoint", "state", "hello_due_ms", "up", "stream", "denials", "knows_batch",
                  "is_given", "is_member", "failure", "link", "history")
 
     def __init__(self, endpoint: str, is_given: bool = True) -> None:
         self.endpoint = endpoint
-        self.is_given, self.is_member = is_given, not is_given  # named by the program; by the last hello
+        # Whether the program named this node, and whether the last member list in a hello reply included it.
+        self.is_given, self.is_member = is_given, not is_given
         self.failure = ""  # why its host name has no address
         self.state, self.hello_due_ms, self.up = UNKNOWN, 0, False
-        self.stream = self.history = ""  # from its last hello
-        self.denials = 0  # of its hellos in a row
+        self.stream = self.history = ""  # the stream endpoint and the history id in the node's last hello reply
+        self.denials = 0  # the number of consecutive hellos that the node denied
         self.knows_batch = False
         self.link = Link()
 
@@ -33,7 +35,8 @@ class Node:
 
 
 class Refresh:
-    """When to ask for the members, and which node: right after a node is lost, and then less and less often."""
+    """Decides when to refresh the member list, and which node to ask. A refresh is due right after a node is lost, and
+    then at growing intervals."""
 
     def __init__(self) -> None:
         self.due_ms, self._pause_ms, self._slot = 0, REFRESH_MIN_MS, 0
@@ -56,7 +59,7 @@ class Refresh:
 
 
 def slack_ms(nodes: Iterable[Node]) -> int:
-    """What a time limit adds for the most distant node."""
+    """The time to add to a timeout to allow for the node with the longest round trip."""
     return max(node.link.slack_ms() for node in nodes)
 
 
@@ -66,7 +69,8 @@ def is_endpoint(text: Any) -> bool:
 
 
 def update_members(nodes: List[Node], endpoints: Iterable[Any]) -> None:
-    """A new member takes the slot of an obsolete node, so the list does not grow when addresses change."""
+    """Updates `nodes` from the member list in a hello reply. A new member takes the slot of an obsolete node, so the
+    list does not grow when addresses change."""
     members = [endpoint for endpoint in endpoints if is_endpoint(endpoint)]
     if not members:
         return
@@ -79,7 +83,8 @@ def update_members(nodes: List[Node], endpoints: Iterable[Any]) -> None:
 
 
 def describe_unreachable(nodes: Iterable[Node], is_cluster_known: bool) -> str:
-    """The end of an error message. A client that has never reached its cluster may be using the wrong port."""
+    """Lists the unreachable nodes, for the end of an error message. A client that has never reached its cluster may be
+    using the wrong port."""
     text = "".join("; %s: %s" % (node.endpoint, "another cluster" if node.up else node.failure or "no connection")
                    for node in nodes if (not node.up or node.state == FOREIGN) and not node.is_obsolete())
     if is_cluster_known or "no connection" not in text:
@@ -88,7 +93,8 @@ def describe_unreachable(nodes: Iterable[Node], is_cluster_known: bool) -> str:
 
 
 def resolve_stream(stream: str, endpoint: str) -> str:
-    """A stream on all addresses of its host is at the one that we are connected to."""
+    """Returns the endpoint at which to reach a node's stream. A wildcard host is replaced with the host that we are
+    connected to."""
     host, _, port = stream.rpartition(":")
     if host not in ("tcp://*", "tcp://0.0.0.0", "tcp://[::]"):
         return stream

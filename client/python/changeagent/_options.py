@@ -1,4 +1,4 @@
-"""How a client is made: endpoints, time-outs and keys, the same for both."""
+"""Validates the options of Client and AsyncClient: endpoints, timeouts and keys."""
 from __future__ import annotations
 
 import os
@@ -22,7 +22,8 @@ class Access(NamedTuple):
 
 
 def find_endpoints(given: Sequence[Any]) -> List[str]:
-    """Without any: those of CHANGEAGENT_ENDPOINTS, else the default one, as on the command line."""
+    """Validates and returns the endpoints. If `given` is empty, it uses CHANGEAGENT_ENDPOINTS or else the default
+    endpoint, as the command line does."""
     source, found = "endpoints", list(given)
     if not found:
         source = "CHANGEAGENT_ENDPOINTS"
@@ -38,7 +39,8 @@ def find_endpoints(given: Sequence[Any]) -> List[str]:
 
 def find_access(server_key: Optional[str], public_key: Optional[str], secret_key: Optional[str],
                 credentials: Any, key_file: Any = None) -> Access:
-    """Without keys or credentials, uses the file in CHANGEAGENT_CREDENTIALS, as the command line does."""
+    """Validates and loads the client's keys or credentials. Without keys or credentials, uses the file in
+    CHANGEAGENT_CREDENTIALS, as the command line does."""
     keys = {"server_key": server_key, "public_key": public_key, "secret_key": secret_key}
     missing = [name for name, key in keys.items() if key is None]
     is_default = credentials is None

@@ -16,11 +16,13 @@ from .errors import Error, NoLeader, OutcomeOpen, Refused, TimedOut
 SEND_MS, RETRY_MS = 1000, 200
 HOLD_MS = 1000    # how long a change may be held back for a position write
 LOOK_MS = 10      # how often a busy follower looks for the reply to its request
-CHECK_MS = 10000  # between two checks for another user of the name
+CHECK_MS = 10000  # the interval between checks for another process that uses the name
 CHECK_TIMEOUT_MS, END_TIMEOUT_MS = 500, 2500
 NONE = -1         # no position; 0 is the start of the log
-FOR_EVER = ("E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT")  # the program must know if it is never stored
-BAD_START = ("E_TRUNCATED", "E_AHEAD", "E_HISTORY")  # the first read reports these, if they apply to the follower
+# After these errors the position can never be stored, which the program must be told.
+FOR_EVER = ("E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT")
+# Errors that mean that the start position is not in the log. The follower's first read reports them if they affect it.
+BAD_START = ("E_TRUNCATED", "E_AHEAD", "E_HISTORY")
 
 
 class Owner(NamedTuple):
@@ -31,7 +33,7 @@ class Owner(NamedTuple):
     found: Callable[[Optional[int], str], None]
     failed: Callable[[Error], None]
     wake: Callable[[], None]
-    history: Callable[[], str]              # of the log that the position refers to
+    history: Callable[[], str]              # returns the history id of the log that the position refers to
     work: Callable[[], object]              # sends and receives without waiting
 
 
@@ -40,18 +42,21 @@ class Place:
         self._engine, self._name, self._hold_s, self._owner = engine, name, hold_s, owner
         self.is_known = False            # the stored position has been read
         self.is_started = False          # changes may be delivered
-        self.done = self._stored = NONE  # all changes up to these ids
+        self.done = self._stored = NONE  # the id of the last processed change, and the position that the cluster has
         self.request: Optional[Request] = None
         self._due_ms, self._renew_ms = 0, 0 if hold_s else NEVER
         self._step_ms = self._look_ms = self._check_ms = 0
-        self._needed, self._hold_ms = NONE, 0  # changes wait for this position to be stored, until this time
-        self._acked = 0                        # log time of our last write; 0: none, or its outcome is unknown
-        self._was_denied = False               # the last write
-        self._timeout_ms = 0                   # of a write; 0: that of the client
-        self._earlier: List[Place] = []        # of the same name and client, until the position has been read
+        # Delivery waits until position `_needed` is stored, but at most until `_hold_ms`.
+        self._needed, self._hold_ms = NONE, 0
+        # The log time of our last write, or 0 if there was no write or its outcome is unknown.
+        self._acked = 0
+        self._was_denied = False               # whether the last write was denied
+        self._timeout_ms = 0                   # the timeout of a write; 0 selects the client's timeout
+        # This client's earlier consumers of the same name, kept until the position has been read.
+        self._earlier: List[Place] = []
 
     def succeed(self, other: Place) -> None:
-        """If `other` has the same name and is storing its last position, this one reads the position after that."""
+        """If `other` has the same name, delays our read of the position while `other` is storing its final position."""
         if other._name == self._name:
             self._earlier.append(other)
 
@@ -62,11 +67,12 @@ class Place:
     def step(self, now_ms: int) -> bool:
         """Sends what is due. Returns whether the next change may be delivered."""
         if now_ms - self._step_ms > SEND_MS and self.done > max(self._stored, self._needed):
-            # The application was away, so the connection may be gone: a write that was merely sent proves nothing.
+            # The application has not called us for a while, so the connection may be gone. Wait until the position is
+            # stored, not merely sent.
             self._needed, self._hold_ms, self._due_ms = self.done, now_ms + HOLD_MS, 0
         self._step_ms = now_ms
         if self._earlier:
-            self._owner.work()  # stops those that were dropped
+            self._owner.work()  # stops earlier consumers that the program has dropped
         if self.request is not None and now_ms >= self._look_ms:
             self._look_ms = now_ms + LOOK_MS
             self._owner.work()
@@ -92,7 +98,7 @@ class Place:
         return request is None or (request.verb == "put" and bool(request.numbers) and self._stored >= self._needed)
 
     def next_ms(self, now_ms: int) -> int:
-        """When step() has something to do, if nothing arrives."""
+        """Returns the time at which step() must be called next if no message arrives."""
         is_due = self.request is None and self._is_wanted(now_ms)
         return min(self._hold_ms or NEVER, self._due_ms if is_due else NEVER)
 
@@ -124,7 +130,8 @@ class Place:
         self.request = request
 
     def _read(self, done: Callable[[Request, Optional[Reply]], None], timeout_ms: int, now_ms: int) -> None:
-        """A node that lags may not have the last position yet, so the read is linearizable."""
+        """Reads the consumer's row. The read is linearizable, because a lagging node may not have the last position
+        yet."""
         self._start({"verb": "consumers", "consistency": "linearizable", "name": self._name}, done, timeout_ms, now_ms)
 
     def _row_of(self, reply: Reply) -> Optional[Reply]:
@@ -186,7 +193,8 @@ class Place:
         if self._stored == NONE and error.name in BAD_START:
             self.is_started = True
         elif error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
-            self._was_denied = True  # the file may have replaced the key that the write was sent with
+            # Retry one denial: the key in the credentials file may have changed since the write was sent.
+            self._was_denied = True
         elif not self._timeout_ms and (error.name in FOR_EVER or (is_rejected and not self.is_started)):
             self._owner.failed(error)
         else:

@@ -16,7 +16,7 @@ from .types import Write
 # A node could not read its data. That ends a single call, but followers and watches wait for the node to repair it.
 REPAIRABLE, REPAIR_PAUSE_MS = ("E_CORRUPT", "E_IO"), 1000
 
-# What the library reads from replies, and from changes in them. Other fields are left alone.
+# The expected types of the fields that the library reads from replies and their changes. Other fields are not checked.
 REPLY_TYPES: Dict[str, Any] = {
     "verb": str, "req": int, "born": int, "now": int, "error": str, "detail": str, "retryable": bool, "outcome": str,
     "retry_after_ms": int, "first_id": int, "last_id": int, "id": int, "ts": int, "hash": bytes, "history": str,
@@ -30,7 +30,7 @@ REPLY_TYPES: Dict[str, Any] = {
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str}
-FIELDS_MAX = 1024  # of a reply or a change
+FIELDS_MAX = 1024  # the maximum number of fields in a reply or a change
 REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
            "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
            "consumers": "consumers_are", "watch_keys": "watch_page", "scan_at": "scan_at_is",
@@ -55,7 +55,8 @@ SENTENCES = {
 
 
 def _checker(types: Mapping[str, Any]) -> Callable[[Tuple[Any, ...], Tuple[type, ...]], bool]:
-    """Checks the names and types of the fields of a map. Most maps have the same ones as an earlier map."""
+    """Returns a function that checks the field types of a map. It caches its results, because most maps have the same
+    field names and types as an earlier map."""
     @functools.lru_cache(maxsize=256)
     def fits(names: Tuple[Any, ...], kinds: Tuple[type, ...]) -> bool:
         return all(issubclass(kind, (type(None), types.get(name, object))) for name, kind in zip(names, kinds))
@@ -71,11 +72,11 @@ def row_is_valid(row: Any) -> bool:
 
 
 def _expand(page: Reply) -> Reply:
-    """Returns the page with its `changes`, or a failure in its place."""
+    """Returns the page with its `changes` decompressed, or a `failed` reply if they are invalid."""
     try:
         rows = msgpack.unpackb(decompress(page["encoding"], page.pop("encoded"), page["decoded_size"]), raw=False,
                                strict_map_key=True)
-    except Exception:  # each codec has its own
+    except Exception:  # each codec raises its own exception types
         rows = None
     if isinstance(rows, list) and all(map(row_is_valid, rows)):
         return {**page, "changes": rows}
@@ -84,7 +85,7 @@ def _expand(page: Reply) -> Reply:
 
 
 def decode(body: bytes) -> Optional[Dict[str, Any]]:
-    """None: it is no message of this protocol."""
+    """Decodes and validates a message. Returns None if it is not a valid message of the protocol."""
     try:
         reply = msgpack.unpackb(body, raw=False, strict_map_key=True)
     except Exception:  # the codec has many, and none says more than this
@@ -113,7 +114,8 @@ def highest_id(reply: Reply) -> int:
 
 
 def is_from_older_node(request: Request, reply: Reply) -> bool:
-    """Such a node does not know the request, or has ignored its filter by key and therefore does not repeat it."""
+    """Returns True if the node is too old for the request: it does not know the request type, or it ignored the key
+    filter and therefore did not echo it."""
     if reply["verb"] == "failed":
         return reply.get("error") == "E_UNKNOWN_VERB" and request.verb in NEWER_FEATURES
     return request.verb in ("list", "estimate") and any(
@@ -121,37 +123,40 @@ def is_from_older_node(request: Request, reply: Reply) -> bool:
 
 
 def upgrade_needed(request: Request, is_retryable: bool) -> Reply:
-    """The failure that stands for the reply of an older node."""
+    """Returns the E_UNSUPPORTED failure that replaces the reply of a node that is too old."""
     return {"error": "E_UNSUPPORTED", "retryable": is_retryable,
             "detail": "no node that replied supports %s; upgrade the servers to 0.3.0 or later"
                       % NEWER_FEATURES[request.verb]}
 
 
 def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) -> bool:
-    """`seen` is the highest id that any node has shown to the client."""
+    """Returns True if a failed request should be retried. `seen` is the highest id that any node has shown to the
+    client."""
     error, verb, fields = failed.get("error"), request.verb, request.fields
     each_once = request.attempt.count < node_count and not request.pinned
     if verb == "outcome" and error == "E_OPEN":
         return bool(fields.get("abort"))
     if verb == "outcome" and error == "E_UNKNOWN_VERB":
         return each_once
-    if error == "E_AHEAD" and verb != "put":  # it only lags, unless the position is from elsewhere
+    # The node is merely lagging, unless the position came from outside this client.
+    if error == "E_AHEAD" and verb != "put":
         from_elsewhere = fields.get("cursor") or (fields.get("id" if verb == "scan_at" else "since") or 0) > seen
         return not from_elsewhere
-    if error in REPAIRABLE and verb != "put":  # another node may be able to read it
+    if error in REPAIRABLE and verb != "put":  # another node may be able to read the data
         return each_once
     return bool(failed.get("retryable"))
 
 
 def needs_newer_born(request: Request, failed: Reply) -> bool:
-    """Whether a put was rejected only for its old `born`. It was certainly not done if this was its only attempt and
-    the caller does not know its identity."""
+    """Whether a put was rejected only for its old `born`. The put certainly did not take effect if it was sent only
+    once and the caller does not know its write id."""
     return (failed.get("error") == "E_OUTCOME_EXPIRED" and request.verb == "put" and not request.named
             and request.attempt.count == 1 and (failed.get("born") or 0) > request.fields["born"])
 
 
 def _class_of(attempt: Attempt, asks_outcome: bool) -> Type[errors.Error]:
-    """Only a final error is one of the write that outcome() asks about."""
+    """Returns the error class for a failed request. For outcome(), only a final error describes the write itself; any
+    other error leaves the outcome unknown."""
     if (attempt.is_write and attempt.outcome == "open") or (asks_outcome and attempt.outcome != "final"):
         return errors.OutcomeOpen
     if attempt.error == "E_ABORTED" and (attempt.is_write or asks_outcome):
@@ -162,7 +167,8 @@ def _class_of(attempt: Attempt, asks_outcome: bool) -> Type[errors.Error]:
 
 def error_of(attempt: Attempt, verb: str, refusal: Optional[Mapping[str, Any]], write: Optional[Write],
              unreachable: str, body: bytes = b"") -> errors.Error:
-    """`refusal`: the last reply `failed`, if there was one. Its detail counts if it has the error that is raised."""
+    """Builds the error for a failed request. `refusal` is the last `failed` reply, if any. Its detail is used only if
+    it has the same error code as the attempt."""
     name = attempt.error
     last = refusal if refusal is not None and refusal.get("error") == name else None
     detail = str((last or {}).get("detail") or SENTENCES.get(name, ""))

@@ -1,8 +1,8 @@
 """The reports of a named mirror: which state it uses, or could not use. Time is an argument.
 
-A report is sent at the start, after the first state, after each state in which something changed, and otherwise
-once an hour, or three times per hold. At most one is in flight, and at most one is sent per second.
-In between, the mirror reads its own row, and repeats the report if someone else has changed it."""
+A report is sent at the start, after the first state, after each state in which something changed, and otherwise once an
+hour, or three times per `hold_s`. At most one is in flight, and at most one is sent per second. In between, the mirror
+reads its own row, and repeats the report if someone else has changed it."""
 from __future__ import annotations
 
 import os
@@ -28,7 +28,7 @@ class Consumer(NamedTuple):
 
 
 def shorten(text: str) -> str:
-    """Short enough for a report, and cut at a character boundary."""
+    """Truncates the text at a character boundary so that it fits into a report."""
     return text.encode(errors="replace")[:FAILURE_BYTES_MAX].decode(errors="ignore")
 
 
@@ -41,27 +41,29 @@ class Reporter:
     def __init__(self, consumer: Consumer) -> None:
         self._consumer = consumer
         self._history = ""                    # empty: there is nothing to report yet
-        self._position: Optional[int] = None  # of the last state that was used
+        self._position: Optional[int] = None  # the id of the last state that the application used
         self._failure, self._failed_at = "", 0
-        self._resets, self._moved = 1, 0      # the position may go back while these differ
+        # While these counters differ, reports set `move`, which lets the stored position go back.
+        self._resets, self._moved = 1, 0
         self._has_news = self.is_starting = False
-        self._owes_status = False             # the last report had to leave it out
+        self._owes_status = False             # the last report omitted `flags`, because the cluster rejects them
         self._send_ms, self._renew_ms, self._pause_ms = 0, NEVER, SEND_MS
         self.request: Optional[Request] = None
         self._stored: Optional[Dict[str, Any]] = None  # the last report, if it can be compared with the row
-        self._stored_ts = self._check_ms = 0  # its log time; when the row is read next
+        self._stored_ts = self._check_ms = 0  # the log time of the stored report, and when the row is next read
 
     def announce(self) -> None:
         """Makes a rollout wait for this mirror until its next state has been reported."""
         self._has_news = self.is_starting = True
 
     def note(self, synced: Synced, has_changed: bool, is_reset: bool, failure: str) -> None:
-        """`failure` is empty if the application uses this state."""
+        """Records a state for the next report. `failure` is empty if the application uses this state."""
         cursor = cursor_parse(synced.cursor)
         if cursor is None:
             return
         self.is_starting = False
-        if self._history not in ("", cursor.history):  # the backup may be older than a rejection
+        # After a restore, end the backoff: the backup may predate the rejection of our report.
+        if self._history not in ("", cursor.history):
             self._send_ms, self._pause_ms = 0, SEND_MS
         if is_reset or cursor.history != self._history:
             self._history, self._position, has_changed = cursor.history, None, True
@@ -73,7 +75,7 @@ class Reporter:
             self._position = synced.id
 
     def next_ms(self) -> int:
-        """When step() has something to do, if nothing arrives."""
+        """Returns the time at which step() must be called next if no message arrives."""
         if self.request is not None:
             return NEVER
         return self._send_ms if self._has_news else max(self._send_ms, self._renew_ms)
@@ -90,7 +92,8 @@ class Reporter:
         self._check_ms = now_ms + CHECK_MS + CHECK_JITTER_MS * os.urandom(1)[0] // 256
 
     def _is_true(self, row: Any, stored: Dict[str, Any]) -> bool:
-        """Workers that share a name report different positions for the same state, so any of those is accepted."""
+        """Returns True if the row matches the report `stored`. Workers that share a name report different positions for
+        the same state, so any position of that state is accepted."""
         fields = ("name", "prefix", "failure", "flags", "detail", "starting", "expire_s")
         if not isinstance(row, dict) or any(row.get(field) != stored.get(field) for field in fields):
             return False
@@ -142,7 +145,8 @@ class Reporter:
 
         def done(request: Request, reply: Optional[Reply]) -> None:
             self.request = None
-            if "starting" in body:  # it is not repeated: earlier servers reject it, and a real report follows
+            # A start announcement is not retried: older servers reject it, and a full report follows.
+            if "starting" in body:
                 self._send_ms = 0
             elif "flags" in body and request.error is not None and request.error.name in TOO_OLD:
                 engine.rejects_status, self._has_news, self._send_ms = True, True, 0
@@ -153,7 +157,8 @@ class Reporter:
                 self._stored = body if "flags" in body else None
                 self._stored_ts = max(reply.get("ts") or 0, reply.get("born") or 0)
 
-        idle_ms = IDLE_MS - IDLE_MS * os.urandom(1)[0] // 2560  # a fleet that starts together drifts apart
+        # The jitter spreads out the reports of mirrors that started together.
+        idle_ms = IDLE_MS - IDLE_MS * os.urandom(1)[0] // 2560
         self._has_news, self._send_ms, self._stored = False, now_ms + SEND_MS, None
         self._postpone_check(now_ms)
         self._renew_ms = NEVER if self.is_starting else now_ms + (min(idle_ms, hold_ms // 3) if hold_ms else idle_ms)

@@ -27,27 +27,32 @@ class Request:
                  done: Callable[["Request", Optional[Reply]], None] = ignore) -> None:
         self.verb, self.fields, self.done = verb, fields, done
         self.attempt: Attempt
-        self.patience_ms = self.timeout_ms = 0   # 0: those of the client
+        # How long to wait for a reply before retrying, and the total timeout. 0 selects the client's setting.
+        self.patience_ms = self.timeout_ms = 0
         self.preferred, self.pinned = -1, False  # pinned: no other node may reply
-        self.slot = -1                           # of the last send
+        self.slot = -1                           # the slot of the node that the request was last sent to
         self.numbers: List[int] = []
         self.refusal: Optional[Reply] = None
         self.error: Optional[Error] = None
         self.named = False                       # the write may have been sent before, by another call
-        self.began = 0                           # log time at the first send of such a write
+        self.began = 0                           # for a `named` write, the log time at this call's first send
         self.deadline_ms = self.reply_ms = 0
         self.has_deadline = self.queued = False
-        self.renewed = False                     # it was denied, and tried again with another certificate
-        self.is_plain = False                    # a put with all its fields, and with none of the settings above
-        self.start_ms = self.sent_ms = 0         # the start of a plain put or a page's first send; the last send
+        self.renewed = False                     # the request was denied, and retried after reloading the certificate
+        # A put that already has all its fields and uses no special options, so it can take the engine's fast path.
+        self.is_plain = False
+        # `start_ms` is when a plain put was started, or a page request was first sent. `sent_ms` is the time of the
+        # last send.
+        self.start_ms = self.sent_ms = 0
         self.too_old: Tuple[int, ...] = ()       # slots of the nodes that do not support this request
         self.tried, self.is_for_follower = NO_SLOTS, False  # see _stale.py
-        self.is_call = True                      # of the program, so a timeout that the program has set bounds it
-        self.is_page = False                     # of a watch or a follower; the engine sets its `bytes`
+        self.is_call = True                      # the application made this call, so a timeout that it has set applies
+        # The request reads a page for a watch or follower; the engine sets its `bytes`.
+        self.is_page = False
         self.is_pending = False                  # the last send has no reply yet, and its connection still exists
-        self.was_slow = False                    # the parts of its reply took long
-        self.overtaken_ms = 0                    # when a later request was found answered; 0: none was
+        self.was_slow = False                    # receiving the parts of the reply took at least SLOW_MS
+        self.overtaken_ms = 0                    # when we noticed that a later request was answered first, or 0
 
     def write(self) -> Write:
-        """Of a put, or the one whose outcome is asked for."""
+        """Returns the write id of a put, or of the write that an outcome request asks about."""
         return Write(self.fields["txid"], self.fields.get("born", 0))

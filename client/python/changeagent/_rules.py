@@ -1,10 +1,10 @@
 """Which changes a follower returns, and when it must read the log. Pure: time is an argument.
 
-All matching changes up to `position` have been returned. Each event of the live stream contains the id of the one
-before it on its topic. If that is above `position`, something was lost, and the follower catches up by reading pages.
-A lost change of one topic does not show on another: with several topics an event is only a signal that there is
-something to read. Where the log was cut behind `position`, the first progress of a new subscription to each topic
-shows whether a change of it was missed."""
+All matching changes up to `position` have been returned. Each event of the live stream contains the id of the previous
+change on its topic. If that id is above `position`, an event was lost, and the follower catches up by reading pages. A
+loss on one topic cannot be detected on another, so with several topics an event only signals that there is something to
+read. If the log was trimmed past `position`, the follower subscribes again, and the first progress message of each
+topic shows whether a change on that topic was missed."""
 from __future__ import annotations
 
 from typing import Set
@@ -15,7 +15,8 @@ IGNORE, DELIVER, GAP, MISSED = "ignore", "deliver", "gap", "missed"
 
 
 class Rules:
-    """MISSED means: it was cut from the log before it was returned. That is the end."""
+    """The verdict MISSED means that a matching change was trimmed from the log before it was delivered, which ends the
+    follower."""
 
     __slots__ = ("state", "topics", "joined", "position", "target", "proven", "quiet_ms", "join_due_ms", "heard_ms",
                  "contact_ms", "gaps")
@@ -23,14 +24,16 @@ class Rules:
     def __init__(self, topics: int, position: int, now_ms: int) -> None:
         self.state = CATCHING_UP
         self.topics = topics
-        self.joined: Set[int] = set()  # topics that sent their first progress
+        self.joined: Set[int] = set()  # the topics whose first progress message has arrived
         self.position = position
-        self.target = 0                # catching up ends here or later
-        self.proven = -1               # truncated: topics that joined have no change up to this id; -1: all ids
-        self.quiet_ms = 0              # since then the position has not moved
-        self.join_due_ms = 0           # when all topics should have joined; 0: not live yet on this node
+        self.target = 0                # catching up continues at least until this id
+        # In the truncated state, the joined topics have no undelivered change up to this id. It is -1 until a topic has
+        # joined.
+        self.proven = -1
+        self.quiet_ms = 0              # when the follower last went live or delivered an event
+        self.join_due_ms = 0           # the deadline for all topics to join, or 0 before going live on this node
         self.heard_ms = now_ms         # when the stream last showed that the node is alive
-        self.contact_ms = 0            # for how long the node had no contact with a leader then
+        self.contact_ms = 0            # how long the node had been without leader contact at its last heartbeat
         self.gaps = 0
         self.moved(now_ms)
 
@@ -39,7 +42,7 @@ class Rules:
         return GAP
 
     def moved(self, now_ms: int) -> None:
-        """To another node: joins the topics anew, and reads a page to cover the time in between."""
+        """Called after a switch to another node. All topics must join again, and a page is read to cover the gap."""
         truncated = self.state == TRUNCATED
         if not truncated:
             self._catch_up(self.position)
@@ -52,7 +55,8 @@ class Rules:
         return len(self.joined) == self.topics
 
     def _prove(self, topic: int, head: int, prev: int) -> str:
-        """`prev` is the last change of this topic up to `head`."""
+        """After a trim, checks whether a change on `topic` was missed. `prev` is the topic's last change up to
+        `head`."""
         if prev > self.position:
             return MISSED
         self.joined.add(topic)
@@ -84,39 +88,41 @@ class Rules:
         self.joined.add(topic)
         if prev <= self.position:
             return IGNORE
-        self.gaps += not first  # the first one only says where the topic is
+        self.gaps += not first  # the first progress message only gives the topic's position, and is not a gap
         return self._catch_up(prev)
 
     def heartbeat(self, head: int, contact_ms: int, now_ms: int) -> None:
-        """The progress of the node."""
+        """Handles a progress message that is about the node as a whole rather than one topic."""
         self.heard_ms, self.contact_ms = now_ms, contact_ms
         if self.state == LIVE and head > self.position and now_ms >= self.quiet_ms + QUIET_MS:
             self._catch_up(self.position)
 
     def row(self, id: int) -> str:
-        """A change of a page."""
+        """Decides whether to deliver a change from a page."""
         if id <= self.position:
             return IGNORE
         self.position = id
         return DELIVER
 
     def truncated(self) -> None:
-        """Instead of a page: it was cut. Only a new subscription leads on (moved)."""
+        """Called when a page cannot be read because the log was trimmed. The follower can continue only with a new
+        subscription; see moved()."""
         self.state = TRUNCATED
 
     def page_end(self, scanned_to: int, at_end: bool, now_ms: int) -> bool:
-        """True: live from now on. False: another page is needed."""
+        """Handles the end of a page. Returns True if the follower is now live, or False if it needs another page."""
         self.position = max(self.position, scanned_to)
         if not at_end or self.position < self.target:
             return False
         self.state = LIVE
-        self.heard_ms = self.quiet_ms = now_ms  # its frames waited in the socket
+        self.heard_ms = self.quiet_ms = now_ms  # the stream was not read while catching up, so that time is not silence
         self.join_due_ms = self.join_due_ms or now_ms + SILENCE_MS
         return True
 
     def is_silent(self, now_ms: int, slack_ms: int = 0) -> bool:
-        """Another node should be used: this one is silent, has not joined in time, or has no leader. `slack_ms` allows
-        for the distance, and counts twice for joining, which takes a handshake."""
+        """Returns True if the follower should switch nodes, because the node is silent, has not confirmed all topics in
+        time, or has no leader. `slack_ms` allows for network latency, and counts twice while joining, which takes a
+        handshake."""
         if self.state == CATCHING_UP:
             return False
         now_ms -= slack_ms if self.is_joined() else 2 * slack_ms

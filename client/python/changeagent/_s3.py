@@ -16,7 +16,7 @@ from typing import Dict, Mapping, NamedTuple, Optional, Tuple
 
 BODY_MAX = 4096
 
-# Only the plain form, in which every URL parser finds the same host.
+# Matches only plain URLs, in which every URL parser finds the same host.
 _URL = re.compile(r"(https?)://([\w.-]+|\[[0-9a-f:.]+\])(?::(\d+))?(?:/[^?#]*)?", re.ASCII | re.IGNORECASE)
 _KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")
 
@@ -39,7 +39,8 @@ def _origin(url: str) -> Optional[_Origin]:
 
 
 def is_trusted(url: str, environment: Mapping[str, str]) -> bool:
-    """True if the URL has the scheme, host and port of an endpoint, or matches https://*.amazonaws.com."""
+    """True if the URL has the scheme, host and port of AWS_ENDPOINT_URL or AWS_ENDPOINT_URL_S3, or matches
+    https://*.amazonaws.com."""
     origin = _origin(url)
     endpoints = [_origin(environment.get(name, "")) for name in ("AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3")]
     return origin is not None and (origin in endpoints or origin.is_aws())
@@ -89,7 +90,7 @@ def _region_in_host(url: str) -> str:
 
 
 def _encode_url(url: str) -> str:
-    """Spells the path as S3 does when it computes the signature."""
+    """Percent-encodes the path as S3 does when it computes the signature."""
     parts = urllib.parse.urlsplit(url)
     return parts._replace(path=urllib.parse.quote(urllib.parse.unquote_to_bytes(parts.path))).geturl()
 
@@ -100,20 +101,23 @@ def _element(body: bytes, name: str, size_max: int) -> str:
 
 
 def describe(status: int, body: bytes, advice: str) -> str:
-    """Only Code and Message are shown. The rest of the body can repeat the request, including its session token."""
+    """Formats an S3 error reply. Only Code and Message are shown. The rest of the body can repeat the request,
+    including its session token."""
     code, message = _element(body, "Code", 63), _element(body, "Message", 199)
     error = " (%s%s)" % (code, message and ": " + message) if code else ""
     return "the server replied with status %d%s%s" % (status, error, advice and "; " + advice)
 
 
 class Read:
-    """The next request of a read."""
+    """The state of one read, which determines the URL and the signature of its next request."""
 
     def __init__(self, url: str, environment: Mapping[str, str]) -> None:
         self.url = url
-        self.region = ""  # to sign for; empty: the request is not signed
+        self.region = ""  # the region to sign for; empty if the request is not signed
         self.advice = ""  # why a read that was denied is not signed
-        self.command = ""  # a credential_process, whose result set_keys() must get before the next request
+        # If not empty, a credential_process command. The caller must run it, and pass the result to set_keys() before
+        # the next request.
+        self.command = ""
         self._environment, self._is_region_corrected = environment, False
         self._key_id = self._secret = self._token = ""
 

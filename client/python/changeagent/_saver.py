@@ -12,14 +12,16 @@ from ._mirror_file import PRIVATE_MARK, Header, MirrorFile, Unusable, distance
 from ._sockets import clock_ms
 from ._state import Rows, State, Update
 
-PAUSE_S, BUSY_S, RETRY_S = 0.2, 0.05, 1.0  # after a write, after finding the file locked, and after an error
-LAST_TRIES = 40                            # when the mirror is closed while the file is locked
-CLOCK_SLACK_S = 5                          # a confirmation that is further in the future has an unknown age
+PAUSE_S, BUSY_S, RETRY_S = 0.2, 0.05, 1.0  # the pauses after a write, after finding the file locked, and after an error
+LAST_TRIES = 40                            # attempts at the final save if the file is locked
+# If the file's confirmation time is more than this far in the future, the age of its state is unknown.
+CLOCK_SLACK_S = 5
 
 
 class Saver:
-    """Other processes may have advanced the file. The keys that changed after `_base` bring it up to date from any
-    position between `_base` and that of the state."""
+    """Saves a mirror's state to a file that other processes may also advance. `_dirty` has the keys that changed after
+    the cursor `_base`. Appending them brings the file up to date from any position between `_base` and the state's
+    cursor."""
 
     def __init__(self, path: str, prefix: str, state: State, log: Log) -> None:
         self._file, self._state, self._log = MirrorFile(path, prefix), state, log
@@ -49,7 +51,7 @@ class Saver:
             self._is_due = self._must_erase = has_private and header.length > header.rewritten
 
     def note(self, update: Update, changed: FrozenSet[str]) -> None:
-        """The update is about to be published. The caller holds the lock of the state."""
+        """Records an update that is about to be published. The caller holds the lock of the state."""
         # A new private value counts too, because it may replace a secret that lacked the mark.
         for details in self._state.rows.details, update.written.details:
             self._must_erase |= any(PRIVATE_MARK in details[key] for key in details.keys() & changed)
@@ -66,7 +68,8 @@ class Saver:
                 and not found.is_bloated())
 
     def _erases(self, found: Header) -> bool:
-        """Returns True if the file must be rewritten. One that is ahead of our state waits until we have caught up."""
+        """Returns True if the file must be rewritten now to erase old private values. If the file is ahead of our
+        state, the rewrite waits until we have caught up."""
         behind = distance(found.cursor, self._state.cursor) or 0
         if behind <= 0 and found.length == found.rewritten:  # another process has rewritten it
             self._must_erase = False
@@ -114,7 +117,7 @@ class Saver:
         return PAUSE_S
 
     def run(self) -> None:
-        """Until stop(), after which it saves a last time."""
+        """Keeps saving the state until stop() is called, and then saves it one last time."""
         while not self._stop.is_set():
             if self._is_due:
                 self._stop.wait(self._try_to_save())

@@ -20,9 +20,9 @@ from ._request import Reply, Request
 from ._sockets import Sockets, clock_ms
 from .errors import UsageError
 
-POLL_MS = 2  # while a consumer stores its last position
+POLL_MS = 2  # the poll interval while a consumer stores its last position
 
-_pid = os.getpid()  # a system call for each change would slow a follower down
+_pid = os.getpid()  # cached, because a system call for each change would slow a follower down
 
 
 def _note_fork() -> None:
@@ -46,7 +46,8 @@ class Session:
             raise
 
     def check_process(self) -> None:
-        """Call this before taking the lock, which another thread may have held during fork()."""
+        """Raises UsageError in a forked child. Call this before taking the lock, which another thread may have held
+        during fork()."""
         if self._pid != os.getpid():
             raise UsageError("the client was created before fork(); create a new one in this process", "E_CLOSED")
 
@@ -62,7 +63,7 @@ class Session:
             raise UsageError("the client is closed", "E_CLOSED")
 
     def work(self) -> int:
-        """Sends and receives without waiting. Returns when it is due again. The caller holds the lock."""
+        """Sends and receives without waiting. Returns the time of the next call. The caller holds the lock."""
         if self._closed:
             return 0
         now = clock_ms()
@@ -70,8 +71,8 @@ class Session:
         return self.sockets.work(now)
 
     def tend(self) -> None:
-        """For the thread of a mirror: greets the nodes while the program makes no calls, because a node pings a
-        connection every second until it has sent a hello."""
+        """Sends hellos while the program makes no calls; a mirror's thread calls this. A node pings a connection every
+        second until the client has sent a hello on it."""
         if self._pid == os.getpid() and self.loop.lock.acquire(blocking=False):
             try:
                 if not self.loop.is_watched() and not self.engine.under_way():
@@ -80,7 +81,8 @@ class Session:
                 self.loop.lock.release()
 
     def recover(self) -> None:
-        """After an exception that may have come from a signal handler. The caller holds the lock."""
+        """Restores a consistent state after an exception that may have come from a signal handler. The caller holds the
+        lock."""
         if not self._closed:
             self.engine.recover()
             self.loop.rouse_all()
@@ -118,7 +120,7 @@ class Session:
             other.release()
 
     def start_puts(self, puts: List[Started]) -> None:
-        """Call finish() or abandon() for each of them."""
+        """Starts the puts. The caller must call finish() or abandon() for each put."""
         self.check_process()
         with self.loop.lock:
             self.check_open()

@@ -12,7 +12,8 @@ from .errors import UsageError
 
 
 def _libraries() -> Iterator[Optional[str]]:
-    """A symbol is also found through the extension modules of pyzmq, whose wheels bring their own libsodium."""
+    """Yields the libraries in which to look for libsodium's symbols. The extension modules of pyzmq come first, because
+    its wheels bundle their own libsodium."""
     modules = [module for name, module in list(sys.modules.items()) if name.startswith("zmq.backend.")]
     yield from (path for module in modules if (path := getattr(module, "__file__", None)) and path.endswith(".so"))
     yield ctypes.util.find_library("sodium")

@@ -23,8 +23,8 @@ from ._options import Access
 from ._request import Request
 from .errors import UsageError
 
-UNREAD_MS = 10   # so long replies may stay unread while puts are sent
-RETRY_MS = 250   # after a socket could not be opened
+UNREAD_MS = 10   # how long replies may stay unread while puts are being sent
+RETRY_MS = 250   # the pause after a socket could not be opened
 RIVALS_MAX = 8   # other addresses of a host name that are tried at the same time
 
 # The age of a log time must include the time for which the machine was suspended.
@@ -38,8 +38,8 @@ def clock_ms() -> int:
 
 
 class Subscription:
-    """The live stream of one node at a time. Silence is noticed in _rules.py. There are no heartbeats: if a connection
-    ends while nothing is read, libzmq ends the process at the next one."""
+    """The live stream of one node at a time. Silence is noticed in _rules.py. ZMTP heartbeats are off: if a connection
+    closes while the socket is not being read, libzmq aborts the process at the next heartbeat."""
 
     def __init__(self, sockets: "Sockets") -> None:
         self._sockets = sockets
@@ -97,10 +97,11 @@ class Sockets:
         engine.has_keys = access.keys is not None
         self.context = Context()
         weakref.finalize(self, self.context.close).atexit = False
-        self.connections: List[Connection] = []  # to the nodes of the engine, in their order
-        self._endpoints: List[str] = []          # of the nodes that these were opened for
+        self.connections: List[Connection] = []  # one connection for each of engine.nodes, in the same order
+        self._endpoints: List[str] = []          # the endpoint that each connection was opened for
         self._names: Dict[int, HostName] = {}    # by slot
-        self._rivals: Dict[int, List[Connection]] = {}  # by slot: to the other addresses of its host name
+        # For each slot, the competing connections to the other addresses of its host name.
+        self._rivals: Dict[int, List[Connection]] = {}
         try:
             self._connect_all()
         except zmq.ZMQError as error:
@@ -130,7 +131,7 @@ class Sockets:
             self.connections.append(connection)
 
     def _connect_all(self) -> None:
-        """To the nodes that are new, at the end of the list or in the slot of another one."""
+        """Connects to new nodes, whether they were appended to the list or took over a slot."""
         for slot, node in enumerate(self.engine.nodes):
             if slot >= len(self.connections) or node.endpoint != self._endpoints[slot]:
                 self._connect_node(slot, node.endpoint)
@@ -146,7 +147,8 @@ class Sockets:
         self._replace(slot, self._connect(self.connections[slot].target._replace(server=server), failures))
 
     def stream_target(self, slot: int) -> Target:
-        """A stream on the host name of its node is at the address that we are connected to."""
+        """Returns the target for a node's stream. If the stream has the node's host name, it uses the address that we
+        are connected to."""
         node, own = self.engine.nodes[slot], self.connections[slot].target
         own = own._replace(is_slow=node.link.is_slow(clock_ms()))
         host, _, port = node.stream.rpartition(":")
@@ -164,7 +166,8 @@ class Sockets:
                 rival.close()
 
     def _use_addresses(self, slot: int, addresses: List[str]) -> None:
-        """Leaves an address that the name no longer has. Otherwise tries the others side by side with it."""
+        """Switches to the first address if the name no longer resolves to the current one. Otherwise it tries the other
+        addresses in parallel with the current one."""
         own = self.connections[slot]
         if own.target.endpoint not in addresses:
             self._close_rivals(slot)
@@ -210,7 +213,8 @@ class Sockets:
     # ---- keys ----
 
     def _use_other_key(self, slot: int, keys: Keys) -> None:
-        """While the cluster replaces its key, the file has both, and each node shows one of them."""
+        """Reconnects with the other server key, if there is one. While the cluster rotates its key, the credentials
+        file has both keys, and each node uses one of them."""
         old = self.connections[slot]
         others = [server for server in keys.servers if server != old.target.server]
         if others:
@@ -232,7 +236,8 @@ class Sockets:
         self._renews = True
 
     def _read_again(self) -> bool:
-        """True: it has another key of this client, and all connections were opened anew."""
+        """Reloads the credentials file. Returns True if the client's key has changed, in which case all connections
+        were reopened."""
         self._renews = False
         if self._credentials is None:
             return False
@@ -267,26 +272,28 @@ class Sockets:
                 self._fit_time_limits(slot, now)
 
     def _fit_time_limits(self, slot: int, now: int) -> None:
-        """libzmq keeps the limits that a socket was connected with, so they change when a connection has been lost."""
+        """Replaces the socket of a lost connection if it needs other TCP timeouts. libzmq keeps the timeouts that a
+        socket was connected with."""
         target, is_slow = self.connections[slot].target, self.engine.nodes[slot].link.is_slow(now)
         if is_slow != target.is_slow:
             self._replace(slot, self._connect(target._replace(is_slow=is_slow), self.connections[slot].failures))
 
     def work(self, now: int) -> int:
-        """Receives all that has arrived, handles timeouts, and sends. Returns when it is due again."""
+        """Receives all that has arrived, handles timeouts, and sends. Returns the time of the next call."""
         try:
             self._work(now)
         except zmq.ZMQError as error:
             if error.errno not in (errno.EMFILE, errno.ENFILE):
                 raise
             self.engine.log("cannot open a connection:", no_resources(error).detail)
-            del self.engine.nodes[len(self.connections):]  # the next hello names them again
+            del self.engine.nodes[len(self.connections):]  # the next hello reply lists these nodes again
             self._renews, self._rival_ms = False, now + RETRY_MS
             self._send(now)
         return min(self.engine.next_ms(), self._rival_ms)
 
     def _work(self, now: int) -> None:
-        if now >= self._look_ms:  # perhaps nobody has watched the descriptors, and no reply may be taken for missing
+        # Read all sockets: the descriptors may not have been polled, and an unread reply must not count as missing.
+        if now >= self._look_ms:
             self._look_ms = now + UNREAD_MS
             for connection in self.connections:
                 connection.awake = True
@@ -304,13 +311,13 @@ class Sockets:
             if self._renews:
                 self._read_again()
                 continue
-            self._connect_all()  # a node may have named others
+            self._connect_all()  # a hello reply may have listed new members
             if not self._send(now):
                 return
 
     def start_puts(self, puts: Sequence[Request]) -> None:
-        """Sends plain puts. Replies are only read if that has not been done for a while: work() must follow before
-        anybody waits for a descriptor, since what arrives meanwhile wakes nobody."""
+        """Sends plain puts, and reads replies only if they have not been read for a while. Call work() before waiting
+        on a descriptor, because replies that arrive in between cause no wake-up."""
         now = clock_ms()
         if now >= self._look_ms:
             self.work(now)
@@ -331,7 +338,7 @@ class Sockets:
             try:
                 self.connections[slot].send(body)
             except zmq.Again:
-                self.engine.lost(slot, now)  # just now: the next step tries another node
+                self.engine.lost(slot, now)  # the connection was just lost; the next step tries another node
 
     def close(self) -> None:
         for connection in itertools.chain(self.connections, *self._rivals.values()):

@@ -10,7 +10,8 @@ from ._log import Log
 from ._nodes import ANSWERS, UNKNOWN, Node, slack_ms
 from ._request import Reply, Request
 
-NEED_CONSENT = ("get", "list", "scan", "estimate", "scan_at", "key_history")  # they have the field `allow_stale`
+# The requests that have the field `allow_stale`.
+NEED_CONSENT = ("get", "list", "scan", "estimate", "scan_at", "key_history")
 READS = NEED_CONSENT + ("head", "watch_keys")
 TRY_OTHERS: Reply = {"verb": "failed", "error": "E_BEHIND", "retryable": True,
                      "detail": "the node has stale data, and no other node has replied yet"}
@@ -26,7 +27,8 @@ class StaleHold:
         self._id, self._since_ms, self._began_ms = -1, 0, 0
 
     def holds(self, id: int, is_stale: bool, replaces_state: bool, now_ms: int) -> bool:
-        """Call it for every Synced event. `replaces_state`: the mirror has a state, and events have arrived since."""
+        """Returns True if the state must be held back. Call it for every Synced event. `replaces_state` is True if the
+        mirror has a state, and events have arrived since it was published."""
         if id != self._id:
             self._since_ms = now_ms
         if self._id == -1:
@@ -37,12 +39,13 @@ class StaleHold:
 
 
 class StaleNodes:
-    """Nodes that are still connecting are awaited for `wait_ms`, since they may never reply."""
+    """Decides how to handle stale replies. Nodes that are still connecting are awaited for `wait_ms`, since they may
+    never reply."""
 
     def __init__(self, nodes: List[Node], wait_ms: int, log: Log) -> None:
         self._nodes, self._wait_ms, self._log = nodes, wait_ms, log
-        self._since_ms: Optional[int] = None  # the first stale reply since the last current one
-        self.is_stale = False                 # the result of the last read
+        self._since_ms: Optional[int] = None  # when the current run of stale replies began
+        self.is_stale = False                 # whether the result of the last read was stale
 
     def _has_other(self, request: Request, now_ms: int) -> bool:
         self._since_ms = now_ms if self._since_ms is None else self._since_ms
@@ -56,7 +59,8 @@ class StaleNodes:
         is_result = not reply.get("retryable")
         if not is_read and request.verb != "put":
             return reply
-        if is_stale or is_read:  # a write waits for any node that may get a leader soon
+        # For a write, only stale nodes count as tried, because any other node may get a leader soon.
+        if is_stale or is_read:
             request.tried |= {slot}
         has_other = is_stale and self._has_other(request, now_ms)
         if is_result and not is_stale:
@@ -66,7 +70,8 @@ class StaleNodes:
             gives_up = is_stale and reply.get("error") == "E_NO_LEADER" and not has_other and not is_open
             return {**reply, "retryable": False} if gives_up else reply
         if is_stale and (request.is_for_follower or not fields.get("consistency")):
-            if is_result and has_other and not fields.get("block_ms"):  # a long poll has used up its time
+            # A long poll is not retried on other nodes, because it has used up its time.
+            if is_result and has_other and not fields.get("block_ms"):
                 return TRY_OTHERS
             if not is_result and not has_other and request.verb in NEED_CONSENT and not fields.get("allow_stale"):
                 fields["allow_stale"] = True

@@ -1,7 +1,8 @@
 """The keys of a mirror in memory, and snapshots of them.
 
-One dictionary holds the values and is updated in place, so a read is a dictionary lookup and an update costs as much as
-it changes. A snapshot shares that dictionary, and is given the old value of each key before the key is overwritten."""
+One dictionary holds the values and is updated in place, so a read is a dictionary lookup and the cost of an update is
+proportional to the number of changed keys. A snapshot shares that dictionary, and is given the old value of each key
+before the key is overwritten."""
 from __future__ import annotations
 
 import math
@@ -20,7 +21,8 @@ DETAILS = ("id", "ts", "hash", "type", "tags", "ctype", "headers", "writer")
 
 
 class Rows(NamedTuple):
-    """Both dictionaries have the same keys. Packed details are small, and the garbage collector skips them."""
+    """The values and the packed metadata (DETAILS) of keys. Both dictionaries have the same keys. Packed details are
+    small, and the garbage collector skips them."""
 
     values: Dict[str, bytes]
     details: Dict[str, bytes]
@@ -71,7 +73,7 @@ class State:
         self._snapshots: weakref.WeakValueDictionary[int, Snapshot] = weakref.WeakValueDictionary()
 
     def changed_keys(self, update: Update) -> FrozenSet[str]:
-        """Leaves out changes that were repeated, and deletions of absent keys."""
+        """Returns the keys that the update changes, leaving out repeated changes and deletions of absent keys."""
         old, new = self.rows.details, update.written.details
         if not old:
             return frozenset(new)
@@ -104,7 +106,8 @@ class Snapshot(Mapping[str, bytes]):
 
     def __init__(self, rows: Rows, id: int) -> None:
         self._values, self._details, self._id, self._length = rows.values, rows.details, id, len(rows.values)
-        self._old: Dict[str, Tuple[Optional[bytes], bytes]] = {}  # the keys that have changed since
+        # The old value and details of each key that has changed since the snapshot.
+        self._old: Dict[str, Tuple[Optional[bytes], bytes]] = {}
         self._copy: Optional[Dict[str, bytes]] = None
 
     def _preserve(self, keys: FrozenSet[str]) -> None:

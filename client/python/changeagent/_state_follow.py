@@ -1,5 +1,5 @@
-"""A follower of the state: it follows the log, and where that cannot continue, it delivers a reset and the rows of a
-checkpoint first. Time is an argument."""
+"""A follower of the state: it follows the log, and if the log cannot continue from its position, it delivers a reset
+and the rows of a checkpoint first. Time is an argument."""
 from __future__ import annotations
 
 import copy
@@ -21,7 +21,7 @@ PAUSE_MS, PAUSE_MS_MAX, POLL_MS = 1000, 30000, 10
 LOG = "log"                # the phase in which the log is followed
 LIST = "list"              # the list of checkpoints is requested
 LOAD = "load"              # a checkpoint is copied
-FIRST_PAGE = "first page"  # there is none, and the log is read to see whether it has the whole state
+FIRST_PAGE = "first page"  # there is no checkpoint, so the log is read to see whether it has the whole state
 ROWS = "rows"              # the reset and the rows are delivered
 NEED_RESET = ("E_TRUNCATED", "E_HISTORY", "E_AHEAD", NEW_CONSUMER)
 PASSING = (TimedOut, NoLeader, OutcomeOpen)
@@ -38,16 +38,16 @@ class StateFollower:
         self.log: Optional[Follower] = None
         self._loader: Optional[Loader] = None
         self._request: Optional[Request] = None
-        self._was_trimmed = False            # the cause of the reset
+        self._was_trimmed = False            # whether a trim caused the reset
         self._forgets = False                # the consumer's position must be removed before anything else happens
         self._slot = -1                      # the node that is asked for the list
         self._due_ms = self._pause_ms = 0
         self._reset_ms = -PAUSE_MS
         self._events: List[StateEvent] = []  # the reset and the rows that have been read
         self._next_event = 0
-        self._after: Optional[int] = None    # the id of the last row that was read; None: all of them were
+        self._after: Optional[int] = None    # the id of the last row read, or None once all rows have been read
         self._resume = ""                    # the cursor at which the log continues after the rows
-        self._cursor = ""                    # that of the application's rows, until it receives the reset
+        self._cursor = ""                    # the cursor of the application's data, until it receives the reset
         self.error: Optional[Error] = None
         self.wake: Callable[[], None] = lambda: None
         self._cluster_losses = engine.cluster_losses
@@ -110,7 +110,8 @@ class StateFollower:
         self._forgets = isinstance(error, PASSING)
 
     def _pause(self) -> None:
-        """The checkpointer repairs files, servers return, and another node may have a newer list."""
+        """Schedules another attempt after a growing pause. By then the checkpointer may have repaired a file or a
+        server may be back, and the next node may have a newer list."""
         self._pause_ms = min(2 * self._pause_ms or PAUSE_MS, PAUSE_MS_MAX)
         self._phase, self._due_ms = LIST, self._engine.now_ms + self._pause_ms
         self._slot = (self._slot + 1) % len(self._engine.nodes)
@@ -154,7 +155,8 @@ class StateFollower:
         elif isinstance(result, Error):
             self._end(result)
         else:
-            # Another node may prove the trim harmless for these tags, and let a half-loaded consumer resume.
+            # Remove the stored position first. Otherwise another node might find the trim harmless for these tags, and
+            # let the consumer resume with only some of the rows.
             self._forgets = bool(self._was_trimmed and self._start.consumer and self._selected_tags())
             self._reset_to(result.cursor, True, now_ms)
 
@@ -172,7 +174,8 @@ class StateFollower:
     # ---- from a checkpoint to the log ----
 
     def _has_event(self) -> bool:
-        """The last event that was read is held back until it is known whether the cursor comes with it."""
+        """Returns True if an event can be delivered. The last event read is held back until we know whether it is the
+        checkpoint's final event, at which the cursor becomes valid."""
         return len(self._events) - self._next_event > (self._after is not None) and not self._forgets
 
     def _is_complete(self) -> bool:
@@ -243,7 +246,7 @@ class StateFollower:
         self.undo = None
 
     def cursor(self) -> str:
-        """Empty from a reset until the last row of its checkpoint."""
+        """Returns the cursor, which is empty from a reset until the last row of the checkpoint."""
         if self._phase == LOG and self.log is not None:
             return self.log.cursor()
         if self._is_complete():
@@ -286,7 +289,7 @@ class StateFollower:
     def cancel(self) -> None:
         self.is_stopped = True
         if self._phase == LOG and self.log is not None:
-            self.log.cancel()  # it keeps the cursor
+            self.log.cancel()  # `log` stays set, because cursor() still reads it
         else:
             self._release()
         self.wake()

@@ -27,7 +27,7 @@ class Survey:
     def __init__(self, engine: Engine, history: str, page: Reply, slot: int, wake: Callable[[], None]) -> None:
         self._engine, self._history, self._wake = engine, history, wake
         self.page, self.slot = page, slot
-        self.found = -1  # the slot of such a node
+        self.found = -1  # the slot of a node that still serves `history`, or -1
         self._pending: List[Request] = []
         for other, node in enumerate(engine.nodes):
             if other != slot and node.state != FOREIGN and not node.is_obsolete():
@@ -38,7 +38,8 @@ class Survey:
         request.timeout_ms = request.patience_ms = SURVEY_MS
         request.is_call = False
         self._engine.start(request, self._engine.now_ms)
-        request.preferred, request.pinned = slot, True  # after start(), which would reserve the slot forever
+        # Pin the request only after start(), which would otherwise reserve the slot forever.
+        request.preferred, request.pinned = slot, True
         self._pending.append(request)
 
     def _on_head(self, request: Request, head: Optional[Reply]) -> None:

@@ -36,16 +36,18 @@ from .errors import Error, NoLeader, Refused, TimedOut, Truncated, UsageError
 from .types import Change, Reset, Synced, WatchEvent
 
 Callback = Callable[[FrozenSet[str]], object]
-TICK_MS = 1000       # how often it checks that a node replies, and that the mirror is still referenced
+TICK_MS = 1000       # how often the thread checks that a node replies, and that the mirror is still referenced
 HURRY_MS = 20        # how long wait_for() waits for a change under the prefix before it asks for the position
-POLL_MS = 100        # between two such requests to a node that has not reached the id
-STUCK_MS = 10000     # a callback that runs longer is the reason why the mirror is not updated
+POLL_MS = 100        # the interval between position requests to a node that has not reached the id
+STUCK_MS = 10000     # a callback that runs longer than this is reported as the mirror's error
 BUSY_S = 2           # a callback that runs longer makes another thread send the heartbeats
-RETRY_S = 5          # after an error that ended the watch
+RETRY_S = 5          # the pause after an error that ended the watch
 LAST_REPORT_MS, JOIN_S = 2500, 10
 FALLBACK_MS = 800    # how long wait_ready() waits for the cluster if the file has a state
-REFRESH_MS = 4000    # after that, close() waits this long for a node that is connected, to update the file
-FORK_DELAY_S = 0.1   # a child that closes all descriptors, as before exec(), must not close ours
+REFRESH_MS = 4000    # after FALLBACK_MS, close() waits this long for a connected node, so that the file is updated
+# A forked child waits this long before it connects, so that it does not close our new sockets if it closes all
+# descriptors, as before exec().
+FORK_DELAY_S = 0.1
 BASE_PAGE_KEYS = 10000
 STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes"
 NO_HOOKS = "the process was forked without Python's fork hooks; create the mirror in each worker"
@@ -58,7 +60,7 @@ class Origin(NamedTuple):
     timeout_ms: int
     patience_ms: int
     access: Access
-    session: Optional[weakref.ReferenceType[Session]]  # of a blocking client
+    session: Optional[weakref.ReferenceType[Session]]  # the client's session, if it is a blocking client
 
 
 class Abandoned(Exception):
@@ -74,9 +76,11 @@ class Updater:
         self._newcomers: List[Callback] = []             # callbacks that are first called with all keys
         self.error: Optional[Error] = None
         self.is_stopped = False                          # a finalizer sets this, and must not take a lock
-        self._waiters: Dict[Callable[[], object], Tuple[int, int]] = {}  # the id, and when to ask for it
-        self._untold: Optional[Tuple[List[Callback], FrozenSet[str]]] = None  # the calls for the current state
-        self._failure = ""                               # of the callbacks, for the current state
+        # For each waiter, the id that it waits for, and when to ask a node for its position.
+        self._waiters: Dict[Callable[[], object], Tuple[int, int]] = {}
+        # The callbacks that still have to run for the current state, and the changed keys.
+        self._untold: Optional[Tuple[List[Callback], FrozenSet[str]]] = None
+        self._failure = ""                               # why a callback failed for the current state, or empty
         self.task: object = None                         # the asyncio task of the callback that is running
         self._call_ms = NEVER                            # when the callback that is running began
         self._tend_ms = 0                                # when the client's connections are looked after next
@@ -84,10 +88,11 @@ class Updater:
         self._session: Optional[Session] = None
         self._waiter, self._stop = Waiter(), threading.Event()
         self._has_answer = False                         # the watch has delivered a state, or an error
-        self._fallback_ms = NEVER                        # from then on, the state of the file counts as ready
-        self._announces = True                           # only once: a forked child shares the name
-        self.is_paused = False                           # until uWSGI has forked; see _uwsgi.py
-        self._pid = os.getpid()                          # of the process that has the threads
+        self._fallback_ms = NEVER                        # from this time on, the file's state counts as ready
+        # The start is announced only once, because a forked child shares the consumer name.
+        self._announces = True
+        self.is_paused = False                           # the mirror waits for uWSGI to fork; see _uwsgi.py
+        self._pid = os.getpid()                          # the process in which the threads run
 
     # ---- for the threads of the program ----
 
@@ -154,8 +159,9 @@ class Updater:
         return max(0, self._fallback_ms - clock_ms()) / 1000
 
     def is_refreshing(self) -> bool:
-        """Whether the program has had to use the file, and a node is about to replace that state. Without this, a
-        program that exits immediately would never update its file over a slow link."""
+        """Returns True if the program fell back to the file's state, and a connected node is about to send a newer
+        state. close() waits in that case; otherwise a program that exits immediately would never update its file over a
+        slow link."""
         session = self._session
         return (not self._has_answer and not self.is_stopped and session is not None and self._pid == os.getpid()
                 and self._fallback_ms != NEVER and clock_ms() < self._fallback_ms + REFRESH_MS
@@ -196,11 +202,11 @@ class Updater:
                 if thread.is_alive():
                     thread.join(JOIN_S)
                 if self._saver is not None:
-                    self._saver.stop()  # the other thread cannot do that while a callback blocks it
+                    self._saver.stop()  # the mirror's thread cannot stop the saver while a callback blocks it
 
     def after_fork(self) -> None:
         """The child continues from the state that it has inherited."""
-        if self.is_own_thread():  # a callback has forked, and would do so again
+        if self.is_own_thread():  # if a callback has forked, do not repeat the pending calls, or it would fork again
             self._callbacks, self._newcomers, self._untold = self._callbacks + self._newcomers, [], None
         if self.is_paused:
             self.resume()
@@ -238,7 +244,7 @@ class Updater:
 
     @contextlib.contextmanager
     def _staying_present(self) -> Iterator[None]:
-        """The nodes keep hearing from a named mirror while a callback blocks its thread."""
+        """Sends a named mirror's heartbeats from another thread while a callback blocks the mirror's thread."""
         done, pid = threading.Event(), os.getpid()
         if self._consumer is not None:
             with contextlib.suppress(RuntimeError):  # no thread can be started
@@ -251,7 +257,7 @@ class Updater:
                 done.set()
 
     def _call(self, callback: Callback, keys: FrozenSet[str]) -> str:
-        """Returns its failure, which is empty if it succeeded."""
+        """Runs a callback. Returns a description of its failure, or an empty string if it succeeded."""
         self._call_ms = clock_ms()
         try:
             with self._staying_present():
@@ -270,7 +276,8 @@ class Updater:
         return bool(self._newcomers and self.state.cursor)
 
     def _run_callbacks(self) -> None:
-        """A call counts as done only when it has returned, so a child that is forked meanwhile repeats it."""
+        """Runs the pending callbacks. A call counts as done only when it has returned, so a child that is forked
+        meanwhile repeats it."""
         if self._untold is not None:
             callbacks, keys = self._untold
             failures = [self._call(callback, keys) for callback in callbacks]
@@ -340,7 +347,8 @@ class Updater:
         return []
 
     def _publish_base(self, session: Session, reporter: Optional[Reporter], base: int, synced: Synced) -> bool:
-        """Returns False if that state cannot be read."""
+        """Publishes the state at `base`, the last complete state before a large publish. Returns False if it cannot be
+        read."""
         cursor, update = cursor_parse(synced.cursor), Update(True)
         page: Reply = {}
         if cursor is None:
@@ -381,7 +389,7 @@ class Updater:
         self._set_error(error)
 
     def _watch(self, session: Session, reporter: Optional[Reporter]) -> None:
-        """Returns when the mirror is stopped, or must continue from the last state before a marker."""
+        """Runs one watch. Returns when the mirror is stopped, or must continue from the last state before a marker."""
         watcher, update = Watcher(session.engine, self.prefix, self.state.cursor, 0), Update()
         watcher.wake = lambda: session.loop.notify(self._waiter)
         synced: Optional[Synced] = None
@@ -414,7 +422,7 @@ class Updater:
     def _flush_report(self, session: Session, reporter: Reporter) -> None:
         end_ms = clock_ms() + LAST_REPORT_MS + session.engine.slack_ms()
         with session.loop.lock:
-            for _ in range(3):  # the one in flight, a newer one, and that without its status
+            for _ in range(3):  # up to three reports: the one in flight, a newer one, and a retry without `flags`
                 reporter.finish(session.engine, clock_ms())
                 while (reporter.request is not None and clock_ms() < end_ms
                        and any(node.up for node in session.engine.nodes)):
