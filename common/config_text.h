@@ -1,7 +1,7 @@
 /* config_text.h - normalizes a configuration file for the ZPL parser.
  *
- * The file can have a byte-order mark, CR LF, blanks at the end of lines, indented comments, and
- * any indentation that is the same for all options of a section. Line numbers do not change. */
+ * The file can have a byte-order mark, CR LF, trailing whitespace, indented comments, and any
+ * indentation that is the same for all options of a section. Line numbers do not change. */
 #ifndef COMMON_CONFIG_TEXT_H
 #define COMMON_CONFIG_TEXT_H
 
@@ -13,15 +13,16 @@ struct config_text_fault {
     char advice[160];
 };
 
-/* Appends the normalized text and a NUL to `out`, and counts the sections. False: `fault` says what
- * is wrong. */
+/* Appends the normalized text and a NUL to `out`, and counts the sections. Returns false if the
+ * text is invalid, and describes the problem in `fault`. */
 bool config_text_clean(struct span text, struct bytes *out, uint32_t *count,
                        struct config_text_fault *fault);
 
 #define CONFIG_TEXT_SECTIONS \
     "node supervisor storage consensus discovery api checkpointer gateway outbox validator sync"
 
-/* Returns true for the section of any program. Each reads its own and skips the others. */
+/* Returns true if `name` is one of CONFIG_TEXT_SECTIONS. Each program reads its own sections and
+ * skips the others. */
 bool config_text_is_section(struct span name);
 
 #endif

@@ -10,10 +10,10 @@
 #include <stdint.h>
 
 enum {
-    CPU_UNLIMITED_PERCENT = 100, /* from this share on, no budget applies */
+    CPU_UNLIMITED_PERCENT = 100, /* a share this large or larger is not limited */
     CPU_ACTIVE_MS = 2000,        /* a client counts as active for this long after a request */
-    CPU_SHORT_QUERY_US = 2000,   /* the time limit of queries once the stalls are used up */
-    CPU_LONG_QUERY_US = 250000,  /* and before that */
+    CPU_SHORT_QUERY_US = 2000,   /* query time limit once the stall budget is used up */
+    CPU_LONG_QUERY_US = 250000,  /* query time limit while stall budget remains */
     CPU_STALL_MIN_US = 1500,     /* a shorter query is not a stall */
     CPU_LARGE_PUT_BYTES = 65536, /* a smaller put is cheap to reject */
 };
@@ -35,27 +35,32 @@ struct cpu_share {
 /* Counts work that has just ended. `percent` is above 0. */
 void cpu_share_charge(struct cpu_share *share, uint64_t cost_us, uint64_t percent, uint64_t now_us);
 
-/* The same for work that was rejected because the client is over a limit. It counts several times,
- * so that a client that keeps asking gets only a small part of its share. */
+/* Like cpu_share_charge, for work that was rejected because the client is over a limit. The cost is
+ * multiplied, so that a client that keeps retrying gets only a small part of its share. */
 void cpu_share_charge_rejected(struct cpu_share *share, uint64_t cost_us, uint64_t percent,
                                uint64_t now_us);
 uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us);
 
-/* Long pieces of work may take 1/800 of the time, which keeps them out of the 99th percentile of
- * other clients' latency. The first 5 ms are free, and no client waits longer than 30 s. */
+/* The budget for stalls, which are long pieces of work that cannot be interrupted. They may take
+ * 1/800 of the time, which keeps them out of the 99th percentile of other clients' latency. The
+ * first 5 ms are free, and no client waits longer than 30 s. */
 struct cpu_stalls {
     uint64_t paid_ms;
-    uint64_t held_until_ms; /* until then, a backlog keeps the client beyond its budget */
+    uint64_t held_until_ms; /* until this time, a backlog keeps the client over budget */
 };
 
 void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms);
 
-/* Queries have a larger budget: a quarter of the client's share, after `percent` times 10 ms.
- * Beyond it pages become short, which only a client that keeps reading should have to expect.
- * A query counts eight times if it took more than 20 ms, or if the client has a backlog: other
- * queries that are waiting. A backlog keeps a client beyond the budget, for up to 16 s after its
- * last long query. Call this for every query. Returns what to charge to the client's share, which
- * is four times the cost for a client that is beyond the budget and has a backlog. */
+/* Charges a query to the stall budget. Call this for every query.
+ *
+ * Queries have a larger budget than other stalls: the first `percent` times 10 ms are free, and
+ * after that they may use a quarter of the client's share. A client that is over budget gets short
+ * pages, which should only happen to a client that reads continuously. A query counts eight times
+ * if it took more than 20 ms, or if the client has a backlog of other waiting queries. A backlog
+ * keeps a client over budget for up to 16 s after its last long query.
+ *
+ * Returns the amount to charge to the client's share: `cost_us`, or four times as much if the
+ * client is over budget and has a backlog. */
 uint64_t cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t percent,
                                  bool has_backlog, uint64_t now_ms);
 void cpu_stalls_refund(struct cpu_stalls *stalls, uint64_t cost_us);

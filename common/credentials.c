@@ -13,7 +13,7 @@
 
 enum { FILE_BYTES_MAX = 16384, HOST_MAX = 256 };
 
-/* What is being read, for messages. */
+/* The file and line being read, for error messages. */
 struct place {
     const char *path;
     char *wrong;
@@ -54,7 +54,7 @@ static bool read_authority(struct span value, struct credentials *to)
     return true;
 }
 
-/* False: the value is wrong, or there is no such name. */
+/* Sets the field `name`. Returns false if the value is invalid or the name is unknown. */
 static bool set(struct credentials *to, struct span name, struct span value)
 {
     if (span_is(name, "version"))
@@ -166,7 +166,8 @@ static enum err parse(struct place *place, struct span text, struct credentials 
 
 /* ---- the file -------------------------------------------------------------------------------- */
 
-/* The file has failed the check for secrets, which does not apply if it has none. */
+/* Reads a file that failed the permission check for secrets. The file is still accepted if it
+ * contains no secret and only its owner can write it. */
 static enum err read_public(struct place *place, struct bytes *text, struct credentials *to)
 {
     struct stat info;
@@ -202,7 +203,7 @@ static enum err read_file(struct place *place, struct bytes *text, struct creden
     return err == ERR_DENIED || err == ERR_NOMEM ? err : ERR_CONFIG;
 }
 
-/* `path` gets HOSTNAME.cred behind it if it is a directory. */
+/* Appends /HOSTNAME.cred to `path` if it is a directory. */
 static void find_file(char path[CREDENTIALS_PATH_MAX])
 {
     struct stat info;
@@ -349,7 +350,7 @@ void credentials_print(const struct credentials *from, struct bytes *out)
         add_key(out, "cluster-secret", from->cluster_secret);
 }
 
-/* Beside its place first: a full disk must not leave half a file. */
+/* Writes a temporary file and renames it, so that a full disk cannot leave a partial file. */
 enum err credentials_write(const struct credentials *credentials, const char *path)
 {
     SCOPED(bytes) text = {.soft = true};
@@ -357,7 +358,7 @@ enum err credentials_write(const struct credentials *credentials, const char *pa
     credentials_print(credentials, &text);
     enum err err = text.failed ? ERR_NOMEM : file_replace(path, bytes_span(&text), mode, 0);
     if (err == ERR_NONE)
-        (void)chmod(path, mode); /* whatever the umask is */
+        (void)chmod(path, mode); /* override the umask */
     sodium_memzero(text.data, text.size);
     return err;
 }

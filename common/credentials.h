@@ -6,11 +6,11 @@
  *       role = "client"                     server, client or operator
  *       name = "billing"
  *       public-key = "…"                    CURVE keys in Z85, the rest in base64url
- *       secret-key = "…"                    missing where the key was made elsewhere
+ *       secret-key = "…"                    absent if the key was generated elsewhere
  *       certificate = "…"                   protocol/log/certificate.h
- *       server-key = "…"                    of the cluster; twice while it is replaced
- *       authority = "…"                     that signs; twice while it is replaced
- *       cluster-secret = "…"                servers only: what belongs to the first server-key
+ *       server-key = "…"                    the cluster's public key; two during a rotation
+ *       authority = "…"                     public key of the signer; two during a rotation
+ *       cluster-secret = "…"                servers only: the secret of the first server-key
  *
  * `changeagent authority` writes these files. Whether a certificate is valid is decided elsewhere.
  */
@@ -41,14 +41,14 @@ struct credentials {
     bool has_cluster_secret;
 };
 
-/* Reads a file, or HOSTNAME.cred in a directory. After an error, `wrong` names file, line, cause
- * and remedy.
- * ERR_DENIED: other users can write it, or can read a secret in it.  ERR_NOT_FOUND.  ERR_CONFIG: it
- * is corrupt, or not a credentials file.  ERR_NOMEM. */
+/* Reads the file `path`, or HOSTNAME.cred in it if `path` is a directory. After an error, `wrong`
+ * holds a message with the file, line, cause and remedy. Returns ERR_DENIED if other users can
+ * write the file or read a secret in it, ERR_CONFIG if it is corrupt or not a credentials file,
+ * ERR_NOT_FOUND or ERR_NOMEM. */
 MUST_USE enum err credentials_read(struct credentials *credentials, const char *path,
                                    char wrong[CREDENTIALS_WRONG_MAX]);
 
-/* Reads the content of such a file. Returns false if it is none. */
+/* Parses the content of a credentials file. Returns false if it is invalid. */
 bool credentials_parse(struct credentials *credentials, struct span text);
 
 /* Returns true if `next` names an authority or a cluster key that `last` does not. */
@@ -60,24 +60,26 @@ bool credentials_add_server_key(const struct credentials *last, const struct cre
 MUST_USE enum err credentials_read_key(uint8_t secret_key[KEY_SIZE], const char *path,
                                        char wrong[CREDENTIALS_WRONG_MAX]);
 
-/* Returns true if they contain no secret, so that every user may read their file. */
+/* Returns true if the credentials contain no secret, so that their file may be world-readable. */
 bool credentials_are_public(const struct credentials *credentials);
 
-/* Appends the content of the file. The caller wipes it. */
+/* Appends the credentials to `out` in the file format. The caller must wipe `out`. */
 void credentials_print(const struct credentials *from, struct bytes *out);
 
 /* Replaces the file atomically, with mode 0644 if the credentials are public and 0600 otherwise.
- * ERR_IO: errno says why.  ERR_NOMEM. */
+ * Returns ERR_IO with errno set, or ERR_NOMEM. */
 MUST_USE enum err credentials_write(const struct credentials *credentials, const char *path);
 
-void credentials_close(struct credentials *credentials); /* wipes it from memory */
+void credentials_close(struct credentials *credentials); /* zeroes the struct and its secrets */
 
-/* A server did not prove this key of the cluster: takes the other one in the file, which is right
- * while the cluster replaces its key. */
+/* Replaces `server_key` with the other cluster key in the credentials, if there are two. Call it
+ * when a server fails to authenticate with `server_key`: during a key rotation, the server may be
+ * using the other key. */
 void credentials_switch_server_key(const struct credentials *credentials,
                                    uint8_t server_key[KEY_SIZE]);
 
-/* Makes a key pair; computes a public key. */
+/* curve_keys_new generates a key pair. curve_keys_complete derives the public key from a secret
+ * key. */
 void curve_keys_new(uint8_t public_key[KEY_SIZE], uint8_t secret_key[KEY_SIZE]);
 void curve_keys_complete(uint8_t public_key[KEY_SIZE], const uint8_t secret_key[KEY_SIZE]);
 

@@ -1,6 +1,6 @@
 /* curl_protocols.h - includes libcurl, and names the options that restrict its protocols.
  *
- * libcurl 7.85 added options that take a text, and deprecated those that take a bit mask. */
+ * libcurl 7.85 added options that take a string, and deprecated those that take a bit mask. */
 #ifndef COMMON_CURL_PROTOCOLS_H
 #define COMMON_CURL_PROTOCOLS_H
 

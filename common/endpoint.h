@@ -1,4 +1,4 @@
-/* endpoint.h - endpoints as people write them, and whether something listens at one. */
+/* endpoint.h - parses endpoints as users write them, and probes whether a server is listening. */
 #ifndef COMMON_ENDPOINT_H
 #define COMMON_ENDPOINT_H
 
@@ -10,23 +10,24 @@
 
 /* ---- endpoints of clients -------------------------------------------------------------------- */
 
-/* Endpoints as people type them: a host is enough. */
+/* Users may abbreviate an endpoint to just its host. */
 
-/* Gives a copy, for bytes_free, in which tcp:// and the port 7600 are added if they are missing:
- * 10.0.0.1, localhost:7600, [::1], ::1. Whether it is an endpoint then is not checked. */
+/* Returns a copy of `given` with tcp:// and the port 7600 added if they are missing, as in
+ * 10.0.0.1, localhost:7600, [::1] or ::1. The result is not validated. The caller frees it with
+ * bytes_free. */
 char *endpoint_text_complete(const char *given, size_t size);
 
 /* Returns true for a host, with or without tcp://, that has no port. */
 bool endpoint_text_lacks_port(const char *given, size_t size);
 
-/* Changes the port 7600 that endpoint_text_complete has added to 7603, where clients with keys
- * connect, or back. */
+/* Sets the default port that endpoint_text_complete added: 7603 if the client connects with keys,
+ * and 7600 otherwise. */
 void endpoint_text_set_default_port(char *endpoint, bool has_keys);
 
 /* ---- probes ---------------------------------------------------------------------------------- */
 
-/* Endpoints tcp://HOST:PORT: their parts, what kind of address they have, and whether a
- * server listens there. Nothing is sent. */
+/* These functions split an endpoint of the form tcp://HOST:PORT, classify its address, or test
+ * whether a server listens there. They send no data. */
 
 /* True if the endpoint accepts a connection within wait_ms. False also if the host is unknown or
  * the endpoint is not valid. */
@@ -38,22 +39,24 @@ bool probe_is_loopback(const char *endpoint);
 /* True if the host means all addresses of the machine: *, 0.0.0.0, [::]. */
 bool probe_is_wildcard(const char *endpoint);
 
-/* Copies the address that this machine uses to reach the endpoint, as text without port.
- * ERR_SYSTEM: there is no route to it. */
+/* Copies the address that this machine uses to reach the endpoint, as text without port. Returns
+ * ERR_SYSTEM if there is no route to the endpoint. */
 MUST_USE enum err probe_local_address(const char *endpoint, char *text, size_t size);
 
-/* Copies host and port, without the brackets of an IPv6 address. False: not tcp://HOST:PORT. */
+/* Copies host and port, without the brackets of an IPv6 address. Returns false if the endpoint is
+ * not tcp://HOST:PORT. */
 bool probe_split(const char *endpoint, char host[ADDRESS_HOST_MAX], char port[8]);
 
 /* ---- addresses of servers -------------------------------------------------------------------- */
 
-/* Where a server is found, as people write it: HOST or HOST:PORT; and which of
- * the addresses are those of this machine. */
+/* These functions parse server addresses as users write them (HOST or HOST:PORT), and determine
+ * which addresses belong to this machine. */
 
 enum { SERVER_ADDRESS_MAX = ADDRESS_TEXT_MAX, SERVER_ADDRESS_LIST_MAX = 512 };
 
-/* Makes tcp://HOST:PORT of HOST, HOST:PORT, an IPv6 address, or an endpoint. Without a port it is
- * 7603, where clients with keys connect. False: `*reason` gets a constant sentence. */
+/* Converts HOST, HOST:PORT, an IPv6 address or an endpoint to tcp://HOST:PORT. The default port is
+ * 7603, where clients with keys connect. Returns false if the text is invalid, and sets `*reason`
+ * to a static message. */
 bool server_address_parse(const char *text, char endpoint[SERVER_ADDRESS_MAX], const char **reason);
 
 /* True if this machine has the address of the endpoint; a name is looked up. A name for any
@@ -63,8 +66,8 @@ bool server_address_is_own(const char *endpoint);
 /* True if this machine has an IPv6 address that is neither loopback nor link-local. */
 bool server_address_has_own_ipv6(void);
 
-/* Finds the only address of this machine that others can use: neither loopback nor link-local.
- * ERR_CONFIG: there is none, or `all` lists several. */
+/* Finds this machine's only address that is neither loopback nor link-local. Returns ERR_CONFIG if
+ * there is no such address, or if there are several, which are then listed in `all`. */
 MUST_USE enum err server_address_find_own(char host[SERVER_ADDRESS_MAX],
                                           char all[SERVER_ADDRESS_LIST_MAX]);
 
@@ -81,16 +84,16 @@ bool endpoint_replace_host(const char *endpoint, const char *host, char out[SERV
 /* ---- entries of a list of servers ------------------------------------------------------------ */
 
 /* Reads a line that names a server: its endpoint, and optionally its public key
- * and a comment, separated by blanks or tabs.
+ * and a comment, separated by spaces or tabs.
  *
  *   tcp://10.0.0.1:7602   rq:rM>}U?@Lns47E1%kR.o@n%FcmmsL/@{H8]yf7   # first rack */
 
-/* Lent from the line. The key can be empty. */
+/* Both spans are borrowed from the parsed line. The key can be empty. */
 struct server_entry {
     struct span endpoint, key;
 };
 
-/* False: the line is not valid, and `*reason` gets a constant sentence. */
+/* Returns false if the line is invalid, and sets `*reason` to a static message. */
 bool server_entry_parse(struct span line, struct server_entry *entry, const char **reason);
 
 #endif

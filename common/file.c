@@ -163,9 +163,10 @@ bool file_sync(const char *path)
     return synced;
 }
 
-/* A directory is entered only if rmdir says that it is not empty; for a mount point it says EBUSY.
- * Device numbers cannot tell: a bind mount may have that of its parent, and the files of an overlay
- * have those of their layers. Returns an errno. */
+/* Removes one entry of the walk, and returns 0 or an errno. A directory is entered only if rmdir
+ * reports that it is not empty; for a mount point, rmdir reports EBUSY. Device numbers cannot
+ * identify mount points: a bind mount may have the same device as its parent, and files in an
+ * overlay report the devices of their layers. */
 static int remove_entry(FTS *walk, FTSENT *entry)
 {
     if (entry->fts_info == FTS_NS || entry->fts_info == FTS_ERR || entry->fts_info == FTS_DNR)

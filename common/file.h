@@ -11,8 +11,8 @@
 
 enum file_flag {
     /* The file must belong to this user or to root, and only its owner may have permissions. A file
-     * of root may also be readable by its group, which is how Kubernetes mounts a secret. Symbolic
-     * links are followed, and the file that was opened is checked. */
+     * owned by root may also be readable by its group, which is how Kubernetes mounts a secret.
+     * Symbolic links are followed, and the file that was opened is checked. */
     FILE_SECRET = 1,
     /* With FILE_SECRET: remove the permissions of the group instead of failing, and log a warning.
      * Kubernetes adds them to all files of a writable volume each time it is mounted (fsGroup). */
@@ -25,10 +25,11 @@ enum file_flag {
     FILE_NO_SYNC = 16,
 };
 
-/* Appends the content to `out`, which may be soft. Memory is allocated once, so file_wipe leaves no
- * copy behind. After an error, `*reason` is a constant string with the cause and, if there is one,
- * the remedy. Returns ERR_NOT_FOUND, ERR_DENIED if the owner or the mode is wrong, ERR_LIMIT if the
- * file has more than `max` bytes (`out` then has the first max + 1), ERR_IO or ERR_NOMEM. */
+/* Appends the content to `out`, which may be a soft buffer (bytes.h). Memory is allocated once, so
+ * file_wipe leaves no copy behind. After an error, `*reason` is a constant string with the cause
+ * and, if there is one, the remedy. Returns ERR_NOT_FOUND, ERR_DENIED if the owner or the mode is
+ * wrong, ERR_LIMIT if the file has more than `max` bytes (`out` then has the first max + 1), ERR_IO
+ * or ERR_NOMEM. */
 MUST_USE enum err file_read(const char *path, size_t max, unsigned flags, struct bytes *out,
                             const char **reason);
 
@@ -36,7 +37,7 @@ MUST_USE enum err file_read(const char *path, size_t max, unsigned flags, struct
 void file_wipe(struct bytes *content);
 
 /* Reads at most capacity - 1 bytes from the start of the file with one read, and adds a NUL.
- * Returns their number, or -1 with errno set and an empty string. */
+ * Returns the number of bytes read, or -1 with errno set and an empty string. */
 ssize_t file_read_start(const char *path, char *text, size_t capacity);
 
 /* Creates or replaces a file atomically and durably: writes PATH.new, syncs it, renames it and
@@ -44,14 +45,14 @@ ssize_t file_read_start(const char *path, char *text, size_t capacity);
  * has its old content, unless only the last step failed. */
 MUST_USE enum err file_replace(const char *path, struct span data, mode_t mode, unsigned flags);
 
-/* Writes all bytes, also if that takes several writes. Returns false with errno set. */
+/* Writes all bytes, continuing after partial writes. On failure, returns false with errno set. */
 bool file_write_all(int fd, struct span data);
 
-/* Syncs a file or a directory. Returns false with errno set. */
+/* Syncs a file or a directory. On failure, returns false with errno set. */
 bool file_sync(const char *path);
 
 /* Removes a file or a tree without following symbolic links or entering mount points. A path that
- * does not exist is no error. Returns false with errno set. */
+ * does not exist is not an error. On failure, returns false with errno set. */
 bool file_remove_tree(const char *path);
 
 #endif

@@ -9,16 +9,17 @@
 
 #include "common/hash.h"
 
-/* A member of the struct that is stored. Zeroed, it is in no table. */
+/* Embedded in each struct that is stored in a table. A zeroed link is not in any table. */
 struct hash_link {
-    struct hash_link *chain, **at; /* in its bucket; `at` points to this link */
+    /* `chain` is the next link in the bucket. `at` is the address of the pointer to this link. */
+    struct hash_link *chain, **at;
     uint64_t hash;
     struct span key;
     void *owner; /* NULL while it is in no table */
     struct hash_link *older, *newer;
 };
 
-/* Zeroed is empty. An empty table holds no memory, so it need not be closed. */
+/* A zeroed table is empty. An empty table holds no memory, so it need not be closed. */
 struct hash_table {
     struct hash_link **buckets, *oldest, *newest;
     uint32_t count, bucket_count;

@@ -56,7 +56,7 @@ static void add_utf8(struct json_out *json, struct span text)
             (byte == 0xc2 && text.data[at + 1] >= 0xa0))
             continue;
         bytes_append(out, text.data + from, at - from);
-        at += byte == 0xc2; /* the second byte is also the code */
+        at += byte == 0xc2; /* the second byte equals the code point */
         add_escape(json, text.data[at]);
         from = at + 1;
     }
@@ -65,7 +65,8 @@ static void add_utf8(struct json_out *json, struct span text)
     add_byte(out, '"');
 }
 
-/* The fast path for names and most strings. Returns false unless it is ASCII without escapes. */
+/* The fast path for names and most strings. Returns false unless the text is ASCII and needs no
+ * escapes. */
 static bool add_plain(struct bytes *out, struct span text)
 {
     uint8_t *to = bytes_reserve(out, text.size + 2);

@@ -1,8 +1,8 @@
 /* json_out.h - writes JSON: one line, or an indented document.
  *
- * Every string in the output is valid UTF-8: a byte that is not becomes U+FFFD. Control characters
- * are escaped, including U+007F to U+009F, which terminals obey. Numbers are unsigned, up to
- * 2^64 - 1. The caller is responsible for matching brackets. JSON is read in json_scan.h. */
+ * Every string in the output is valid UTF-8: an invalid byte becomes U+FFFD. Control characters are
+ * escaped, including U+007F to U+009F, which terminals interpret. Numbers are unsigned, up to 2^64
+ * - 1. The caller is responsible for matching brackets. JSON is read in json_scan.h. */
 #ifndef COMMON_JSON_OUT_H
 #define COMMON_JSON_OUT_H
 
@@ -10,7 +10,7 @@
 
 /* A zeroed writer collects one line without whitespace for json_out_print. */
 struct json_out {
-    struct bytes *to; /* the buffer to append to; NULL: `text` */
+    struct bytes *to; /* the buffer to append to; if NULL, `text` is used */
     struct bytes text;
     bool indented;        /* one item per line */
     bool spaced;          /* a space after each colon and comma */
@@ -25,10 +25,12 @@ struct json_out {
 void json_out_begin(struct json_out *json, const char *name, char bracket);
 void json_out_end(struct json_out *json, char bracket);
 
-/* Items. `name` is NULL in an array, at the top level, and after json_out_name. */
+/* These functions each write one item. `name` is NULL in an array, at the top level, and after
+ * json_out_name. */
 void json_out_number(struct json_out *json, const char *name, uint64_t number);
 void json_out_flag(struct json_out *json, const char *name, bool flag);
-void json_out_literal(struct json_out *json, const char *name, const char *literal); /* null, -7 */
+/* Writes `literal` without quotes, for example null or -7. */
+void json_out_literal(struct json_out *json, const char *name, const char *literal);
 void json_out_text(struct json_out *json, const char *name, struct span text);
 void json_out_string(struct json_out *json, const char *name, const char *text);
 void json_out_base64(struct json_out *json, const char *name, struct span bytes);
@@ -38,7 +40,8 @@ void json_out_hex(struct json_out *json, const char *name, struct span bytes);
 void json_out_data(struct json_out *json, const char *name, const char *base64_name,
                    struct span data);
 
-/* A time in nanoseconds since 1970: as a number, and as a text for programs that round it. */
+/* Writes a time twice: as nanoseconds since 1970 under `name`, and as a string under `text_name`,
+ * for readers that would round such a large number. */
 void json_out_time(struct json_out *json, const char *name, const char *text_name, uint64_t ns);
 
 /* Writes the name of the next item, for a name that is not a C string. */

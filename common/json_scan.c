@@ -9,7 +9,7 @@ struct scan {
     struct span text;
     size_t at;
     uint32_t depth;
-    uint8_t objects[JSON_DEPTH_MAX / 8]; /* a bit for each open bracket: it is an object */
+    uint8_t objects[JSON_DEPTH_MAX / 8]; /* one bit per open bracket, set for an object */
     const char *wrong;
 };
 
@@ -19,7 +19,8 @@ static bool fail(struct scan *scan, const char *wrong)
     return false;
 }
 
-static uint8_t peek(const struct scan *scan) /* 0 at the end: no part of JSON begins with it */
+/* Returns the next byte, or 0 at the end of the text. No JSON token begins with 0. */
+static uint8_t peek(const struct scan *scan)
 {
     return scan->at < scan->text.size ? scan->text.data[scan->at] : 0;
 }
@@ -159,8 +160,8 @@ static bool closes(const struct scan *scan)
     return peek(scan) == (in_object(scan) ? '}' : ']');
 }
 
-/* Behind a value: closes the brackets that end here. Afterwards, another value follows if any is
- * still open. */
+/* Scans what follows a value: closing brackets, then a comma and, in an object, the next name. If a
+ * bracket is still open afterwards, another value must follow. */
 static bool scan_behind(struct scan *scan)
 {
     while (scan->depth > 0) {
@@ -221,7 +222,7 @@ struct span json_trim(struct span text)
     return text;
 }
 
-/* Where the value at the start of `rest` ends. */
+/* Returns the size of the value at the start of `rest`. */
 static size_t value_size(struct span rest)
 {
     size_t at = 0, depth = 0;
@@ -248,7 +249,7 @@ bool json_next_item(struct span *rest, struct span *value)
 {
     if (rest->size <= 1)
         return false;
-    /* The first byte is the bracket, or the comma or colon behind the last part. */
+    /* Skip the opening bracket, or the comma or colon after the previous item. */
     struct span behind = SPAN(rest->data + 1, rest->size - 1);
     size_t size = value_size(behind);
     *value = json_trim(SPAN(behind.data, size));
@@ -271,8 +272,8 @@ static uint32_t read_hex(const uint8_t *digits)
     return code;
 }
 
-/* Reads the digits behind \u, and those of the other half of a pair. Returns the bytes read; 0:
- * there is only one half. */
+/* Reads the four digits after \u and, for a surrogate pair, the second escape. Returns the number
+ * of bytes read, or 0 for an unpaired surrogate. */
 static size_t read_code(struct span digits, uint32_t *code)
 {
     *code = read_hex(digits.data);

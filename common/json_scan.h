@@ -1,7 +1,7 @@
-/* json_scan.h - PURE: checks a JSON text (RFC 8259) and finds its parts, in place.
+/* json_scan.h - PURE: validates JSON (RFC 8259) and iterates over it in place.
  *
- * Nothing is converted: a number stays the text that it is, whatever its size. Names that stand
- * twice in an object pass; who gives a name a meaning looks for that. */
+ * Values are not converted: a number of any size is returned as text. Duplicate names in an object
+ * are accepted, so a caller that interprets a name must check for duplicates itself. */
 #ifndef COMMON_JSON_SCAN_H
 #define COMMON_JSON_SCAN_H
 
@@ -11,24 +11,25 @@ enum { JSON_DEPTH_MAX = 512 };
 
 struct json_fault {
     size_t at;         /* offset of the byte that is wrong */
-    const char *wrong; /* a constant sentence */
+    const char *wrong; /* a static error message */
 };
 
-/* True if the text is exactly one value, with blanks around it. */
+/* Returns true if the text is exactly one JSON value, optionally surrounded by whitespace. */
 bool json_check(struct span text, struct json_fault *fault);
 
 /* ---- parts of a text that json_check accepted ------------------------------------------------ */
 
-/* The value without the blanks around it. Its first byte says what it is. */
+/* Returns the value without surrounding whitespace. Its first byte identifies its type. */
 struct span json_trim(struct span text);
 
-/* Lends the next item of an array, or the next name, with its quotes, and value of an object.
- * `*rest` begins as the whole array or object. False: there are no more. */
+/* Return the next item of an array, or the next name (with its quotes) and value of an object. The
+ * results are borrowed from the text. Initialize `*rest` to the whole array or object. Both return
+ * false at the end. */
 bool json_next_item(struct span *rest, struct span *value);
 bool json_next_member(struct span *rest, struct span *name, struct span *value);
 
-/* Appends the characters of a text in quotes. False: it has half of a surrogate pair, which UTF-8
- * cannot hold. At most as many bytes are added as the text has. */
+/* Decodes a quoted JSON string and appends it to `out`, adding at most `quoted.size` bytes. Returns
+ * false if the string has an unpaired surrogate, which UTF-8 cannot represent. */
 bool json_decode_text(struct span quoted, struct bytes *out);
 
 #endif

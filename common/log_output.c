@@ -15,7 +15,7 @@ static int output = STDERR_FILENO;
 static enum way way = WAY_WRITE;
 static atomic_uint_least64_t dropped;
 
-/* Another description of the same pipe or terminal, with O_NONBLOCK of its own. */
+/* Reopens a pipe or terminal, to get a separate open file description with O_NONBLOCK set. */
 static int open_again(int fd)
 {
     char path[40];
@@ -37,7 +37,8 @@ void log_output_open(int fd)
         output = fd == STDERR_FILENO ? fd : dup(fd);
     } else if (S_ISFIFO(stat.st_mode) || S_ISCHR(stat.st_mode)) {
         int own = open_again(fd);
-        way = own >= 0 ? WAY_WRITE : WAY_POLL; /* it may belong to another user */
+        /* Reopening can fail if the pipe or terminal belongs to another user. */
+        way = own >= 0 ? WAY_WRITE : WAY_POLL;
         output = own >= 0 ? own : fd;
     } else {
         output = fd; /* a file does not make its writers wait for a reader */

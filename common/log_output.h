@@ -1,23 +1,24 @@
-/* log_output.h - writes log lines to stderr and never waits for who reads them.
+/* log_output.h - writes log lines to stderr without blocking on a slow reader.
  *
- * stderr is shared with other processes, so its O_NONBLOCK is left alone. A line that cannot leave
- * at once is dropped and counted; the count is reported in front of the next line that can. */
+ * stderr is shared with other processes, so its O_NONBLOCK flag is left alone. A line that cannot
+ * be written immediately is dropped and counted. The count is reported before the next line that
+ * can be written. */
 #ifndef COMMON_LOG_OUTPUT_H
 #define COMMON_LOG_OUTPUT_H
 
 #include "common/bytes.h"
 
-/* A pipe takes a line of at most PIPE_BUF bytes whole or not at all. */
+/* Writes of at most PIPE_BUF bytes to a pipe are atomic, so a line is never split. */
 enum { LOG_LINE_MAX = 2048 };
 
-/* Looks at what `fd` is: stderr, or what a test puts in its place. A process that has not called it
- * writes to stderr and may wait. */
+/* Directs the output to `fd` (stderr, except in tests), and chooses a non-blocking way to write to
+ * its file type. Until this is called, lines go to stderr and writing may block. */
 void log_output_open(int fd);
 
-/* True: the line has left. From any thread. */
+/* Returns true if the whole line was written. May be called from any thread. */
 bool log_output_write(struct span line);
 
-/* Lines dropped since the last call. */
+/* Returns the number of lines dropped since the last call. */
 uint64_t log_output_take_dropped(void);
 void log_output_add_dropped(uint64_t lines);
 

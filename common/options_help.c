@@ -11,7 +11,7 @@ enum { COLUMNS = 100, INDENT = 30, LABEL_BYTES_MAX = 96 };
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* What the value is called, for the options whose kind says too little. */
+/* Placeholder names for the values of options whose kind is not descriptive enough. */
 static const struct {
     const char *option, *value;
 } value_names[] = {
@@ -99,7 +99,7 @@ static int print_words(int column, const char *text)
     return column;
 }
 
-/* `note` follows the sentence, on one line if it fits. */
+/* Prints a label and its wrapped description, then `note`, which is kept on one line if it fits. */
 static void print_entry(const char *label, const char *sentence, const char *note)
 {
     if (strlen(label) + 2 > INDENT)
@@ -114,7 +114,8 @@ static void print_entry(const char *label, const char *sentence, const char *not
     putchar('\n');
 }
 
-/* Prints the sentence of an option, the range of a number, and `brackets`, which can be empty. */
+/* Prints the description of an option, its range if it is a number, and `brackets`, which can be
+ * empty. */
 static void print_option(const char *label, const struct option *option, const char *brackets)
 {
     unsigned long long min = option->min, max = option->max;

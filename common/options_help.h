@@ -7,7 +7,7 @@
 
 #include "common/options.h"
 
-/* Prints `about` as it is, and then every flag with its value, range and default. `tables` ends
+/* Prints `about` verbatim, and then every flag with its value, range and default. `tables` ends
  * with NULL. */
 void options_help_print(const struct option *const *tables, const char *program, const char *about);
 

@@ -8,9 +8,10 @@
 
 enum { PROGRAM_PATH_MAX = PATH_MAX + 64 };
 
-/* Finds a program beside our own, else in ../libexec/changeagent, where `make install` puts those
- * that nobody starts by hand. If it is in neither, the path is the one beside our own.
- * ERR_SYSTEM: our own program has no path; errno has the reason. */
+/* Looks for a program in the directory of the running executable, and then in
+ * ../libexec/changeagent, where `make install` puts the programs that users do not start directly.
+ * If it is in neither, `path` is set to the first location. Returns ERR_SYSTEM, with errno set, if
+ * the path of the running executable cannot be determined. */
 MUST_USE enum err program_path(const char *name, char path[PROGRAM_PATH_MAX]);
 
 #endif

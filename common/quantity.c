@@ -60,7 +60,7 @@ static uint64_t size_scale(struct span suffix)
     return strcasecmp(name, "b") == 0 ? 1 : 0;
 }
 
-/* Removes the leading bytes from `first` to `last`, and returns them. */
+/* Removes and returns the leading bytes whose values are in the range `first` to `last`. */
 static struct span take_range(struct span *rest, uint8_t first, uint8_t last)
 {
     size_t size = 0;
@@ -71,7 +71,9 @@ static struct span take_range(struct span *rest, uint8_t first, uint8_t last)
     return taken;
 }
 
-/* Multiplies 0.DIGITS by `scale`. If the product is whole, so is that of every tail of DIGITS. */
+/* Multiplies 0.DIGITS by `scale`, starting at the last digit. Returns false if the product is not
+ * an integer. If it is an integer, so is every intermediate result, so the loop can stop at the
+ * first remainder. */
 static bool scale_fraction(struct span digits, uint64_t scale, uint64_t *product)
 {
     *product = 0;

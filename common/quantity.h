@@ -9,7 +9,7 @@
 /* The unit in which a value is stored. */
 enum unit { UNIT_NONE, UNIT_NS, UNIT_MS, UNIT_S, UNIT_BYTES, UNIT_MB, UNIT_MIB };
 
-/* Converts a text to a number of `unit`. A number without a suffix is already in that unit.
+/* Converts a string to a number of `unit`. A number without a suffix is already in that unit.
  *
  * A duration has the suffixes ns, us, ms, s, m, h, d and w, and may have several parts: 1h30m. A
  * size has one suffix, in either case: B; K, M, G, T or KiB, MiB, GiB, TiB for powers of 1024; or
@@ -18,7 +18,7 @@ enum unit { UNIT_NONE, UNIT_NS, UNIT_MS, UNIT_S, UNIT_BYTES, UNIT_MB, UNIT_MIB }
  * Returns false if the text has another form, is too large, or is not a whole number of `unit`. */
 bool quantity_parse(struct span text, enum unit unit, uint64_t *value);
 
-/* The same, but the suffix is required. */
+/* Like quantity_parse, but the suffix is required. */
 bool quantity_parse_suffixed(struct span text, enum unit unit, uint64_t *value);
 
 /* Returns the unit that the name of an option or setting states: it contains "bytes", or ends in

@@ -1,6 +1,6 @@
-/* secret_mask.h - PURE: hides the parts of a text that also occur in secret data, because a program
- * that rejects its input often quotes it. Every run of six or more equal bytes becomes asterisks.
- */
+/* secret_mask.h - PURE: hides the parts of a message that also occur in secret data, because a
+ * program that rejects its input often quotes it. Every sequence of six or more bytes that occurs
+ * in both is replaced with asterisks. */
 #ifndef COMMON_SECRET_MASK_H
 #define COMMON_SECRET_MASK_H
 
@@ -11,14 +11,14 @@ enum { SECRET_MASK_TEXT_MAX = 1000 };
 struct secret_mask {
     char text[SECRET_MASK_TEXT_MAX]; /* the result so far */
     struct span original;
-    uint64_t window;              /* the last bytes of the data */
-    bool has_run[UINT16_MAX + 1]; /* by hash, for the runs of `original` */
+    uint64_t window;              /* the last six bytes of the secret data */
+    bool has_run[UINT16_MAX + 1]; /* set for the hash of each six-byte run in `original` */
 };
 
 /* Borrows the text, and truncates it if necessary. */
 void secret_mask_begin(struct secret_mask *mask, const char *text);
 
-/* The data may arrive in any number of parts. */
+/* Masks the parts of the text that occur in `data`. The secret may be passed in several pieces. */
 void secret_mask_add(struct secret_mask *mask, struct span data);
 
 #endif

@@ -1,6 +1,6 @@
 /* signature.h - Ed25519 signatures (RFC 8032) by libsodium.
  *
- * What is signed, and what a signature allows, is known to the callers. */
+ * The callers define what is signed and what a signature authorizes. */
 #ifndef COMMON_SIGNATURE_H
 #define COMMON_SIGNATURE_H
 

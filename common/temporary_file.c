@@ -14,7 +14,8 @@ static const char *directory(void)
     return given != NULL && *given != '\0' ? given : "/var/tmp";
 }
 
-/* Some file systems have no files without a name, and naming such a file needs /proc. */
+/* Falls back to a named file if the file system does not support O_TMPFILE, or if /proc, which is
+ * needed to name the file later, is not available. */
 enum err temporary_file_open(struct temporary_file *file)
 {
     *file = (struct temporary_file){.fd = -1};
@@ -28,7 +29,7 @@ enum err temporary_file_open(struct temporary_file *file)
     return file->has_name ? ERR_NONE : ERR_IO;
 }
 
-/* The name must be free: another process may have chosen it. */
+/* Tries several names, because another process may already have taken a name. */
 enum err temporary_file_name(struct temporary_file *file)
 {
     char link[32];

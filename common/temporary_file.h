@@ -1,5 +1,5 @@
-/* temporary_file.h - a file for a while. It has no name until it needs one, so that a process that
- * is killed leaves nothing behind. */
+/* temporary_file.h - a temporary file. It has no name until it needs one, so that a process that is
+ * killed leaves nothing behind. */
 #ifndef COMMON_TEMPORARY_FILE_H
 #define COMMON_TEMPORARY_FILE_H
 
@@ -11,13 +11,13 @@ struct temporary_file {
     char path[512];
 };
 
-/* Creates the file in TMPDIR, or else in /var/tmp. ERR_IO: not possible there; errno says why. */
+/* Creates the file in TMPDIR, or else in /var/tmp. On failure, returns ERR_IO with errno set. */
 MUST_USE enum err temporary_file_open(struct temporary_file *file);
 
-/* Gives it a name, for those who open it by its path. ERR_IO. */
+/* Gives the file a name, so that it can be opened through `path`. Returns ERR_IO on failure. */
 MUST_USE enum err temporary_file_name(struct temporary_file *file);
 
-/* Removes the name; who has opened the file can read on. */
+/* Closes and unlinks the file. Readers that have already opened it can continue to read. */
 void temporary_file_close(struct temporary_file *file);
 
 #endif

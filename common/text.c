@@ -68,7 +68,7 @@ static bool decode(struct span text, int variant, struct bytes *out)
 {
     size_t capacity = text.size * 3 / 4, size;
     for (size_t i = 0; i < text.size; i++)
-        if (text.data[i] >= 0x80) /* libsodium 1.0.18 takes these bytes for digits */
+        if (text.data[i] >= 0x80) /* libsodium 1.0.18 mistakes these bytes for digits */
             return false;
     if (capacity == 0)
         return text.size == 0;
@@ -80,7 +80,8 @@ static bool decode(struct span text, int variant, struct bytes *out)
     return true;
 }
 
-/* This encodes the data of changes, for which libsodium's constant-time encoder is too slow. */
+/* Encodes whole groups without libsodium, whose constant-time encoder is too slow for the data of
+ * changes. */
 void base64_encode(struct span data, struct bytes *out)
 {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";

@@ -2,7 +2,8 @@
  *
  *     2026-12-22T19:35:29.102528277Z
  *
- * Programs that keep numbers as doubles round nanoseconds since 1970; this text survives them. */
+ * Programs that store numbers as doubles would round a count of nanoseconds; a string stays exact.
+ */
 #ifndef COMMON_TIME_TEXT_H
 #define COMMON_TIME_TEXT_H
 

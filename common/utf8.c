@@ -23,7 +23,7 @@ size_t utf8_first_size(struct span text)
 
 bool utf8_is_valid(struct span text)
 {
-    if (text.size == 0) /* its data may be NULL, to which C allows no offset */
+    if (text.size == 0) /* text.data may be NULL, and arithmetic on NULL is undefined */
         return true;
     const uint8_t *at = text.data, *end = at + text.size;
     while (at < end) {

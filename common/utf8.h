@@ -7,7 +7,8 @@
 /* True for valid UTF-8 (RFC 3629): no overlong forms, no surrogates, nothing above U+10FFFF. */
 bool utf8_is_valid(struct span text);
 
-/* The bytes of the first character; 0: the text is empty, or does not begin with valid UTF-8. */
+/* Returns the size in bytes of the first character, or 0 if the text is empty or does not begin
+ * with valid UTF-8. */
 size_t utf8_first_size(struct span text);
 
 /* Appends the encoding of a code point up to U+10FFFF. */
