@@ -18,14 +18,15 @@ struct address_cache {
     } at[RAFT_PEERS_MAX];                 /* oldest first */
 };
 
-/* Reads the file in the data directory, whose name is borrowed. Invalid lines are skipped. */
+/* Loads the cache from the data directory `data`; that string is borrowed. Invalid lines are
+ * skipped. */
 void address_cache_open(struct address_cache *cache, const char *data);
 
 /* Returns the address, borrowed until the next change, or "" if none is known. */
 const char *address_cache_find(const struct address_cache *cache, const char *endpoint);
 
-/* Records that the member with this endpoint was reached at `address`, and writes the file if that
- * is news. */
+/* Records that the member with this endpoint was reached at `address`, and writes the file if the
+ * address has changed. */
 void address_cache_set(struct address_cache *cache, const char *endpoint, const char *address);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-/* A server that was removed still names its last leader. */
+/* Also checks the role, because a server that was removed still reports its last leader. */
 static bool has_leader(const struct raft_status *status)
 {
     return status->leader != 0 && status->role != ROLE_OUTSIDE;
@@ -79,12 +79,12 @@ void discovery_link_on_status(struct discovery_link *discovery, struct raft_stat
     size_t used = strlen(status->waits_for), room = sizeof status->waits_for - used;
     if ((size_t)snprintf(status->waits_for + used, room, "; discovery waits for %s",
                          discovery->waits_for) >= room)
-        status->waits_for[used] = '\0'; /* half a character would not be valid text */
+        status->waits_for[used] = '\0'; /* undo: truncation could split a UTF-8 character */
 }
 
 void discovery_link_tick(struct discovery_link *discovery, const struct raft_status *status)
 {
     if (discovery->is_connected && (discovery->sent_was_member != discovery->was_member ||
                                     discovery->sent_unsettled != is_unsettled(discovery, status)))
-        (void)!send_state(discovery, status); /* repeated at the next tick */
+        (void)!send_state(discovery, status); /* a failed send is retried at the next tick */
 }

@@ -21,17 +21,17 @@ struct discovery_link {
     char waits_for[RAFT_TEXT_MAX];
 };
 
-/* Replies to HINTS, of which `count` were valid. */
+/* Replies to a HINTS message. `count` is the number of valid hints in the message. */
 MUST_USE enum err discovery_link_reply(struct discovery_link *discovery, uint32_t neighbour,
                                        const struct message_hints *hints, uint32_t count);
 
 void discovery_link_on_down(struct discovery_link *discovery, uint32_t neighbour);
 
-/* Notes whether this server is a member, and adds what discovery waits for to the status of a
- * server without a leader. */
+/* Records whether this server has become a member. If the server has no leader, appends what
+ * discovery is waiting for to `status->waits_for`. */
 void discovery_link_on_status(struct discovery_link *discovery, struct raft_status *status);
 
-/* Repeats the reply if discovery needs to know of a change. */
+/* Sends the reply again if `was_member` or `unsettled` has changed since it was last sent. */
 void discovery_link_tick(struct discovery_link *discovery, const struct raft_status *status);
 
 #endif

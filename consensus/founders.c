@@ -17,7 +17,8 @@ static enum err parse(const char *text, char endpoint[SERVER_ADDRESS_MAX])
     return ERR_CONFIG;
 }
 
-/* Where the list is one name for all servers: their addresses. None, if all are of this machine. */
+/* If node/server is a single DNS name for all servers, resolves it into `name`. Leaves `name` empty
+ * if every address belongs to this machine. */
 static void look_up_servers(const struct service_base *base, struct server_name *name)
 {
     struct address found[ADDRESSES_MAX];
@@ -35,7 +36,7 @@ static void look_up_servers(const struct service_base *base, struct server_name 
         name->count = 0;
 }
 
-/* False: none of them is of this machine. */
+/* Copies the first address in `name` that belongs to this machine. Returns false if none does. */
 static bool find_own(const struct server_name *name, char host[SERVER_ADDRESS_MAX])
 {
     char port[8];
@@ -73,7 +74,7 @@ enum err founders_find_host(const struct service_base *base, char host[SERVER_AD
     return ERR_CONFIG;
 }
 
-/* True if the list, with commas or blanks, has the name. */
+/* Counts the names in a list separated by commas or spaces. Returns true if it contains `own`. */
 static bool count_names(const char *list, const char *own, uint64_t *count)
 {
     bool found = false;
@@ -99,7 +100,7 @@ static enum err count_expected(const struct service_base *base, uint64_t *count)
     return ERR_NONE;
 }
 
-/* The servers in node/server, each one once. */
+/* The servers in node/server, without duplicates. */
 struct server_list {
     char at[SERVER_NAME_MAX + OPTION_LIST_MAX][SERVER_ADDRESS_MAX];
     uint32_t count;
@@ -165,8 +166,9 @@ static bool has_this_machine(const struct server_list *list)
     return false;
 }
 
-/* A server may mistake another one on its host for itself. With two or more listed, that does no
- * harm: it then finds one server more than it expects, and waits until it can join. */
+/* A server may mistake the entry of another server on the same host for its own. If two or more
+ * servers are listed, the mistake is harmless: the server finds one more server than it expects,
+ * and waits until it can join. */
 static enum err count_servers_at(const struct service_base *base, const char *listen,
                                  const char *advertise, uint64_t *count)
 {

@@ -1,26 +1,29 @@
-/* founders.h - with credentials: the address of this server, and with how many servers it may found
- * a cluster. */
+/* founders.h - for a server that runs with credentials: determines its own address, and the number
+ * of initial members with which it may bootstrap a cluster. */
 #ifndef CONSENSUS_FOUNDERS_H
 #define CONSENSUS_FOUNDERS_H
 
 #include "common/endpoint.h"
 #include "common/service.h"
 
-/* Finds the host by which others reach this server: node/address; else the one of node/server that
- * this machine has, or of the addresses of the only name there; else its only address. ERR_CONFIG:
- * stderr lists its addresses. */
+/* Finds the host at which other servers reach this server. In order of preference, that is
+ * node/address, the entry of node/server that belongs to this machine, or the machine's only
+ * address. If node/server is a single DNS name for all servers, its addresses count as the entries.
+ * On failure, returns ERR_CONFIG and prints the reason, such as the candidate addresses, to
+ * stderr. */
 MUST_USE enum err founders_find_host(const struct service_base *base,
                                      char host[SERVER_ADDRESS_MAX]);
 
-/* Counts those who found a cluster together: the names in node/expect, else the servers in
- * node/server, where one name can stand for all. 0: this server is not among them and waits until
- * it can join. ERR_CONFIG. */
+/* Counts the initial members: the names in node/expect if it is set, otherwise the servers in
+ * node/server, where a single DNS name can stand for all servers. `*count` is 0 if this server is
+ * not an initial member and must wait to join. Returns ERR_CONFIG if the configuration is
+ * invalid. */
 MUST_USE enum err founders_count(const struct service_base *base, const char *host,
                                  uint64_t *count);
 
-/* The same for a server whose endpoint is configured; `advertise` may be NULL. Several such servers
- * can share a host, so a list with a single server counts only on loopback. A list of more than 9
- * gives 0. ERR_CONFIG. */
+/* Like founders_count, for a server whose endpoint is configured; `advertise` may be NULL. Several
+ * such servers can share a host, so a single entry in node/server counts only if `listen` is a
+ * loopback address. `*count` is 0 if more than 9 servers are listed. */
 MUST_USE enum err founders_count_at(const struct service_base *base, const char *listen,
                                     const char *advertise, uint64_t *count);
 

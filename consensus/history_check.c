@@ -24,7 +24,9 @@ static void on_down(void *owner, uint32_t slot)
 {
 }
 
-/* A member does not reply to a key that it does not know, such as that of a new disk. */
+/* Sends MEET to each member that has not replied. After the timeout, a member that still accepts
+ * connections counts as a conflict: members do not reply to an unknown key, such as the key of a
+ * node with a new disk. */
 static void step(void *owner)
 {
     struct history_check *check = owner;

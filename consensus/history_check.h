@@ -12,9 +12,9 @@ struct history_check {
     uint64_t end_ms;
 };
 
-/* Ends the process with EXIT_DONE, or with EXIT_CONFIG if there is a conflict
- * (common/restore_conflict.h). It may open `link`, which the caller closes. Errors are those of
- * peer_link_open and peer_link_set. */
+/* Starts the check, which later stops the event loop with EXIT_DONE, or with EXIT_CONFIG if there
+ * is a conflict (common/restore_conflict.h). It may open `link`, which the caller closes. Errors
+ * are those of peer_link_open and peer_link_set. */
 MUST_USE enum err history_check_open(struct history_check *check, struct setup_head *head,
                                      const struct keys *keys, struct peer_link *link);
 

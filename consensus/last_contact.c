@@ -17,7 +17,7 @@ enum { SAVE_MS = 1000, NS_PER_MS = 1000000 };
 /* The content of the file. */
 struct record {
     struct raft_commit_point committed;
-    uint64_t wall_ms; /* of the contact */
+    uint64_t wall_ms; /* wall-clock time of the last contact */
     uint64_t checksum;
 };
 
@@ -50,8 +50,8 @@ static void save(struct last_contact *contact, uint64_t now_ms)
     contact->saved_ms = contact->at_ms;
 }
 
-/* A voter does not update the file, so after a restart it would report the time of its promotion.
- */
+/* Removes the file when a replica is promoted. A voter does not update the file, so after a restart
+ * it would otherwise report the time of its promotion as its last contact. */
 static void discard(struct last_contact *contact)
 {
     char path[PATH_MAX];

@@ -1,9 +1,9 @@
 /* last_contact.h - when this node last heard from a leader.
  *
  * A replica also keeps that time and its commit point in DATA/identity/last-contact, because it may
- * restart while no leader can tell it either. The file is never synced: an older or missing record
- * only makes the replica look older than it is. Voters do not write it, so their consensus process
- * never waits for a disk; a replica that is promoted removes it. */
+ * restart while no leader is available to supply them. The file is never synced: an older or
+ * missing record only makes the replica look more stale than it is. Voters do not write it, so
+ * their consensus process never waits for a disk; a replica that is promoted removes it. */
 #ifndef CONSENSUS_LAST_CONTACT_H
 #define CONSENSUS_LAST_CONTACT_H
 
@@ -13,7 +13,7 @@ struct last_contact {
     const char *data; /* the data directory; borrowed */
     int fd;           /* 0: not open */
     bool is_known, has_warned;
-    uint64_t age_ms, at_ms; /* the age of the contact at a time of the monotonic clock */
+    uint64_t age_ms, at_ms; /* the last contact was `age_ms` old at monotonic time `at_ms` */
     uint64_t saved_ms;      /* at_ms of the record in the file */
     struct raft_commit_point committed; /* as in the file; zero if there is none */
 };

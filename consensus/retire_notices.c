@@ -4,7 +4,9 @@
 #include "protocol/net/handshakes.h"
 
 enum {
-    OPEN_MAX = 8, /* the event loop has no room for more, so further members take turns */
+    /* The event loop has room for this many connections. If there are more members, they take
+     * turns. */
+    OPEN_MAX = 8,
     TURN_MS = 10000,
 };
 
@@ -48,7 +50,8 @@ static void on_ping(void *owner)
 {
 }
 
-/* A site that returns should hear the notice before it has elected a leader. */
+/* Retries are frequent, so that a site that comes back gets the notice before it elects a
+ * leader. */
 static const struct dialer_options dialer_options = {.up = send_notice,
                                                      .down = on_down,
                                                      .message = on_reply,

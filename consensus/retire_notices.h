@@ -1,8 +1,8 @@
-/* retire_notices.h - on a node that force-new-cluster has continued: tells the members that it has
- * removed, until each has replied or has joined the new history.
+/* retire_notices.h - after force-new-cluster was run on this node, sends RETIRE to each member that
+ * it removed, until the member replies or joins the new history.
  *
- * They are not peers of the core. Each gets a connection of its own to its peer port, on which it
- * can send nothing but its reply. */
+ * The removed members are not peers of the Raft core. This node opens a separate connection to the
+ * peer port of each member, and ignores everything on it except the reply. */
 #ifndef CONSENSUS_RETIRE_NOTICES_H
 #define CONSENSUS_RETIRE_NOTICES_H
 
@@ -18,7 +18,7 @@ struct retire_notice {
     bool has_reply;
 };
 
-/* Zeroed is closed. */
+/* A zeroed struct is closed. */
 struct retire_notices {
     struct loop *loop;
     const struct keys *keys;
@@ -26,7 +26,7 @@ struct retire_notices {
     struct retire_notice at[FORMER_MEMBERS_MAX];
 };
 
-/* Reads the list from the data directory. The other arguments are borrowed. */
+/* Reads the list of removed members from the data directory. The other arguments are borrowed. */
 void retire_notices_open(struct retire_notices *notices, struct loop *loop, const struct keys *keys,
                          const struct raft *raft, const char *data);
 void retire_notices_close(struct retire_notices *notices);

@@ -1,9 +1,9 @@
 /* retirement.h - PURE: decides whether this node is retired, because a member has replaced its
  * history with force-new-cluster.
  *
- * A copy of a member below the file system, such as a clone of its virtual machine, has that
- * member's key. If such a copy is forced while the member itself keeps running, nothing is retired.
- * retirement_link.h has the messages and the file. */
+ * A block-level copy of a member, such as a clone of its virtual machine, has that member's key. If
+ * force-new-cluster is run on such a copy while the original member keeps running, no node is
+ * retired. retirement_link.h has the messages and the file. */
 #ifndef CONSENSUS_RETIREMENT_H
 #define CONSENSUS_RETIREMENT_H
 
@@ -11,44 +11,49 @@
 #include <stdint.h>
 
 enum {
-    RETIREMENT_QUIET_MS = 2000, /* longer than the pause between two claims of a running member */
+    /* Longer than the interval between two CLAIM messages from a running member. */
+    RETIREMENT_QUIET_MS = 2000,
     RETIREMENT_DISMISSED_MAX = 4,
 };
 
-/* The part that survives a restart. Zeroed, the node was never told anything. */
+/* The state that survives a restart. A zeroed record means that no notice has been received. */
 struct retirement_record {
-    uint64_t history, incarnation; /* of this node; with others, the record does not apply */
-    uint64_t successor;            /* the history that has replaced ours; 0: it is not retired */
-    uint64_t sender;               /* incarnation of the member that said so */
+    /* The record applies only while this node has this history and this incarnation. */
+    uint64_t history, incarnation;
+    uint64_t successor; /* the history that replaced ours; 0 if not retired */
+    uint64_t sender;    /* incarnation of the member that sent the notice */
     uint64_t dismissed[RETIREMENT_DISMISSED_MAX]; /* successors to ignore, newest first */
 };
 
 struct retirement {
     struct retirement_record record;
-    uint64_t pending, pending_sender; /* a notice that waits for its sender to fall silent */
-    uint64_t claimed_since_ms;        /* the first claim of a sender after its notice; 0: none */
+    /* The successor and sender of a notice that is undecided until the sender stops sending
+     * claims. */
+    uint64_t pending, pending_sender;
+    uint64_t claimed_since_ms; /* time of the sender's first claim after its notice, or 0 */
 };
 
 struct retirement_notice {
     uint64_t successor, sender;
-    uint64_t sender_claimed_ms; /* when that member last claimed our history; 0: never */
+    uint64_t sender_claimed_ms; /* when the sender last claimed our history; 0 if never */
 };
 
 enum retirement_verdict { RETIREMENT_UNDECIDED, RETIREMENT_ACCEPTED, RETIREMENT_DISMISSED };
 
-/* Forgets everything unless the record is for this history and this data directory. */
+/* Resets the state unless the record is for this history and this incarnation. */
 void retirement_set_self(struct retirement *retirement, uint64_t history, uint64_t incarnation);
 
-/* A member says that it has replaced our history. It repeats that while the verdict is undecided.
- */
+/* Handles a member's notice that it has replaced our history. The member repeats the notice while
+ * the verdict is undecided. */
 enum retirement_verdict retirement_on_notice(struct retirement *retirement,
                                              const struct retirement_notice *notice,
                                              uint64_t now_ms);
 
-/* The member with this incarnation is running with our history. */
+/* Handles a claim, which shows that the member with the incarnation `sender` is still running with
+ * our history. */
 void retirement_on_claim(struct retirement *retirement, uint64_t sender, uint64_t now_ms);
 
-/* Ends the retirement, if there is one. The same successor cannot cause another. */
+/* Reinstates the node if it is retired. Later notices with the same successor are ignored. */
 void retirement_reinstate(struct retirement *retirement);
 
 #endif

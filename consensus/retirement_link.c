@@ -43,8 +43,9 @@ static void log_retired(const struct retirement_link *link, uint32_t slot)
                                 "this node accepts no writes; see `changeagent doctor`"));
 }
 
-/* The link has checked the sender's key. A node that is outside may be receiving the log of the new
- * history, which begins with the old one. */
+/* Decides whether to accept a RETIRE message. The peer link has already checked the sender's key. A
+ * node with ROLE_OUTSIDE stays undecided, because it may be receiving the log of the new history,
+ * which begins with the entries of the old history. */
 static enum retirement_verdict judge(struct retirement_link *link, uint32_t slot,
                                      const struct raft_status *status,
                                      const struct message *message)
@@ -63,7 +64,8 @@ static enum retirement_verdict judge(struct retirement_link *link, uint32_t slot
     return retirement_on_notice(&link->state, &notice, link->peers->loop->now_ms);
 }
 
-/* The notice is repeated until there is a reply, and so is a failed attempt to save it. */
+/* Replies only once the notice is decided and, if accepted, saved. The sender repeats the notice
+ * until it gets a reply, so a failed save is retried. */
 static void on_retire(struct retirement_link *link, uint32_t slot, const struct message *message)
 {
     struct raft_status status;
@@ -91,7 +93,8 @@ static void on_claim(struct retirement_link *link, uint32_t slot, const struct m
     if (dismissed == link->state.record.dismissed[0])
         return;
     log_warn("forced_copy_ignored", kv_text("of", raft_peer(link->raft, slot).endpoint));
-    (void)!save(link); /* after a restart, its claims have the same effect again */
+    /* If saving fails, the member's claims dismiss the notice again after a restart. */
+    (void)!save(link);
 }
 
 void retirement_link_open(struct retirement_link *link, const struct raft *raft,
@@ -105,7 +108,8 @@ void retirement_link_open(struct retirement_link *link, const struct raft *raft,
     link->state.record = link->saved;
 }
 
-/* With MEET, the new history finds out that it must not add this data directory. */
+/* MEET and MET are allowed, so that the new cluster learns that it must not add this data
+ * directory. */
 bool retirement_link_blocks(const struct retirement_link *link, const struct message *message)
 {
     return retirement_link_is_retired(link) && message->type != MESSAGE_MEET &&

@@ -31,7 +31,7 @@ static inline bool retirement_link_is_retired(const struct retirement_link *link
 /* Returns true if a retired node must neither send nor handle this message of the core. */
 bool retirement_link_blocks(const struct retirement_link *link, const struct message *message);
 
-/* Looks at each message of a peer. Returns true if it was RETIRE. */
+/* Call for each message from a peer. Handles CLAIM and RETIRE, and returns true for RETIRE. */
 bool retirement_link_on_message(struct retirement_link *link, uint32_t slot,
                                 const struct message *message);
 

@@ -17,7 +17,8 @@ static uint64_t majority_round_trip_ms(const struct raft *raft)
     return agreed > 0 ? UINT64_MAX - agreed : 0;
 }
 
-/* The last reply is repeated, so that the leader does not take this node for dead either. */
+/* Treats a partly received message from the leader as a heartbeat. Also repeats the last
+ * acknowledgement, so that the leader does not consider this node dead. */
 static void on_leader_sending(struct raft *raft)
 {
     raft->leader_heard_ms = raft->now_ms;

@@ -31,8 +31,9 @@ void feature_level_flush(struct raft *raft)
         propose(raft, level);
 }
 
-/* The level that is applied here includes everything up to the start of this term, and what this
- * leader proposed since. */
+/* Returns true if this node is the leader and the cluster's level is lower than this build
+ * supports. The applied level is only known to be current once the first entry of this term and
+ * this leader's last level proposal have been applied. */
 static bool is_lower(const struct raft *raft)
 {
     return raft->role == ROLE_LEADER && raft->applied >= raft->term_first &&
@@ -40,8 +41,8 @@ static bool is_lower(const struct raft *raft)
            raft->feature_level < SETTINGS_FEATURE_LEVEL;
 }
 
-/* A server that was replaced by an older program may still be known as the newer one: so only a
- * recent report counts. */
+/* Returns a member that is not known to support a higher level, or NULL. Only a recent report
+ * counts, because a server may have been downgraded since it last reported its level. */
 static const struct peer *find_missing(const struct raft *raft)
 {
     for (uint32_t i = 0; i < raft->peers.count; i++) {

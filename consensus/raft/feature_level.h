@@ -1,13 +1,15 @@
-/* feature_level.h - the leader raises the feature level of the cluster when every member knows it.
+/* feature_level.h - the leader raises the cluster's feature level once every member supports it.
  *
- * The level is a setting: what an entry of the log may mean depends on it, so an older server must
- * never meet a higher one. A new cluster begins with the highest level that all its voters know. */
+ * The level is a cluster setting that determines how log entries are interpreted, so a server must
+ * never see a higher level than it supports. A new cluster starts with the highest level that all
+ * its voters support. */
 #ifndef CONSENSUS_RAFT_FEATURE_LEVEL_H
 #define CONSENSUS_RAFT_FEATURE_LEVEL_H
 
 #include "consensus/raft/core.h"
 
-void feature_level_flush(struct raft *raft); /* in a new cluster, stored with record 1 */
+/* In a new cluster, proposes the initial level, so that it is stored together with entry 1. */
+void feature_level_flush(struct raft *raft);
 void feature_level_tick(struct raft *raft);
 
 #endif

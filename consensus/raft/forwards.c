@@ -4,11 +4,11 @@
 #include "protocol/log/inheritance.h"
 
 enum {
-    RECORD_BYTES_MIN = 1024, /* another copy of a smaller one costs little */
+    RECORD_BYTES_MIN = 1024, /* smaller records are cheap to send twice */
     ENTRIES_SEARCHED = 64,
     RECEIVING_LASTS_MS = 2000,
-    /* A copy that was lost without a sign is repeated when it would have come back at 200 kbit/s.
-     */
+    /* A forwarded write may be lost silently, so a retry is let through after WAIT_MS plus the time
+     * that the record needs to reach the leader and come back at 200 kbit/s. */
     WAIT_MS = 15000,
     BYTES_PER_MS = 12,
 };
@@ -30,8 +30,10 @@ static struct forwarded *find(struct forwards *forwards, struct span record)
     return NULL;
 }
 
-/* In a new epoch the api proposes everything again, because messages may have been lost. It also
- * repeats a write whose entry was stale, and can do so before storage reports that as applied. */
+/* Forgets the writes that have timed out or are committed. In a new epoch it forgets all writes:
+ * messages may have been lost, so the api proposes everything again. The commit index is used
+ * because the api also retries a write whose entry was stale, and can do so before storage reports
+ * that entry as applied. */
 static void remove_finished(struct raft *raft)
 {
     struct forwards *forwards = &raft->forwards;
@@ -61,8 +63,9 @@ bool forwards_admit(struct raft *raft, struct span record)
     return true;
 }
 
-/* A peer sends its writes and its acknowledgements on one connection. So it has forwarded a write
- * before it stored any entry after its `match`, and that entry will answer the write. */
+/* Returns the first index whose entry can still give the sender at `slot` the outcome of its write.
+ * A peer sends its writes and its acknowledgements on one connection, so it forwarded the write
+ * before it stored any entry after its `match`. */
 static uint64_t first_unanswered(const struct raft *raft, uint32_t slot)
 {
     bool is_known =
@@ -75,8 +78,9 @@ static struct span body_of(struct span record)
     return SPAN(record.data + ENTRY_HEADER_SIZE, record.size - ENTRY_HEADER_SIZE);
 }
 
-/* A stale entry answers nothing. The peer can apply it and forward the write again before its
- * acknowledgement leaves, and that copy has a mark of inheritance or another body. */
+/* Returns true if `record` may be a retry that was sent because `entry` turned out to be stale. A
+ * stale entry does not complete the write. The peer can apply it and forward the write again before
+ * sending its acknowledgement; such a retry has an inheritance mark or a different body. */
 static bool may_follow_stale(struct span entry, struct span record)
 {
     struct inheritance mark;
@@ -100,7 +104,7 @@ bool forwards_is_replicating(const struct raft *raft, uint32_t slot, struct span
     return false;
 }
 
-/* The entry may be much smaller than the write: that of an abort. */
+/* Small entries are looked up too, because a large write may end in a small ABORT entry. */
 void forwards_on_append(struct raft *raft, struct span record)
 {
     struct forwarded *found = find(&raft->forwards, record);

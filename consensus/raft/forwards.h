@@ -1,7 +1,8 @@
 /* forwards.h - recognizes copies of a write that is still crossing a slow link.
  *
- * A client repeats a write that takes more than a few seconds. Each copy would wait behind the
- * first one, and delay all other writes. Dropping it is safe, because any message may be lost. */
+ * A client repeats a write that takes more than a few seconds. Each copy would be queued after the
+ * original, and delay all other writes. Dropping a copy is safe, because any message may be
+ * lost. */
 #ifndef CONSENSUS_RAFT_FORWARDS_H
 #define CONSENSUS_RAFT_FORWARDS_H
 
@@ -15,10 +16,11 @@ bool forwards_admit(struct raft *raft, struct span record);
  * the peer at `slot`, which has forwarded it. */
 bool forwards_is_replicating(const struct raft *raft, uint32_t slot, struct span record);
 
-/* The leader has sent this entry. */
+/* Call for each entry received from the leader. Records the log index of a forwarded write. */
 void forwards_on_append(struct raft *raft, struct span record);
 
-/* The leader has rejected some writes, so their next copies must reach it. */
+/* Call when the leader rejects writes. Forgets all forwarded writes, so that their retries reach
+ * the leader. */
 void forwards_on_refusal(struct raft *raft);
 
 #endif

@@ -67,7 +67,8 @@ static bool same_sender(const struct refused_write *a, const struct refused_writ
            a->to_incarnation == b->to_incarnation;
 }
 
-/* The records of a refusal need no more than their txids and scopes. */
+/* Sends the queued rejections that have the same sender and error as the oldest one. The records
+ * that identify the rejected writes need only their txids and scopes. */
 static void send_refusals(struct raft *raft)
 {
     struct bytes *all = &raft->open_writes.refused, records = {0};
@@ -99,7 +100,7 @@ void open_writes_after_step(struct raft *raft)
     }
     if (open->refused.size == 0)
         return;
-    if (raft->txids.size == 0) /* else this step has refused something already */
+    if (raft->txids.size == 0) /* otherwise this step has already sent a rejection */
         send_refusals(raft);
     else
         raft->dirty = true;

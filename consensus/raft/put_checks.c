@@ -50,7 +50,8 @@ static void remove_at(struct raft *raft, uint32_t place)
     memmove(check, check + 1, (--checks->count - place) * sizeof *check);
 }
 
-/* Only this step refuses with a detail, and refuses nothing else. */
+/* Records a verdict. A rejection is sent directly instead of being queued: it is the only kind that
+ * carries a detail message, and this step rejects no other write. */
 void put_checks_on_checked(struct raft *raft, const struct raft_input *in)
 {
     const struct message_checked *checked = &in->message->checked;
@@ -64,7 +65,7 @@ void put_checks_on_checked(struct raft *raft, const struct raft_input *in)
     const struct peer_head head = {.from = check->to, .from_incarnation = check->to_incarnation};
     raft->dirty = true;
     if (checked->index < checks->after) {
-        check->ticket = 0; /* asked again */
+        check->ticket = 0; /* the verdict is outdated; the next flush asks again */
         return;
     }
     if (checked->error.size == 0) {

@@ -1,4 +1,4 @@
-/* put_checks_append.c - from the verdict to the log; second file of put_checks.h. */
+/* put_checks_append.c - requests verdicts and appends accepted puts; see put_checks.h. */
 #include "consensus/raft/put_checks.h"
 
 #include "consensus/raft/cluster_clock.h"
@@ -6,12 +6,12 @@
 #include "consensus/raft/proposals.h"
 
 enum {
-    WAIT_MS = 4000,   /* the longest time-out of a validator, and some more */
-    ABSENT_MS = 1000, /* so long a put waits for the process that asks the validators */
+    WAIT_MS = 4000,   /* the longest validator timeout, plus a margin */
+    ABSENT_MS = 1000, /* how long a put waits if the validator process is not connected */
 };
 
-/* A put with a deadline goes on as any other of this kind; its verdict is compared once more when
- * its changes are appended. */
+/* Appends a put to the log. A put with a deadline moves to open_writes.h instead, like any other
+ * write with a deadline; its verdict is checked again when its changes are appended. */
 static void append(struct raft *raft, struct put_check *check)
 {
     struct span record = bytes_span(&check->record);
@@ -39,8 +39,8 @@ static void ask(struct raft *raft, struct put_check *check)
         .ticket = check->ticket, .index = checks->after, .record = bytes_span(&check->record)};
 }
 
-/* Returns the cell of this put's sender in a hash set, or a free one, which contains 0. A sender is
- * a hash already. Since 0 is also the sender of a put that needs no order, such a put is never
+/* Returns the cell of a hash set that holds this put's sender, or else a free cell, which contains
+ * 0. Sender ids are already hashes. A put that needs no ordering has the sender 0, so it is never
  * found. */
 static uint64_t *find_sender(uint64_t *set, size_t size, const struct put_check *check)
 {
@@ -67,7 +67,7 @@ void put_checks_flush(struct raft *raft)
             append(raft, check);
             continue;
         }
-        if (!is_accepted && check->verdict != 0) /* the table has changed since */
+        if (!is_accepted && check->verdict != 0) /* validators changed after the verdict */
             check->verdict = check->ticket = 0;
         ask(raft, check);
         *sender = entry_index_of(bytes_span(&check->record));
@@ -77,7 +77,8 @@ void put_checks_flush(struct raft *raft)
     checks->count = kept;
 }
 
-/* The api replies at the deadline, and an ABORT makes sure that no copy takes effect. */
+/* Returns true if the put has a deadline that has been reached. The api replies to the client at
+ * the deadline, and an ABORT entry then ensures that no copy of the put takes effect. */
 static bool is_past_deadline(const struct raft *raft, const struct put_check *check)
 {
     uint64_t deadline = entry_deadline_of(bytes_span(&check->record));

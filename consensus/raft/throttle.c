@@ -5,7 +5,7 @@ static bool is_catching_up(const struct raft *raft, const struct peer *peer)
     return peer->votes && peer->next < raft->log.held && raft->now_ms < peer->throttle.until_ms;
 }
 
-/* Also adds what the time since the last call allows. */
+/* Adds `bytes` of credit, plus the credit that has accrued since the last call. */
 static void add_credit(const struct raft *raft, struct throttle *throttle, int64_t bytes)
 {
     const int64_t min = -(int64_t)RAFT_WAITING_BYTES; /* the largest commit */
@@ -26,7 +26,7 @@ void throttle_on_page(const struct raft *raft, struct peer *peer, size_t bytes)
 bool throttle_admits(struct raft *raft, uint64_t index)
 {
     if (raft->commit < raft->term_first)
-        return true; /* nothing else works until this commit */
+        return true; /* never delay the first commit of a term: all other work waits for it */
     for (uint32_t i = 0; i < raft->peers.count; i++) {
         struct peer *peer = &raft->peers.at[i];
         if (!is_catching_up(raft, peer))

@@ -5,8 +5,10 @@
 #include "consensus/raft/proposals.h"
 #include "consensus/raft/put_checks.h"
 
-/* While leadership is transferred the log does not grow: then the write only ends here. A late copy
- * may be that of a write that is done: its sender gets the outcome when the ABORT is applied. */
+/* Appends an ABORT for the write and rejects it. During a leadership transfer the log must not
+ * grow, so the write is only rejected. Otherwise, a write that arrived after its deadline is not
+ * rejected here, because it may be a retry of a write that succeeded: its sender learns the outcome
+ * when the ABORT is applied. */
 static void abort_write(struct raft *raft, struct open_write *write)
 {
     struct entry entry;
@@ -26,7 +28,7 @@ static void abort_write(struct raft *raft, struct open_write *write)
         open_writes_refuse(raft, write, ERR_ABORTED);
 }
 
-/* An entry appended now would be stamped above the deadline. */
+/* Returns true if an entry appended now would get a timestamp after the write's deadline. */
 static bool is_late(const struct raft *raft, const struct open_write *write)
 {
     uint64_t deadline = entry_deadline_of(bytes_span(&write->record));
@@ -38,7 +40,7 @@ static bool is_prepared(const struct raft *raft, const struct open_write *write)
     return write->prepared != 0 && write->prepared <= raft->commit;
 }
 
-/* A validator was set after the write was judged. */
+/* Queues the write for validation again, because the validators have changed since its verdict. */
 static void judge_again(struct raft *raft, struct open_write *write)
 {
     const struct peer_head head = {.from = write->to, .from_incarnation = write->to_incarnation};
@@ -69,7 +71,9 @@ static void commit_prepared(struct raft *raft)
     open->count = kept;
 }
 
-/* Whatever this turn has appended serves as PREPARE: it was not sent before these writes came. */
+/* Assigns a PREPARE entry to the new writes. Any entry appended since the last flush will do,
+ * because it was not sent before these writes arrived. If there is no such entry, appends a
+ * no-op. */
 static void prepare_new(struct raft *raft)
 {
     struct open_writes *open = &raft->open_writes;

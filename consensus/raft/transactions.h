@@ -1,15 +1,17 @@
 /* transactions.h - a write with a deadline takes two entries, so that it is done in time or never.
  *
- * The leader first commits an entry without the changes (PREPARE). This shows that a majority
- * stores what it sends. Only then does it append the changes, which are the commit record. Until
- * then they are in no log: at the deadline the leader drops them and appends an ABORT. What a
- * leader leaves behind has no effect (presumed abort), and whoever waits proposes it again. */
+ * The leader first commits an entry without the changes (PREPARE), which shows that a majority is
+ * storing its entries. Only then does it append the changes, which act as the commit record. Until
+ * then the changes are not in any log, so at the deadline the leader can drop them and append an
+ * ABORT. A write that a former leader had only prepared has no effect (presumed abort), and a
+ * sender that is still waiting proposes it again. */
 #ifndef CONSENSUS_RAFT_TRANSACTIONS_H
 #define CONSENSUS_RAFT_TRANSACTIONS_H
 
 #include "consensus/raft/core.h"
 
-void transactions_flush(struct raft *raft); /* appends what is due, before the log is sent */
-void transactions_tick(struct raft *raft);  /* ends the writes whose deadline has passed */
+/* Appends prepared writes, and a PREPARE for new writes. Call it before entries are sent. */
+void transactions_flush(struct raft *raft);
+void transactions_tick(struct raft *raft); /* aborts the writes whose deadline has passed */
 
 #endif

@@ -9,7 +9,7 @@ struct share {
     size_t count, bytes;
 };
 
-/* Few writers have waiting writes at the same time. */
+/* A linear search is enough, because few writers have waiting writes at the same time. */
 static struct share *find(const struct writer_shares *shares, struct span record)
 {
     struct share *rows = (struct share *)shares->rows.data;
