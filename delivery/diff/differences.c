@@ -160,7 +160,8 @@ enum ca_code differences_next_key(struct differences *differences, struct differ
     return CA_OK;
 }
 
-/* Looks at the keys after `key`. The side `to` is read only as far as `from` has private keys. */
+/* Sets `deletes_private` if a private key that sorts after `key` is deleted. The `to` side is read
+ * no further than the last private key on the `from` side. */
 static enum ca_code find_private_deletion(struct differences *differences, struct span key)
 {
     char after[CHANGE_KEY_MAX + 1];

@@ -22,7 +22,8 @@ enum { DIFFERENCE_PARTS = 5 };
 struct difference {
     struct span key;
     const struct ca_row *from, *to; /* NULL: the key is absent at that point */
-    unsigned parts;                 /* that differ; only DIFFERENCE_DATA if one row is NULL */
+    /* The DIFFERENCE_ bits of the parts that differ; only DIFFERENCE_DATA if one row is NULL. */
+    unsigned parts;
     bool keeps_mark;     /* the key is private, and stays so although `to` is not marked */
     bool may_be_private; /* the key is added, and may have been meant to be private */
 };
@@ -30,8 +31,8 @@ struct difference {
 struct differences_side {
     struct ca_point point;
     struct ca_page *page;
-    uint32_t next;  /* row of the page */
-    bool has_asked; /* for a single key */
+    uint32_t next;  /* index of the next row in `page` */
+    bool has_asked; /* with `is_key`: the key has already been read */
 };
 
 /* Set the first four members and both points, and zero the rest. */
@@ -44,11 +45,11 @@ struct differences {
     bool has_looked_ahead, deletes_private; /* see differences_check_move */
 };
 
-/* Returns the parts in which two rows differ. One of them may be NULL. The mark and the message of
- * a rollback describe the put and not the value, so they are no difference. */
+/* Returns the parts in which two rows differ. One row may be NULL. The headers that mark a rollback
+ * and hold its message are ignored, because they describe the put and not the value. */
 unsigned differences_compare(const struct ca_row *from, const struct ca_row *to);
 
-/* The same without the header `ignored`, which may be NULL. */
+/* Like differences_compare, but also ignores the header `ignored`, which may be NULL. */
 unsigned differences_compare_except(const struct ca_row *from, const struct ca_row *to,
                                     const char *ignored);
 
@@ -65,13 +66,13 @@ enum ca_code differences_find_head(struct ca *ca, struct ca_point *point);
  * last one, or an error of ca_scan_at. */
 enum ca_code differences_next(struct differences *differences, struct difference *difference);
 
-/* The same, but it also returns the keys that do not differ, and does not call
+/* Like differences_next, but also returns the keys that do not differ, and does not call
  * differences_check_move, so that the caller can limit its work. */
 enum ca_code differences_next_key(struct differences *differences, struct difference *difference);
 
-/* Sets `may_be_private` for an added key if any private key is deleted, because that file may have
- * been moved. Call it for each difference. For the first added key, it may read the rest of the
- * prefix. Returns an error of ca_scan_at. */
+/* Sets `may_be_private` for an added key if any private key is deleted, because the private file
+ * may have been moved to the added key. Call it for each difference. For the first added key, it
+ * may read the rest of the prefix. Returns an error of ca_scan_at. */
 enum ca_code differences_check_move(struct differences *differences, struct difference *difference);
 void differences_close(struct differences *differences);
 
@@ -87,11 +88,12 @@ struct span difference_data(const struct ca_row *row);
 /* Returns true if the key is private on either side. */
 bool difference_is_private(const struct difference *difference);
 
-/* Returns true if it is or may be, or if either side contains a private key. Its hunks must then
- * not be shown unless the user asks for them. */
+/* Returns true if the key is or may be private, or if the data on either side contains a
+ * cryptographic private key. The hunks must then not be shown unless the user asks for them. */
 bool difference_is_secret(const struct difference *difference);
 
-/* Appends the hunks of a unified diff of the data. Returns false if it differs and is not text. */
+/* Appends the hunks of a unified diff of the data. Returns false if the data differs and is not
+ * text. */
 bool difference_hunks(const struct difference *difference, struct bytes *hunks);
 
 #endif

@@ -7,8 +7,9 @@
 #include "delivery/format/split_file.h"
 #include "protocol/log/change.h"
 
-/* A list of the prefix's past answers all questions about keys that never existed, but it may be of
- * any length. So one page of it is read after questions that have cost more than the page. */
+/* A listing of the prefix's past changes rules out all keys that never existed, but it may be
+ * arbitrarily long. So one page of it is read after every QUESTIONS_PER_PAGE single-key probes,
+ * which together cost more than the page. */
 enum { QUESTIONS_PER_PAGE = 512, PAGE_ROWS = 4000 };
 
 enum mark { MARK_UNKNOWN, MARK_NONE, MARK_PRIVATE };
@@ -46,14 +47,15 @@ static bool needs_question(const struct private_history *history, struct span ke
             string_table_find(&history->listed, key) != STRING_TABLE_NONE);
 }
 
-/* A deletion that names its tags does not inherit the mark. */
+/* Returns true if this row shows whether the key was private. An unmarked deletion does not,
+ * because a deletion with explicit tags does not inherit the private mark. */
 static bool decides_mark(const struct ca_row *row)
 {
     return !row->removes || row_is_private(row);
 }
 
-/* The mark is unknown if the probe has failed, or if its page ends before the last value. `*id` is
- * set if a row decides. */
+/* Returns the private mark that a probe found, and sets `*id` to the row that shows it, if any.
+ * Returns MARK_UNKNOWN if the probe failed, or if its page ends before the key's last value. */
 static enum mark mark_of(const struct key_probe *probe, uint64_t *id)
 {
     struct ca_page_info info;
@@ -79,9 +81,10 @@ static enum mark newer_mark(const struct key_probe *own, const struct key_probe 
     return own_id > index_id ? own_mark : index_mark;
 }
 
-/* A node reads a whole put for each row of a history, so the targets are asked for their values.
- * Their indexes rarely exist, and come first: if such a read meets a limit of the client, the read
- * of the value would meet it too. */
+/* Probes the new link targets and records their marks. It reads their values instead of their
+ * histories, because a node reads a whole put for each row of a history. Their index keys, which
+ * rarely exist, are probed first. If that probe fails, the value is skipped: a client limit that
+ * stopped the probe would stop the read of the value too. */
 static enum ca_code probe_targets(struct private_history *history, const char *const *keys,
                                   uint32_t count)
 {
@@ -131,7 +134,7 @@ static enum ca_code ask_together(struct private_history *history, const struct s
     return code;
 }
 
-/* Takes the mark from the last value of the key, if that is newer than `*id`. */
+/* If the key's last value is newer than change `*id`, updates `*id` and `*is_private` from it. */
 static enum ca_code take_newer_mark(struct ca *ca, struct span key, uint64_t *id, bool *is_private)
 {
     char name[CHANGE_KEY_MAX + 1];

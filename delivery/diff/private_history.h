@@ -1,6 +1,7 @@
 /* private_history.h - finds out whether a key that no longer exists was private.
  *
- * The answer comes from the history of the key, so the mark is forgotten with its deletion. */
+ * The answer comes from the history of the key, so the private mark is forgotten once the history
+ * no longer includes the key's deletion. */
 #ifndef DELIVERY_DIFF_PRIVATE_HISTORY_H
 #define DELIVERY_DIFF_PRIVATE_HISTORY_H
 
@@ -10,25 +11,26 @@
 /* Sets `*is_private` from the last value of the key. Returns an error of ca_history. */
 enum ca_code private_history_of_key(struct ca *ca, struct span key, bool *is_private);
 
-/* The same for the file that a key under `prefix` belongs to, which may have been large or not: the
- * newest value of the key, of the file's own key and of its index decides. */
+/* Like private_history_of_key, for the file that a key under `prefix` belongs to. The file may or
+ * may not have been split (split_file.h), so three keys are checked: `key`, the file's own key and
+ * its index key. The newest value among them decides. */
 enum ca_code private_history_of_file(struct ca *ca, const char *prefix, struct span key,
                                      bool *is_private);
 
 enum { PRIVATE_HISTORY_BATCH = 64 };
 
-/* For many keys, most of which never existed. Zeroed is closed. */
+/* A cache for checking many keys, most of which never existed. A zeroed struct is closed. */
 struct private_history {
     struct ca *ca;
     const char *prefix;
     struct string_table unmarked; /* keys whose history has shown that they were not private */
     struct string_table listed;   /* deleted keys and indexes, up to the change `listed_to` */
-    struct string_table targets;  /* of links, that were probed */
-    struct bytes target_marks;    /* the result for each of them */
+    struct string_table targets;  /* link targets that have been probed */
+    struct bytes target_marks;    /* one result byte for each entry of `targets` */
     uint64_t listed_to;
     bool is_list_complete;
     bool is_trimmed;         /* the log lacks deletions, so no list can be complete */
-    uint32_t question_count; /* since the last page of the list */
+    uint32_t question_count; /* keys probed since the last page of `listed` was read */
 };
 
 void private_history_open(struct private_history *history, struct ca *ca, const char *prefix);

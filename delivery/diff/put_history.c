@@ -11,22 +11,24 @@
 /* A page has room for the largest put and for the row that shows where it ends. */
 enum { PAGE_ROWS = CHANGES_MAX + 1 };
 
-/* More than the encoding of a change adds to its fields, and that of a tag to its text. */
+/* Upper bounds on the bytes that encoding adds to a change and to a tag. */
 enum { CHANGE_OVERHEAD_BYTES = 96, TAG_OVERHEAD_BYTES = 5 };
 
 /* One put, whose strings are borrowed from its reader. */
 struct put {
-    struct put_summary summary; /* `last_id` is 0 if there is none */
-    struct span marker;         /* the shortest key of a marker that it changes, or empty */
+    struct put_summary summary; /* `last_id` is 0 if there are no more puts */
+    struct span marker;         /* the shortest marker key that the put changes, or empty */
     uint64_t marker_id;
     bool removes_marker;
-    bool has_ordinary_key; /* that is neither a marker nor a lock */
+    bool has_ordinary_key; /* the put changes a key that is neither a marker nor a lock */
 };
 
 /* The puts of one large publish. */
 struct put_group {
-    uint64_t base; /* they follow this id */
-    bool is_top;   /* each of them changes the marker, which is not so in a subdirectory */
+    uint64_t base; /* all puts of the publish come after this id */
+    /* True if every put of the publish changes `marker`. A subdirectory's marker is not changed by
+     * every put. */
+    bool is_top;
     struct bytes marker, writer, token, message;
 };
 
@@ -47,7 +49,7 @@ static void note_page(struct put_history *history, struct put_reader *reader)
     struct cursor prev;
     ca_page_info(reader->page, &info);
     history->first_id = info.first_id;
-    /* A page that gets no further than its start has only trimmed matches before it. */
+    /* If the cursor did not move back, all earlier matches have been trimmed from the log. */
     reader->at_end = info.at_start || cursor_parse(SPAN_TEXT(info.prev), &prev) != ERR_NONE ||
                      prev.id <= info.first_id || prev.id > info.scanned_to;
     if (!reader->at_end)
@@ -75,7 +77,7 @@ static enum ca_code read_page(struct put_history *history, struct put_reader *re
     return CA_OK;
 }
 
-/* Finds the next change with a key, without passing it. *row is NULL if there is none. */
+/* Finds the next change with a key, without consuming it. *row is NULL if there is none. */
 static enum ca_code peek(struct put_history *history, struct put_reader *reader,
                          const struct ca_row **row)
 {
@@ -90,7 +92,8 @@ static enum ca_code peek(struct put_history *history, struct put_reader *reader,
     }
 }
 
-/* The copy outlives the page, because a put can continue on the next one. */
+/* Copies the first non-empty value into `kept`, and returns the copy. A copy is needed because a
+ * put can continue on the next page. */
 static struct span keep_first(struct bytes *kept, struct span value)
 {
     if (kept->size == 0)
@@ -152,7 +155,7 @@ static enum ca_code read_put(struct put_history *history, struct put_reader *rea
     }
 }
 
-/* ---- the puts behind a marker ---------------------------------------------------------------- */
+/* ---- the puts of a large publish ------------------------------------------------------------- */
 
 static void group_close(struct put_group *group)
 {
@@ -175,8 +178,8 @@ static bool is_in_group(const struct put_group *group, const struct put *put)
     return !group->is_top && put->has_ordinary_key;
 }
 
-/* Reads the last two values of the marker. `*has_base` stays false for a claim, and if the value
- * was trimmed. */
+/* Reads the last two values of the marker, to set the group's `base` and `is_top`. `*has_base`
+ * stays false if the marker is only a claim, or if its value was trimmed from the log. */
 static enum ca_code find_base(struct ca *ca, const struct put *put, struct put_group *group,
                               bool *has_base)
 {
@@ -219,8 +222,9 @@ static void add_to_group(struct put_group *group, const struct put_summary *put,
     sum->deleted_count += put->deleted_count;
 }
 
-/* A writer begins with two puts that change only the marker (prefix_steps.h). Earlier puts are
- * those of an interrupted writer, which get a summary of their own. */
+/* Adds up the puts of a large publish, reading backwards to its start. A publish begins with two
+ * puts that change only the marker (prefix_steps.h). Any puts before these two belong to an
+ * interrupted publish, which gets its own summary. */
 static enum ca_code sum_group(struct put_history *history, struct put_group *group,
                               struct put_summary *sum)
 {
@@ -241,7 +245,8 @@ static enum ca_code sum_group(struct put_history *history, struct put_group *gro
     return CA_OK;
 }
 
-/* Replaces the summary of the newest put behind a marker by that of all of them. */
+/* If `put` is the newest put of a large publish, replaces its summary with a summary of the whole
+ * publish. */
 static enum ca_code begin_group(struct put_history *history, struct put *put)
 {
     struct put_group found = {0};
@@ -263,7 +268,8 @@ static enum ca_code begin_group(struct put_history *history, struct put *put)
     return sum_group(history, group, &put->summary);
 }
 
-/* Also forgets the groups that the reader has passed. */
+/* Returns true if the put belongs to a large publish that has already been summarized. Also frees
+ * the groups that the reader has moved past. */
 static bool is_summarized(struct put_history *history, const struct put *put)
 {
     bool is_found = false;

@@ -1,10 +1,11 @@
 /* put_history.h - lists the puts that have changed keys under a prefix, newest first.
  *
- * The changes of a put have the same log time, and no two puts do. They are read without their
- * data, and found through the index of keys. The name of a writer comes from writer.h.
+ * All changes of a put have the same log time, which is unique to that put. Changes are found
+ * through the key index and read without their data. The name of a writer comes from writer.h.
  *
- * The puts that one writer has made behind a marker (prefix_marker.h) are summarized as one. Puts
- * of others in between follow that summary. Changes of markers are not counted. */
+ * A large publish, which is a series of puts by one writer while a marker is set (prefix_marker.h),
+ * is returned as a single summary. Interleaved puts by other writers are returned after that
+ * summary. Changes to markers are not counted. */
 #ifndef DELIVERY_DIFF_PUT_HISTORY_H
 #define DELIVERY_DIFF_PUT_HISTORY_H
 
@@ -15,17 +16,17 @@
  * from which the token, the message and the mark of a rollback are taken. */
 struct put_summary {
     uint64_t first_id, last_id;
-    uint64_t first_ts, ts;  /* of these two changes */
-    uint64_t count;         /* of changes; 0: there are no more puts */
-    uint64_t deleted_count; /* of these */
-    uint64_t size_max;      /* of these when encoded, in bytes; 0 for a large publish */
+    uint64_t first_ts, ts;  /* log times of `first_id` and `last_id` */
+    uint64_t count;         /* number of changes; 0 if there are no more puts */
+    uint64_t deleted_count; /* number of changes that are deletions */
+    uint64_t size_max;      /* upper bound on the encoded bytes; 0 for a large publish */
     struct ca_bytes writer; /* as in struct ca_row */
     struct span token, message;
     bool is_rollback;
     uint64_t rollback_to; /* the id of the point that was restored */
-    uint64_t undoes;      /* with `rollback --undo`: `first_id` of that publish; otherwise 0 */
-    bool is_large;        /* it stands for the puts behind a marker */
-    bool is_incomplete;   /* these have not deleted the marker */
+    uint64_t undoes;      /* for `rollback --undo`, `first_id` of the undone publish; else 0 */
+    bool is_large;        /* the summary covers all puts of a large publish */
+    bool is_incomplete;   /* the large publish has not deleted its marker */
 };
 
 struct put_reader {
@@ -43,9 +44,11 @@ struct put_history {
     uint64_t before;  /* 0: start with the newest put; else `first_id` of the last one seen */
     bool skips_locks; /* leave out the puts that only take, renew or release locks */
 
-    uint64_t first_id; /* of the log, once a page was read; above 1, older puts may be missing */
+    /* The first id in the log, set once a page has been read. If it is above 1, older puts may be
+     * missing. */
+    uint64_t first_id;
     struct put_reader reader;
-    struct put_group *groups; /* the large publishes that `reader` is inside of */
+    struct put_group *groups; /* the large publishes that span the position of `reader` */
     size_t group_count;
 };
 
@@ -59,7 +62,7 @@ enum ca_code put_history_next_change(struct put_history *history, const struct c
 
 void put_history_close(struct put_history *history);
 
-/* Returns an upper bound for the bytes that the change has taken in its put. */
+/* Returns an upper bound on the encoded size of the change within its put, in bytes. */
 uint64_t put_history_size_max(const struct ca_row *row);
 
 /* Returns true if the change takes, renews or releases a lock. It may read the key's past. */

@@ -9,8 +9,8 @@
 enum { CONTEXT = 3, EDITS_MAX = 2048, WORK_MAX = 20 * 1000 * 1000, BYTES_PER_WORK = 64 };
 
 struct lines {
-    struct span *at; /* each with its newline, which the last one may lack */
-    bool *changed;   /* has one more entry, which is false */
+    struct span *at; /* each line includes its newline; the last line may have none */
+    bool *changed;   /* one flag per line, followed by a false sentinel */
     long count;
 };
 
@@ -72,7 +72,8 @@ static long start_of(const struct bytes *trace, long edits, long cell)
     return is_insertion(trace, edits, cell) ? above[cell] : above[cell - 1] + 1;
 }
 
-/* Returns false if that takes too much work. */
+/* Marks the changed lines of a shortest edit script. Returns false if the search exceeds EDITS_MAX
+ * or WORK_MAX. */
 static bool mark_fewest(const struct lines *from, const struct lines *to)
 {
     SCOPED(bytes) trace = {0};

@@ -7,20 +7,20 @@
 
 enum { WRITER_KEY_ID_SIZE = 21 };
 
-/* The log keeps the first half of a writer's public key. Its key id is the first half of the Z85
- * text. */
+/* The log keeps the first half of a writer's public key. This function formats it as a key id,
+ * which is the first half of the key's Z85 encoding. */
 void writer_key_id(struct ca_bytes writer, char key_id[WRITER_KEY_ID_SIZE]);
 
 enum { WRITER_CACHE_MAX = 64 };
 
-/* The names that were looked up last. Set `ca`, and zero the rest. */
+/* A cache of recently looked-up writer names. Set `ca`, and zero the rest. */
 struct writer_cache {
     struct ca *ca;
     struct {
         char key_id[WRITER_KEY_ID_SIZE], name[CA_WRITER_FULL_NAME_SIZE];
     } at[WRITER_CACHE_MAX];
     uint32_t next;   /* the slot to replace */
-    bool has_failed; /* the cluster is not asked again; only `clients` is used */
+    bool has_failed; /* a lookup failed, so only `clients` is used from now on */
     struct ca_clients clients;
 };
 

@@ -96,7 +96,7 @@ bool prefix_markers_note(struct prefix_markers *markers, struct span key, uint64
     return true;
 }
 
-/* The name before a double slash is that of a large file, not of a directory. */
+/* Stops at a double slash, because the name before it is a split file and not a directory. */
 void prefix_markers_cover(struct prefix_markers *markers, struct span key)
 {
     for (size_t at = directory_of(markers, 0).size; at + 1 < key.size; at++) {

@@ -1,4 +1,5 @@
-/* prefix_marker.h - PURE: the keys that say that a directory is being changed in several puts.
+/* prefix_marker.h - PURE: marker keys, which show that a directory is being changed in several
+ * puts.
  *
  * The marker of web/ is web//incomplete. Its value is {} while a writer only claims the prefix, and
  * {"base":ID,"tree":"…"} once keys may have changed. The order of the puts is in prefix_steps.h. */
@@ -7,18 +8,18 @@
 
 #include "common/string_table.h"
 
-#define PREFIX_MARKER_NAME "/incomplete" /* follows a prefix that ends in / */
+#define PREFIX_MARKER_NAME "/incomplete" /* appended to a prefix that ends in / */
 
 enum { PREFIX_MARKER_TREE_SIZE = 65 };
 
 struct prefix_marker {
     bool has_base;                      /* false for a claim */
-    uint64_t base;                      /* the last complete state of the directory */
+    uint64_t base;                      /* id of the directory's last complete state */
     char tree[PREFIX_MARKER_TREE_SIZE]; /* identifies what is being written */
 };
 
-/* Replaces the content of `key`, and returns it as a string. Its NUL is not counted in `key->size`.
- */
+/* Builds the marker key of `prefix` in `key`, replacing its content, and returns it as a string.
+ * The NUL is not counted in `key->size`. */
 const char *prefix_marker_key(struct span prefix, struct bytes *key);
 
 /* Returns true for the marker of any directory. */
@@ -32,11 +33,12 @@ struct prefix_marker prefix_marker_decode(struct span json);
 /* ---- the markers under a prefix -------------------------------------------------------------- */
 
 struct prefix_markers_entry {
-    uint64_t id; /* of the existing marker; 0: there is none yet */
+    uint64_t id; /* change id of the existing marker, or 0 if it does not exist yet */
     struct prefix_marker found;
 };
 
-/* The markers that exist, and those that a change needs. The first is that of the prefix. */
+/* The markers that exist under a prefix, plus the markers that a publish must create. The first
+ * entry is the marker of the prefix itself. */
 struct prefix_markers {
     struct string_table keys;
     struct prefix_markers_entry *entries; /* in the order of `keys` */
@@ -53,12 +55,13 @@ bool prefix_markers_note(struct prefix_markers *markers, struct span key, uint64
 /* Adds a marker for each subdirectory that contains this key, which will change. */
 void prefix_markers_cover(struct prefix_markers *markers, struct span key);
 
-/* Returns the number of a marker with a base that was not written for `tree`, or
- * STRING_TABLE_NONE. Only a writer that determines every key may continue then. If `tree` is NULL,
- * any marker with a base counts. */
+/* Returns the number of a marker that has a base and was written for a tree other than `tree`, or
+ * STRING_TABLE_NONE. If there is such a marker, a writer may continue only if it sets the state of
+ * every key. If `tree` is NULL, any marker with a base counts. */
 uint32_t prefix_markers_find_foreign(const struct prefix_markers *markers, const char *tree);
 
-/* Returns the last complete state of a marker's directory, if the markers were read at `id`. */
+/* Returns the change id of the last complete state of a marker's directory. `id` is the change at
+ * which the markers were read. */
 uint64_t prefix_markers_base(const struct prefix_markers *markers, uint32_t number, uint64_t id);
 
 #endif

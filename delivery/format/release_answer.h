@@ -1,23 +1,35 @@
 /* release_answer.h - the flags with which a machine reports on a staged release.
  *
- * They are flags of the consumer NAME.release. The detail of the report begins with the id of the
- * release to which they refer, and may continue with a space and a reason. A report without them
- * means what it means to an earlier publisher, so a cluster that cannot store them is safe. */
+ * The flags are part of the report of the consumer NAME.release. The report's detail begins with
+ * the id of the release to which they refer, optionally followed by a space and a reason. A report
+ * without flags is interpreted as older publishers interpret it, so releases are also safe on a
+ * cluster that cannot store flags. */
 #ifndef DELIVERY_FORMAT_RELEASE_ANSWER_H
 #define DELIVERY_FORMAT_RELEASE_ANSWER_H
 
 enum release_answer {
-    RELEASE_ANSWER_CHECKING = 1 << 8,   /* it has seen the call, and will answer it */
-    RELEASE_ANSWER_UNSWITCHED = 1 << 9, /* it was ready, and will not switch while this is stored */
-    RELEASE_ANSWER_SWITCHING = 1 << 10, /* it may have switched */
-    RELEASE_ANSWER_AFFECTED = 1 << 11,  /* the change alters its files */
-    RELEASE_ANSWER_UNAFFECTED = 1 << 12, /* it does not */
-    RELEASE_ANSWER_GONE = 1 << 13,       /* the process that was ready no longer takes part */
-    RELEASE_ANSWER_LEFT = 1 << 14,       /* it has signed off in a trial that had not failed */
-    RELEASE_ANSWER_BACK = 1 << 15,       /* it has reverted, reloaded and run its health command */
-    RELEASE_ANSWER_UNHEALTHY = 1 << 16,  /* with BACK: one of those has failed; see the reason */
-    RELEASE_ANSWER_SIGNED_OFF = 1 << 17, /* it has exited, and other releases ignore this report */
-    RELEASE_ANSWER_UNPROVEN = 1 << 18,   /* with LEFT: before a health run had passed */
+    /* The machine has seen the call for ready machines, and will answer it. */
+    RELEASE_ANSWER_CHECKING = 1 << 8,
+    /* The machine was ready, and will not switch to the new version while this flag is stored. */
+    RELEASE_ANSWER_UNSWITCHED = 1 << 9,
+    /* The machine may have switched to the new version. */
+    RELEASE_ANSWER_SWITCHING = 1 << 10,
+    /* The change alters the machine's files. */
+    RELEASE_ANSWER_AFFECTED = 1 << 11,
+    /* The change does not alter the machine's files. */
+    RELEASE_ANSWER_UNAFFECTED = 1 << 12,
+    /* The process that was ready no longer takes part in the release. */
+    RELEASE_ANSWER_GONE = 1 << 13,
+    /* The machine signed off during a trial that had not failed. */
+    RELEASE_ANSWER_LEFT = 1 << 14,
+    /* The machine has reverted, reloaded and run its health command. */
+    RELEASE_ANSWER_BACK = 1 << 15,
+    /* With BACK: the revert, the reload or the health command failed; see the reason. */
+    RELEASE_ANSWER_UNHEALTHY = 1 << 16,
+    /* The process has exited, and other releases ignore this report. */
+    RELEASE_ANSWER_SIGNED_OFF = 1 << 17,
+    /* With LEFT: the machine signed off before a health check had passed. */
+    RELEASE_ANSWER_UNPROVEN = 1 << 18,
 };
 
 #endif

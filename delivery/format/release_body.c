@@ -68,7 +68,7 @@ void release_decoder_add(struct release_decoder *decoder, struct span slice)
     sha256_add(&decoder->sha256, slice);
 }
 
-/* The cluster applies its own limits at the promotion. */
+/* Decodes one change with generous size limits; the cluster applies its own limits at promotion. */
 static bool decode_record(struct span record, struct change *change)
 {
     struct change_limits limits = change_limits_default;

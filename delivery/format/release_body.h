@@ -1,8 +1,8 @@
 /* release_body.h - PURE: the changes of a staged release as a series of slices.
  *
- * Each change is its size in four bytes, followed by the body of a put with only that change. The
- * series is cut without regard to the changes. Both directions hold at most one slice and one
- * change in memory. */
+ * Each change is encoded as its size in four bytes, followed by the body of a put with only that
+ * change. This stream is split into slices of a fixed size, so a change can span slices. The
+ * encoder and the decoder each hold at most one slice and one change in memory. */
 #ifndef DELIVERY_FORMAT_RELEASE_BODY_H
 #define DELIVERY_FORMAT_RELEASE_BODY_H
 
@@ -14,8 +14,8 @@ enum { RELEASE_SLICE_BYTES = 512 << 10 };
 struct release_encoder {
     struct bytes pending;
     size_t taken;       /* bytes of `pending` that were returned */
-    size_t private_end; /* in `pending`, of the last private change */
-    uint64_t slices;    /* that were returned */
+    size_t private_end; /* offset in `pending` where the last private change ends */
+    uint64_t slices;    /* number of slices returned so far */
     struct sha256_state sha256;
 };
 
@@ -28,8 +28,8 @@ struct release_slice {
 /* Adds a change. Call release_encoder_next afterwards until it returns false. */
 void release_encoder_add(struct release_encoder *encoder, const struct change *change);
 
-/* Returns the next full slice, or with `is_last` also the rest. It is borrowed until the next call.
- */
+/* Returns the next full slice or, if `is_last` is set, also the final partial slice. The slice is
+ * borrowed until the next call. */
 bool release_encoder_next(struct release_encoder *encoder, bool is_last,
                           struct release_slice *slice);
 
@@ -41,7 +41,7 @@ void release_encoder_close(struct release_encoder *encoder);
 struct release_decoder {
     struct bytes pending;
     size_t taken;
-    uint64_t slices; /* that were added, which is the number of the next one */
+    uint64_t slices; /* number of slices added so far, and thus the number of the next slice */
     bool is_corrupt;
     struct sha256_state sha256;
 };

@@ -12,7 +12,8 @@
 #include <strings.h>
 
 #define PLAN_SUFFIX "/plan"
-/* No consumer can have this name. An earlier publisher prints it as that of a silent machine. */
+/* A fake machine that keeps an older publisher from completing a stage. No consumer can have this
+ * name, so the older publisher prints it as a machine that does not answer. */
 #define GUARD_NAME "(this release needs a newer changeagent)"
 
 enum { OVERDUE_MARGIN_S = 30, MACHINES_MIN = 16 };
@@ -175,7 +176,8 @@ static int compare_firsts(const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
-/* Returns the number of ranges, of which `ranges` has room for one for each machine. */
+/* Merges the machines into ranges, and returns the number of ranges. `ranges` must have room for
+ * one range per machine. */
 static size_t gather_ranges(const struct release_plan *plan, struct release_range *ranges)
 {
     size_t count = 0;
@@ -264,7 +266,8 @@ static bool is_unfinished(const struct release_plan *plan)
     return plan->state == RELEASE_STATE_CALLING || plan->state == RELEASE_STATE_RUNNING;
 }
 
-/* Returns true if an earlier publisher would admit machines, or promote, too early. */
+/* Returns true if an older version of the publisher would admit machines, or promote the release,
+ * too early. */
 static bool needs_guard(const struct release_plan *plan)
 {
     return plan->is_ordered && is_unfinished(plan) &&
@@ -273,8 +276,9 @@ static bool needs_guard(const struct release_plan *plan)
             (plan->state == RELEASE_STATE_CALLING && plan->stage > 0));
 }
 
-/* An earlier `sync` finds what it needs in these flags. An earlier publisher takes them for another
- * tree, finds no later stage, and can end neither the call nor, with GUARD_NAME, a stage. */
+/* Alters the options that older versions read, so that an older publisher cannot advance the
+ * release: it sees a different tree and no later stage, and can complete neither the call nor,
+ * because of GUARD_NAME, a stage. An older `sync` still finds the values that it needs. */
 static void guard_flags(struct release_plan *plan)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -290,7 +294,8 @@ static void guard_flags(struct release_plan *plan)
         plan->expect = UINT32_MAX;
 }
 
-/* A reader of `members` treats those up to the current stage as admitted. */
+/* Returns true if the machine belongs in the JSON array `members`. Readers treat every machine that
+ * is listed there for the current or an earlier stage as admitted. */
 static bool is_in_members(const struct release_plan *plan, const struct release_machine *machine,
                           bool is_guarded)
 {
@@ -298,7 +303,7 @@ static bool is_in_members(const struct release_plan *plan, const struct release_
            (machine->role == RELEASE_ROLE_WAITING && machine->stage > plan->stage && !is_guarded);
 }
 
-/* For each stage, the names that it adds. */
+/* Writes `members`: for each stage, an array of the names of the machines that it adds. */
 static void encode_members(const struct release_plan *plan, bool is_guarded, struct json_out *json)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -355,8 +360,9 @@ static void encode_roster(const struct release_plan *plan, struct json_out *json
     json_out_text(json, "ranges", bytes_span(&ranges));
 }
 
-/* Format 2 is an extension under another name, and `format` stays. A publisher that could not read
- * the plan at all would be unable to abort the release, and would write its own over it. */
+/* Writes the fields that older versions do not know. Format 2 names this object "extension2"
+ * instead of raising `format`, because an older publisher that could not read the plan at all would
+ * be unable to abort the release, and would overwrite the plan with its own. */
 static void encode_extension(const struct release_plan *plan, bool is_guarded,
                              struct json_out *json)
 {
@@ -456,7 +462,8 @@ static size_t decode_name(struct span value, const char *const *names, size_t co
     return slot;
 }
 
-/* If an earlier publisher has dropped the extension, the guard stays, and no stage can pass. */
+/* Adds the machines in `members`. GUARD_NAME is skipped, unless an older publisher has dropped the
+ * extension of an open plan: then it is kept as a machine, so that no stage can pass. */
 static bool decode_members(struct release_plan *plan, struct span stages)
 {
     struct span names, value;
@@ -528,7 +535,8 @@ static bool decode_extension(struct release_plan *plan, struct span object)
                          &plan->at_once);
 }
 
-/* A text that does not fit is no reason to ignore a release. */
+/* Decodes the message and the writer. A missing or overlong string is left empty, and does not make
+ * the plan invalid. */
 static void decode_record(struct release_plan *plan, struct span object)
 {
     if (!decode_string(find(object, "message"), plan->message, sizeof plan->message))
@@ -656,7 +664,7 @@ struct release_machine *release_plan_add_machine(struct release_plan *plan, stru
     return machine;
 }
 
-/* A machine begins with its name. */
+/* The name is the first member of struct release_machine, so machines compare as strings. */
 static int compare_names(const void *one, const void *other)
 {
     return strcmp(one, other);
@@ -748,7 +756,7 @@ uint64_t release_plan_ttl_s(const struct release_plan *plan)
     return is_unfinished(plan) ? min_u64(plan->bake_s + plan->expire_s, TTL_MAX_S) : 0;
 }
 
-/* Each slice gets a second to be written or read. */
+/* Allows an extra second for writing or reading each slice. */
 bool release_plan_is_overdue(const struct release_plan *plan, uint64_t age_s)
 {
     uint64_t bake_s = plan->state == RELEASE_STATE_RUNNING ? release_plan_bake_s(plan) : 0;

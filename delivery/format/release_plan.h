@@ -1,7 +1,7 @@
 /* release_plan.h - PURE: the plan of a staged release, and the keys that hold it.
  *
- * For the prefix web/, the plan is the JSON value of .release/web//plan. The changes wait beside it
- * (release_body.h) until they are promoted, and so do the machines of a large release
+ * For the prefix web/, the plan is the JSON value of .release/web//plan. The changes are stored
+ * beside it (release_body.h) until they are promoted, and so are the machines of a large release
  * (release_roster.h). What a publisher does next is in release_rules.h.
  *
  * A machine NAME watches the plan's key as the consumer NAME.release, and answers with reports:
@@ -54,28 +54,29 @@ enum release_cause {
     RELEASE_CAUSE_FAILED,
     RELEASE_CAUSE_SILENT,
     RELEASE_CAUSE_TOO_FEW,
-    RELEASE_CAUSE_CHANGED,    /* the prefix */
-    RELEASE_CAUSE_INCOMPLETE, /* the body */
+    RELEASE_CAUSE_CHANGED,    /* the prefix was changed during the release */
+    RELEASE_CAUSE_INCOMPLETE, /* the stored body or machine lists are incomplete */
     RELEASE_CAUSE_REJECTED,   /* the cluster did not accept the body or the promotion */
     RELEASE_CAUSE_SHRUNK,     /* too many machines have dropped out or left */
     RELEASE_CAUSE_UNTESTED,   /* no machine is known to be affected, and some have not answered */
 };
 
-/* If no admitted machine is affected by the change, the others render it without switching. */
+/* A survey is held if the change affects no admitted machine: the waiting machines render the
+ * change without switching, and report whether it affects them. */
 enum release_survey { RELEASE_SURVEY_NONE, RELEASE_SURVEY_OPEN, RELEASE_SURVEY_DONE };
 
-/* Identifies a state of a prefix. Every key counts, also one with a TTL. Any write changes one of
- * the two numbers, which is all that an earlier release compares. */
+/* Identifies a state of a prefix. Every key counts, including keys with a TTL. Any write changes
+ * `keys` or `highest_id`; older versions of changeagent compare only these two numbers. */
 struct release_fingerprint {
     uint64_t keys, highest_id;
     bool has_digest;
-    struct state_digest digest; /* the shared one */
+    struct state_digest digest; /* the `shared` digest of state_digest.h */
 };
 
-/* What has become of a machine that was ready at the call. */
+/* The current role of a machine that answered the call as ready. */
 enum release_role {
     RELEASE_ROLE_WAITING,
-    RELEASE_ROLE_ADMITTED, /* only these may try the change */
+    RELEASE_ROLE_ADMITTED, /* only admitted machines may try the change */
     RELEASE_ROLE_UNAFFECTED,
     RELEASE_ROLE_DROPPED,   /* it went away while it was waiting */
     RELEASE_ROLE_WITHDRAWN, /* it went away after its admission, but before it switched */
@@ -84,12 +85,13 @@ enum release_role {
 
 struct release_machine {
     char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
-    uint32_t stage; /* that adds it, or is expected to; the first is 1, and 0 is none */
+    /* The stage that admits the machine or is expected to, counting from 1; 0 if there is none. */
+    uint32_t stage;
     enum release_role role;
-    uint32_t place; /* in a release with lists; the first is 1 */
+    uint32_t place; /* position in the roster (release_roster.h), counting from 1 */
 };
 
-/* The machines with `count` consecutive places. */
+/* A run of `count` consecutive roster positions whose machines have the same stage and role. */
 struct release_range {
     uint32_t first, count, stage;
     enum release_role role;
@@ -99,9 +101,14 @@ struct release_range {
 struct release_plan {
     char id[RELEASE_ID_SIZE];
     enum release_state state;
-    uint32_t stage;  /* from 1; 0 during the first call. A later call keeps it. */
-    bool has_passed; /* it waits for `release approve`, or after the last stage for `promote` */
-    bool skips_to_promotion; /* by `release promote`: this stage has no bake, and is the last */
+    /* The current stage, counting from 1. It is 0 during the first call; a later call does not
+     * change it. */
+    uint32_t stage;
+    /* The stage has passed, and the release waits for `release approve` or, after the last stage,
+     * for `release promote`. */
+    bool has_passed;
+    /* Set by `release promote`: the current stage is the last one, and has no bake time. */
+    bool skips_to_promotion;
     enum release_cause cause;
     char reason[RELEASE_REASON_SIZE];
 
@@ -109,22 +116,27 @@ struct release_plan {
     uint64_t bake_s, wait_s, expire_s, expect, tolerate_percent;
     bool no_promote, is_large;
 
-    /* An earlier publisher knows none of these, and drops them if it writes the plan. */
+    /* Older publishers do not know the fields in this group, and drop them when they rewrite the
+     * plan. */
     char message[RELEASE_MESSAGE_SIZE], writer[RELEASE_WRITER_SIZE]; /* UTF-8; may be empty */
-    uint64_t at_once;                                                /* 0: a stage is one round */
+    /* Machines admitted per round, as a count or a percentage. 0 admits a whole stage in one
+     * round. */
+    uint64_t at_once;
     bool is_at_once_percent, include_unhealthy;
     bool is_ordered; /* `machines` has all ready machines, and their stages may still change */
-    bool asks;       /* for release_answer.h; false after a call in which no machine has used it */
+    /* The plan asks machines for the flags of release_answer.h. Cleared after a call in which no
+     * machine reported any flag. */
+    bool asks;
     enum release_survey survey;
-    uint32_t approved; /* the last stage `approve` that was approved, or 0 */
+    uint32_t approved; /* number of the last approved `approve` stage, or 0 */
 
     uint64_t history, base; /* the diff was read at the change `base` of this history */
-    struct release_fingerprint fingerprint; /* at `base` */
+    struct release_fingerprint fingerprint; /* state of the prefix at `base` */
     uint8_t tree[HASH_SIZE];                /* digest of the files and --delete */
     uint64_t slices;
-    uint8_t sha256[HASH_SIZE]; /* of the body */
+    uint8_t sha256[HASH_SIZE]; /* hash of the body */
 
-    /* In the order of their names. There are none during the first call, or after the promotion. */
+    /* Sorted by name. The array is empty during the first call and after the promotion. */
     struct release_machine *machines;
     size_t machine_count;
 
@@ -147,8 +159,9 @@ struct release_stage {
     uint64_t amount;
 };
 
-/* Write the key of the plan, which is also the prefix that a machine watches, and the key of a
- * slice or a list. `prefix` ends in a slash, and has at most RELEASE_PREFIX_MAX bytes. */
+/* These functions write the key of the plan, of a body slice and of a machine list. The plan's key
+ * is also the prefix that machines watch. `prefix` ends in a slash, and has at most
+ * RELEASE_PREFIX_MAX bytes. */
 void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE]);
 void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE]);
 void release_plan_list_key(const char *prefix, uint64_t list, char key[RELEASE_KEY_SIZE]);
@@ -156,11 +169,12 @@ void release_plan_list_key(const char *prefix, uint64_t list, char key[RELEASE_K
 /* Returns the prefix whose plan has this key, or an empty span. It is borrowed from `key`. */
 struct span release_plan_prefix_of(struct span key);
 
-/* Returns true for the watched prefix of a consumer NAME.release. It may be NULL. */
+/* Returns true if `watched_prefix`, which may be NULL, is the key of a plan, as it is for the
+ * consumer NAME.release. */
 bool release_plan_is_watched(const char *watched_prefix);
 
-/* Splits the value of --stages, from which `stages` borrow. Returns their number, or 0 if the text
- * is not valid. */
+/* Parses the value of --stages into `stages`, which borrow from `text`. Returns the number of
+ * stages, or 0 if the text is not valid. */
 uint32_t release_plan_parse_stages(const char *text,
                                    struct release_stage stages[RELEASE_STAGES_MAX]);
 
@@ -173,13 +187,14 @@ struct release_stage release_plan_current_stage(const struct release_plan *plan)
 /* Returns true if the current stage is an `approve` that has not been approved. */
 bool release_plan_awaits_approval(const struct release_plan *plan);
 
-/* Returns the number of the last stage `approve`, or 0. */
+/* Returns the number of the last `approve` stage, or 0. */
 uint32_t release_plan_last_approval(const struct release_plan *plan);
 
 /* Adds a key with its newest change. */
 void release_fingerprint_add(struct release_fingerprint *fingerprint, struct state_row row);
 
-/* Returns true if no key was written in between, or if the digests show that none has changed. */
+/* Returns true if no key was written between the two fingerprints, or if their digests show that no
+ * key has changed. */
 bool release_fingerprint_equal(struct release_fingerprint one, struct release_fingerprint other);
 
 void release_plan_encode(const struct release_plan *plan, struct bytes *out);
@@ -187,12 +202,13 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out);
 /* Replaces `plan`. Returns false if the text is not a plan of RELEASE_FORMAT. */
 bool release_plan_decode(struct release_plan *plan, struct span text);
 
-/* Sets `ranges` of a plan that has only `last_place`. In the text, each range is a character for
- * the stage ('@' + stage), a letter for the role or '-' for places that are not in use, and the
- * number of places unless that is 1. Returns false if the text is not valid. */
+/* Parses `text` into the plan's `ranges`; `last_place` must already be set. Each range is encoded
+ * as a character for the stage ('@' + stage), a letter for the role or '-' for unused positions,
+ * and the number of positions, which is omitted if it is 1. Returns false if the text is not
+ * valid. */
 bool release_plan_decode_ranges(struct release_plan *plan, struct span text);
 
-/* Replaces `to` by a copy with its own machines. */
+/* Replaces `to` with a deep copy of `from`. */
 void release_plan_copy(struct release_plan *to, const struct release_plan *from);
 void release_plan_close(struct release_plan *plan);
 
@@ -209,7 +225,8 @@ size_t release_plan_count(const struct release_plan *plan, enum release_role rol
 /* Returns the number of admitted and waiting machines that a stage adds, also in a packed plan. */
 uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stage);
 
-/* Return true if this machine, or any, belongs to the current stage but waits for its round. */
+/* A machine is due if its stage has been reached but it still waits to be admitted in a round. The
+ * plan has a next round if any machine is due. */
 bool release_plan_is_due(const struct release_plan *plan, const struct release_machine *machine);
 bool release_plan_has_next_round(const struct release_plan *plan);
 
@@ -219,7 +236,7 @@ uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name
 /* Returns true if the machine is admitted. */
 bool release_plan_is_admitted(const struct release_plan *plan, const char *name);
 
-/* Returns true if the plan is calling or running, and is of this history. */
+/* Returns true if the plan is calling or running, and belongs to `history`. */
 bool release_plan_is_open(const struct release_plan *plan, uint64_t history);
 
 /* Returns how long a machine must be healthy before it acknowledges this plan. */
@@ -228,7 +245,8 @@ uint64_t release_plan_bake_s(const struct release_plan *plan);
 /* Returns the TTL of the plan's key, or 0 if it has none. */
 uint64_t release_plan_ttl_s(const struct release_plan *plan);
 
-/* Returns true if a publisher would have replaced an open plan that was written `age_s` ago. */
+/* Returns true if the plan, written `age_s` ago, is open and so old that a running publisher would
+ * have replaced it by now. */
 bool release_plan_is_overdue(const struct release_plan *plan, uint64_t age_s);
 
 /* Returns true if a publisher may replace a plan in the state `from` by one in the state `to`. */

@@ -22,8 +22,9 @@ static const struct release_range *find_range(const struct release_plan *plan, u
     return bsearch(&place, plan->ranges, plan->range_count, sizeof *plan->ranges, compare_place);
 }
 
-/* The lists of a call that was about to end no longer have the old places of those it has called.
- */
+/* Returns true if a machine with this role must appear in the lists. Waiting and dropped machines
+ * may be missing unless the plan is running: the lists are rewritten just before a call ends, and
+ * then no longer have the old places of these machines. */
 static bool must_be_listed(const struct release_plan *plan, enum release_role role)
 {
     bool is_called = role == RELEASE_ROLE_WAITING || role == RELEASE_ROLE_DROPPED;
@@ -42,7 +43,8 @@ static bool open_list(const struct release_plan *plan, struct span list, struct 
            json_next_member(&object, &name, places) && places->data[0] == '{';
 }
 
-/* Skips the places that the plan does not use. */
+/* Reads the next machine of a list, skipping entries whose position is not in any of the plan's
+ * ranges. */
 static bool next_member(const struct release_plan *plan, struct span *places,
                         struct release_machine *machine)
 {

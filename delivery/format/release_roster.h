@@ -1,28 +1,29 @@
 /* release_roster.h - PURE: the machines of a large release, which are stored beside its plan.
  *
- * Each machine that is ready at the end of a call gets a *place*, a number that the release never
- * uses again. A hash of its name selects the *list* that holds its name and place. The plan only
- * gives ranges of places a stage and a role, so it stays small, and the lists change only at the
- * end of a call. A later call keeps the places of the machines that were admitted, and gives the
- * others new ones, so new lists also fit the plan that they are written under.
+ * A call is the phase in which the publisher asks which machines are ready. At its end, each ready
+ * machine gets a *place*: a position in the roster, which the release never reuses. A hash of the
+ * machine's name selects the *list* that stores its name and place. The plan only assigns a stage
+ * and a role to ranges of places, so it stays small, and the lists change only at the end of a
+ * call. In a later call, admitted machines keep their places and the other machines get new places.
+ * The new lists are therefore also consistent with the previous plan, which is still stored while
+ * they are written.
  *
- * A plan that was decoded is *packed*: it has `ranges`, and no `machines` until all lists are
- * added.
- */
+ * A decoded plan is *packed*: it has `ranges`, but no `machines` until all lists are added. */
 #ifndef DELIVERY_FORMAT_RELEASE_ROSTER_H
 #define DELIVERY_FORMAT_RELEASE_ROSTER_H
 
 #include "delivery/format/release_plan.h"
 
 enum {
-    RELEASE_INLINE_MAX = 5000, /* known machines, up to which the plan itself names them */
-    RELEASE_LIST_NAMES = 100,  /* on average */
+    /* With at most this many known machines, the plan itself lists their names. */
+    RELEASE_INLINE_MAX = 5000,
+    RELEASE_LIST_NAMES = 100, /* average number of names per list */
 };
 
-/* What a machine has found in its list. Zeroed: it has read none. */
+/* A machine's own place, as read from its list. Zeroed if the machine has not read a list. */
 struct release_place {
     char id[RELEASE_ID_SIZE];
-    uint32_t last_place; /* of the plan for which it was read */
+    uint32_t last_place; /* the plan's `last_place` when the list was read */
     uint32_t place;      /* 0: the machine is not listed */
 };
 
@@ -30,19 +31,23 @@ struct release_place {
 uint32_t release_roster_list_count(size_t known);
 uint32_t release_roster_list_of(const struct release_plan *plan, const char *name);
 
-/* Appends the JSON of each list to its entry of `lists`, which has `list_count` of them. */
+/* Appends the JSON of list i to lists[i]. `lists` has `plan->list_count` entries. */
 void release_roster_encode_lists(const struct release_plan *plan, struct bytes *lists);
 
-/* Adds the machines of a list to a packed plan. Returns false if it is no list of this release. */
+/* Adds the machines of a list to a packed plan. Returns false if `list` is not a list of this
+ * release. */
 bool release_roster_add_list(struct release_plan *plan, struct span list);
 
-/* Call it after the last list. If a machine is missing, it returns false, and the plan stays packed
- * and has no machines. */
+/* Finishes unpacking the plan after the last list was added. Returns false if a machine is missing;
+ * the plan then stays packed and has no machines. */
 bool release_roster_unpack(struct release_plan *plan);
 
-/* For a single machine and a packed plan. The first returns true if the machine must read its list.
- * The second replaces `place`, unless it returns false because that is no list of this release. The
- * third returns false if the plan does not list the machine; the name of `machine` stays empty. */
+/* These functions let a single machine find itself in a packed plan.
+ *
+ * release_roster_needs_list returns true if the machine must read its list. release_roster_locate
+ * sets `place` from that list, or returns false if `list` is not a list of this release.
+ * release_roster_find fills in `machine`, except for its name, or returns false if the plan does
+ * not include the machine. */
 bool release_roster_needs_list(const struct release_plan *plan, const struct release_place *place);
 bool release_roster_locate(const struct release_plan *plan, struct span list, const char *name,
                            struct release_place *place);

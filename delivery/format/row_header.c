@@ -4,7 +4,8 @@
 
 enum { PEM_LABEL_BYTES_MAX = 64 };
 
-/* The line may start anywhere, because keys are also embedded in JSON and YAML. */
+/* Returns true if the data contains the PEM header of a private key. The header need not start a
+ * line, because keys are also embedded in JSON and YAML. */
 static bool has_private_key(struct span data)
 {
     const struct span begin = SPAN_TEXT("-----BEGIN "), kind = SPAN_TEXT("PRIVATE KEY");

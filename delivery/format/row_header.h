@@ -11,8 +11,10 @@
 #define TOKEN_HEADER    "http-client" /* set by the gateway, but any writer can set it too */
 #define MODE_HEADER     "mode"
 #define MODE_EXECUTABLE "0755"
-#define ROLLBACK_HEADER "changeagent-rollback" /* the id of the point, in decimal */
-#define UNDO_HEADER     "changeagent-undo" /* with it: the first id of the publish that is undone */
+/* The change id that a rollback restored, in decimal. */
+#define ROLLBACK_HEADER "changeagent-rollback"
+/* Accompanies ROLLBACK_HEADER in an undo: the first change id of the publish that is undone. */
+#define UNDO_HEADER "changeagent-undo"
 
 /* Returns the value, which is borrowed from the row, or an empty span. */
 struct span row_header(const struct ca_row *row, const char *name);

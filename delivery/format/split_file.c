@@ -4,7 +4,7 @@
 #include "common/json_scan.h"
 #include "common/text.h"
 
-/* One position in 2^16 is a cut, so a part has about 128 KiB. */
+/* After the minimum size, one position in 2^16 is a boundary, so a part averages about 128 KiB. */
 enum { WINDOW_BYTES = 64, CUT_BITS = 16 };
 
 static const char *make_key(struct span name, struct span suffix, struct bytes *key)
@@ -16,7 +16,7 @@ static const char *make_key(struct span name, struct span suffix, struct bytes *
     return (const char *)key->data;
 }
 
-/* A number has only one spelling. */
+/* Rejects leading zeros, so that each part number has only one spelling. */
 static bool parse_number(struct span text, uint32_t *number)
 {
     uint64_t value;
@@ -72,8 +72,8 @@ const char *split_file_part_key(struct span name, uint32_t number, struct bytes 
     return make_key(name, SPAN(digits, size), key);
 }
 
-/* A gear hash: each shift moves the oldest byte out. Changing it would make the next publish
- * rewrite every part. */
+/* Finds the boundary with a rolling gear hash, in which each shift moves the oldest byte out.
+ * Changing the hash would make the next publish rewrite every part. */
 size_t split_file_cut(struct span data, size_t size_max)
 {
     size_t end = min_u64(data.size, size_max);

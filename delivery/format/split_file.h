@@ -27,18 +27,18 @@ struct split_index {
  * is borrowed from `key`. `number` is set for a part, and may be NULL. */
 enum split_key split_file_parse_key(struct span key, struct span *name, uint32_t *number);
 
-/* Returns the key that the file of an index or a part would have, if that has at least
- * `prefix_size` bytes, and otherwise `key`. */
+/* If `key` is the index or a part of a split file, returns the file's name, provided that the name
+ * has at least `prefix_size` bytes. Otherwise returns `key`. */
 struct span split_file_name(struct span key, size_t prefix_size);
 
-/* Replace the content of `key`, and return it as a string. Its NUL is not counted in `key->size`.
- */
+/* Build the key of the index or of a part in `key`, replacing its content, and return it as a
+ * string. The NUL is not counted in `key->size`. */
 const char *split_file_index_key(struct span name, struct bytes *key);
 const char *split_file_part_key(struct span name, uint32_t number, struct bytes *key);
 
-/* Returns the size of the first part of `data`, which has at least `size_max` bytes unless it is
- * the end of the file. The cut depends only on the 64 bytes before it, so an insertion changes few
- * parts. */
+/* Returns the size of the next part, which starts at `data`. `data` must have at least `size_max`
+ * bytes unless it reaches the end of the file. A part boundary depends only on the 64 bytes before
+ * it, so an insertion changes few parts. */
 size_t split_file_cut(struct span data, size_t size_max);
 
 void split_index_encode(const struct split_index *index, struct bytes *json);

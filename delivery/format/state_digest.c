@@ -15,7 +15,7 @@ static void hash_row(const struct state_row *row, bool hides_data, uint8_t hash[
     hash_end(&state, hash);
 }
 
-/* Both are little-endian numbers. */
+/* Adds `hash` to the digest or subtracts it, treating both as little-endian integers. */
 static void add(struct state_digest *digest, const uint8_t hash[HASH_SIZE], int sign)
 {
     for (int i = 0, carry = 0; i < HASH_SIZE; i++) {
@@ -29,7 +29,7 @@ void state_digests_add(struct state_digests *digests, const struct state_row *ro
 {
     uint8_t hash[HASH_SIZE];
     if (row->data.size == 0 && span_ends_with(row->key, SPAN_TEXT("/")))
-        return; /* it marks a folder, and has no file */
+        return; /* this key only marks a folder, and produces no file */
     hash_row(row, false, hash);
     add(&digests->secret, hash, sign);
     if (row->is_private)

@@ -1,21 +1,23 @@
 /* state_digest.h - PURE: a digest of the keys under a prefix, which says whether they have changed.
  *
- * It covers what decides the files: names, bytes, and the marks for executable and private. Writing
- * a key again as it is therefore changes nothing. It is a sum of the hashes of the rows, so a write
- * needs only the rows that it replaces. */
+ * The digest covers everything that determines the files: names, contents, and the executable and
+ * private marks. Rewriting a key with the same value therefore does not change it. The digest is
+ * the sum of the rows' hashes, so it can be updated from just the old and new rows of a write. */
 #ifndef DELIVERY_FORMAT_STATE_DIGEST_H
 #define DELIVERY_FORMAT_STATE_DIGEST_H
 
 #include "common/hash.h"
 
-/* Zeroed is the digest of no keys. */
+/* A zeroed struct is the digest of an empty prefix. */
 struct state_digest {
     uint8_t sum[HASH_SIZE];
 };
 
 struct state_digests {
-    struct state_digest secret; /* it would help to guess a private value */
-    struct state_digest shared; /* the id of a private value stands for its bytes */
+    /* Covers the data of private values. Keep it secret, because it would help to guess them. */
+    struct state_digest secret;
+    /* Covers the change id of each private value instead of its data, so it may be shared. */
+    struct state_digest shared;
 };
 
 struct state_row {

@@ -10,11 +10,12 @@ struct search {
     const struct consumer_states *states;
     struct ca *ca;
     struct presence_map presence;
-    struct consumer_list answers; /* NAME.release */
+    struct consumer_list answers; /* the NAME.release consumers */
     uint64_t written_ns;
 };
 
-/* A publish that is retried waits for a later id than the one that it has written. */
+/* Returns the log time of the last publish under the prefix up to `states->change`, or 0. The
+ * history is searched because a retried publish waits for a later change id than it wrote. */
 static uint64_t find_written_ns(const struct consumer_states *states, struct ca *ca)
 {
     SCOPED(put_history)
@@ -26,7 +27,8 @@ static uint64_t find_written_ns(const struct consumer_states *states, struct ca 
     return put_history_next(&history, &put) == CA_OK && put.count > 0 ? put.first_ts : 0;
 }
 
-/* The last answer of a machine names the release whose trial it was in. */
+/* Returns true if the release that the machine was trying has been promoted. The machine's last
+ * answer contains the id of that release. */
 static bool is_trial_promoted(struct ca *ca, const struct ca_consumer_info *info,
                               const struct ca_consumer_info *answer)
 {
@@ -41,7 +43,8 @@ static bool is_trial_promoted(struct ca *ca, const struct ca_consumer_info *info
            record.plan.state == RELEASE_STATE_PROMOTED;
 }
 
-/* A change can end a machine before it has reported its trial. It has answered first. */
+/* Returns true if the machine's last report announced a switch. A change can kill a machine before
+ * it reports its trial, but the machine announces the switch in its answer beforehand. */
 static bool has_died_switching(const struct ca_consumer_info *info,
                                const struct ca_consumer_info *answer)
 {

@@ -6,7 +6,8 @@
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* The consumers are in the order of their names, which each state keeps. */
+/* Fills `list->at`, sorted by state. The sort is stable and the consumers are sorted by name, so
+ * the machines of each state stay in name order. */
 static void add_machines(struct machine_list *list)
 {
     const struct ca_consumer_info *info;
@@ -89,7 +90,8 @@ void machine_list_survey(struct presence_map *presence, const struct consumer_st
     size_t slot = 0;
     while ((info = consumer_states_counted(consumers, slot)) != NULL && !machine_is_one(info))
         slot++;
-    bool has_several = pattern != NULL && strchr(pattern, ',') != NULL; /* a node takes only one */
+    /* A node accepts only one pattern, so with several patterns all names are surveyed. */
+    bool has_several = pattern != NULL && strchr(pattern, ',') != NULL;
     if (info != NULL)
         presence_survey(presence, ca, others, has_several ? NULL : pattern);
 }

@@ -21,13 +21,13 @@
 #include "delivery/rollout/presence_survey.h"
 
 struct machine {
-    struct machine_facts facts; /* facts.report has its name and prefix */
+    struct machine_facts facts; /* facts.report has the machine's name and prefix */
     enum machine_state state;
     uint32_t group;
     /* From machine_versions_read. The strings belong to the list, and may be NULL. */
-    uint64_t version;    /* the newest change of its prefix that it runs; 0: not known */
-    const char *message; /* of the put of that change */
-    const char *release; /* the id of the release that it runs instead */
+    uint64_t version;    /* newest change of the prefix that the machine runs; 0 if unknown */
+    const char *message; /* message of the put that wrote `version` */
+    const char *release; /* id of the release that the machine runs instead of `version` */
 };
 
 /* The machines that watch one prefix. */
@@ -39,42 +39,46 @@ struct machine_group {
 /* Set any of the first five members, and zero the rest. A list must not be moved once it is read.
  */
 struct machine_list {
-    const char *pattern; /* for the names; NULL: all */
+    const char *pattern; /* only machines whose names match; NULL: all */
     const char *prefix;  /* only machines that can receive keys under it; NULL: all */
     bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
     const void *owner;
     struct presence_handles handles;
 
-    struct machine *at; /* in the order of their states, and then of their names */
+    struct machine *at; /* sorted by state, then by name */
     size_t count;
     uint64_t counts[MACHINE_STATES];
-    struct machine_group *groups; /* in the order of their prefixes */
+    struct machine_group *groups; /* sorted by prefix */
     uint32_t group_count;
     uint64_t now_ns;
     struct presence_map presence;
-    struct consumer_states consumers; /* consumers.list.all also has those that are no machines */
-    struct bytes strings;             /* char *, to be freed */
+    /* `consumers.list.all` also includes consumers that are not machines. */
+    struct consumer_states consumers;
+    struct bytes strings; /* array of char *, freed with the list */
 };
 
-/* Reads the consumers, and asks every member whom it has heard. A member that does not reply costs
- * up to two seconds, and is no error. Needs no leader unless the handle is linearizable. Returns
- * the errors of ca_head and ca_consumer_page. */
+/* Reads the consumers, and asks every member which machines it has heard from. A member that does
+ * not reply costs up to two seconds, and is not an error. Needs no leader unless the handle is
+ * linearizable. Returns the errors of ca_head and ca_consumer_page. */
 enum ca_code machine_list_read(struct machine_list *list, struct ca *ca);
 void machine_list_close(struct machine_list *list);
 
-/* For a caller that has read the consumers itself. The first calls presence_survey if any of them
- * is a machine. The result of the second borrows from its arguments. */
+/* Helpers for a caller that has already read the consumers. machine_list_survey calls
+ * presence_survey if any consumer is a machine. The result of machine_facts_of borrows from its
+ * arguments. */
 void machine_list_survey(struct presence_map *presence, const struct consumer_states *consumers,
                          struct ca *ca, const struct presence_handles *others, const char *pattern);
 struct machine_facts machine_facts_of(const struct consumer_states *consumers,
                                       const struct presence_map *presence,
                                       const struct ca_consumer_info *info);
 
-/* Zeroed selects all machines. */
+/* A zeroed selection selects all machines. */
 struct machine_selection {
     uint32_t states;        /* as from machine_state_parse_set; 0: all */
-    uint64_t offset, limit; /* among those; a limit of 0 is none */
-    uint32_t prefixes_max;  /* those with the most machines that are not ok are listed; 0: all */
+    uint64_t offset, limit; /* range of the matching machines; a limit of 0 is unlimited */
+    /* The maximum number of prefixes to list, or 0 for all. Prefixes with more machines that are
+     * not ok take priority. */
+    uint32_t prefixes_max;
 };
 
 bool machine_is_selected(const struct machine *machine, uint32_t states);
@@ -87,7 +91,8 @@ struct machine **machine_list_select(const struct machine_list *list,
 /* Returns the number of machines in `states` (0: all). */
 uint64_t machine_list_count(const struct machine_list *list, uint32_t states);
 
-/* Writes the fields above into an object that is open. The selection does not affect the counts. */
+/* Writes the fields shown at the top of this file into an open JSON object. The selection does not
+ * affect the counts. */
 void machine_list_write(const struct machine_list *list, const struct machine_selection *selection,
                         struct json_out *json);
 

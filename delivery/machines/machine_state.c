@@ -29,7 +29,8 @@ static bool is_unheard(const struct machine_facts *facts)
            (has_flag(facts, CA_REPORT_ONCE) ? MACHINE_ONCE_SILENT_MS : PRESENCE_SILENT_MS);
 }
 
-/* The report of a mirror that is starting has no flags, but a heartbeat accompanies it. */
+/* Returns true if the machine sends heartbeats. The report of a mirror that is starting has no
+ * flags, so such a mirror is recognized by the heartbeat that accompanies its report. */
 static bool sends_heartbeats(const struct machine_facts *facts)
 {
     return has_flag(facts, CA_REPORT_PRESENCE) ||
@@ -42,14 +43,16 @@ static bool is_overdue(const struct machine_facts *facts)
            (sends_heartbeats(facts) || report_age_ms(facts) >= MACHINE_REPORT_SILENT_MS);
 }
 
-/* After a long outage, or the restore of an old backup, all reports are old. */
+/* No machine counts as silent while the cluster is starting, because all reports are old after a
+ * long outage or the restore of an old backup. */
 static bool is_silent(const struct machine_facts *facts)
 {
     return is_overdue(facts) && !facts->is_cluster_starting &&
            (facts->gap == NULL || report_age_ms(facts) >= MACHINE_REPORT_SILENT_MS);
 }
 
-/* A rollout also fails for a machine that has become unhealthy, which has no `failure`. */
+/* Returns true if the machine has reported a failure. ROLLOUT_FAILED alone is not enough: it also
+ * covers a machine that has become unhealthy, whose report has no `failure`. */
 static bool has_failure(const struct machine_facts *facts)
 {
     return facts->rollout == ROLLOUT_FAILED && facts->report->failure != NULL;
@@ -100,7 +103,8 @@ uint64_t machine_seen_ms(const struct machine_facts *facts)
     return min_u64(facts->contact.age_ms, report_age_ms(facts));
 }
 
-/* If no member remembers the machine, it may have run until its next hourly report was due. */
+/* If no member remembers a heartbeat from the machine, assumes that it ran until its next hourly
+ * report was due. */
 bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns)
 {
     uint64_t seen_ms = machine_seen_ms(facts);

@@ -20,13 +20,14 @@ enum machine_state {
 };
 
 enum {
-    MACHINE_REPORT_SILENT_MS = 2 * 3600 * 1000,    /* a running watcher reports every hour */
-    MACHINE_ONCE_SILENT_MS = 8 * 24 * 3600 * 1000, /* cron may run it only once a week */
+    MACHINE_REPORT_SILENT_MS = 2 * 3600 * 1000, /* a running watcher reports every hour */
+    /* A one-shot sync may be run by cron only once a week. */
+    MACHINE_ONCE_SILENT_MS = 8 * 24 * 3600 * 1000,
 };
 
 struct machine_facts {
     const struct ca_consumer_info *report;
-    enum rollout_state rollout; /* for the newest change */
+    enum rollout_state rollout; /* the machine's state relative to the newest change */
     struct presence_contact contact;
     const struct presence_gap *gap; /* the first member that did not answer; NULL: all did */
     bool is_cluster_starting;       /* as `is_starting` in presence_map.h */
@@ -38,14 +39,16 @@ bool machine_is_one(const struct ca_consumer_info *report);
 
 enum machine_state machine_state_of(const struct machine_facts *facts);
 
-/* Returns the time since its last request or report. */
+/* Returns the time since the machine's last request or report. */
 uint64_t machine_seen_ms(const struct machine_facts *facts);
 
-/* Decides for a `--seen-within` below two hours. `written_ns` is the log time of the change that
- * may have cut the machine off. */
+/* Returns true if the machine has been silent long enough to be ignored under a `--seen-within` of
+ * less than two hours. `written_ns` is the log time of the change being rolled out, which may
+ * itself have disconnected the machine. */
 bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns);
 
-/* Appends why it has its state, which may be nothing. The machine has chosen parts of this text. */
+/* Appends the reason for the machine's state, which may be empty. Parts of this text are supplied
+ * by the machine. */
 void machine_state_explain(const struct machine_facts *facts, struct bytes *detail);
 
 /* Returns true for silent, failed, unhealthy and edited. */
@@ -54,8 +57,8 @@ bool machine_state_is_fault(enum machine_state state);
 /* The name in JSON, such as "silent". */
 const char *machine_state_name(enum machine_state state);
 
-/* Reads names with commas between them, in any letter case, into a set with the bit 1 << state for
- * each. Returns false if one is no state. */
+/* Parses comma-separated state names, ignoring case, into a set with the bit 1 << state for each.
+ * Returns false if a name is unknown. */
 bool machine_state_parse_set(struct span text, uint32_t *states);
 
 #endif

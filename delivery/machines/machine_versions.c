@@ -14,17 +14,18 @@
 enum { SEARCH_MS = 3000, SCAN_ROWS = 10000 };
 
 struct turn {
-    uint64_t weight; /* of its prefix; the highest comes first */
+    uint64_t weight; /* priority of the machine's prefix; the highest comes first */
     uint64_t position;
     struct machine *machine;
 };
 
-/* The machines of a prefix come with descending positions, so each put is read once. */
+/* The machines of a prefix are visited in descending order of position, so each put is read
+ * once. */
 struct search {
     struct machine_list *list;
     struct ca *ca;
     uint64_t until_ms;
-    struct consumer_list answers; /* NAME.release */
+    struct consumer_list answers; /* the NAME.release consumers */
     bool has_answers;
     struct {
         const char *text;
@@ -55,7 +56,8 @@ static void begin_prefix(struct search *search, const char *prefix)
         newest_change_find(search->ca, &keys, NULL, &newest) == CA_OK ? newest.id : UINT64_MAX;
 }
 
-/* A key keeps the headers of its last change after that has been trimmed. */
+/* Finds the message of the prefix's newest put after the put was trimmed from the log. Keys still
+ * have the headers of their last change. */
 static const char *find_trimmed_message(struct search *search)
 {
     const struct ca_scan scan = {.prefix = search->prefix.text, .limit = SCAN_ROWS};
@@ -90,8 +92,9 @@ static void find_version(struct search *search, uint64_t position)
                                                           : NULL;
 }
 
-/* A dead machine may run an earlier release than that of the plan. Below feature level 9, its
- * answer does not say which. */
+/* Returns the id of the release that a machine runs. The machine's own answer is preferred, because
+ * a dead machine may run an older release than the stored plan. Below feature level 9 the answer
+ * has no id, so the plan's id is used. */
 static const char *find_release(struct search *search, const char *name)
 {
     SCOPED(release) release = {0};
@@ -143,7 +146,7 @@ static struct turn turn_of(const struct machine_list *list, struct machine *mach
                          report->live > 0 ? report->live : report->position, machine};
 }
 
-/* Returns their number. */
+/* Fills `turns` with the selected machines in lookup order, and returns their number. */
 static size_t order_turns(const struct machine_list *list,
                           const struct machine_selection *selection, struct turn *turns)
 {

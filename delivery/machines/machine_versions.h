@@ -5,9 +5,9 @@
 #include "delivery/machines/machine_list.h"
 
 /* Sets `version`, `message` and `release` of the selected machines. Each version is looked up once,
- * for a few seconds in total: first for the prefixes whose machines are not ok, and for large ones
- * before small ones. What this client may not read stays unknown. Returns the number of machines
- * for which there was no time. */
+ * and the whole search is limited to a few seconds. Prefixes with machines that are not ok come
+ * first, and larger prefixes before smaller ones. A field stays unknown if this client may not read
+ * it. Returns the number of machines that were skipped because time ran out. */
 size_t machine_versions_read(struct machine_list *list, struct ca *ca,
                              const struct machine_selection *selection);
 

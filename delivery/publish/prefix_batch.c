@@ -5,9 +5,10 @@
 #include "common/clock.h"
 #include "protocol/tables/settings.h"
 
-/* Rehearsals count against failed_writes_s. At that limit, all writes of a key are delayed, so a
- * certificate with the role client uses half of the default. Other handles have no limit, or wait
- * for as long as E_QUOTA tells them to. */
+/* Rehearsals count against the failed_writes_s limit, and reaching it delays all writes made with
+ * the same client key. A handle whose certificate has the client role therefore paces rehearsals at
+ * half of the default limit. Other handles have no limit, or wait as long as E_QUOTA tells them
+ * to. */
 enum { REHEARSAL_BYTES_PER_MS = 5 << 10 };
 
 static void pause_until(struct ca *ca, uint64_t until_ms)
@@ -105,7 +106,8 @@ bool prefix_batch_has_key_under(const struct prefix_batch *batch, struct span pr
     return has_match(batch, span_starts_with, prefix);
 }
 
-/* A cluster that is too old for the condition explains that better itself. */
+/* The puts are not checked if the cluster is too old to support their condition, because the
+ * cluster's own error message is clearer. */
 const char *prefix_batch_check(const struct prefix_batch *batch)
 {
     for (uint32_t i = 0; batch->limits.feature_level >= CHANGE_LEVEL_KEYS && i < batch->part_count;

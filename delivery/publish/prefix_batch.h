@@ -7,7 +7,8 @@
 #include "delivery/publish/prefix_check.h"
 #include "delivery/publish/prefix_put.h"
 
-enum { PREFIX_ATTEMPTS_MAX = 30 }; /* of a put that only locks keep from succeeding */
+/* The maximum number of attempts for a put that conflicts only with writes to locks. */
+enum { PREFIX_ATTEMPTS_MAX = 30 };
 
 /* Set the first five members, and zero the rest. It must not be moved afterwards. */
 struct prefix_batch {
@@ -16,13 +17,13 @@ struct prefix_batch {
     bool in_parts; /* begin another put when one is full */
     bool is_large; /* there are no `parts`; `changes` is written with prefix_write.h */
     struct change_limits limits;
-    struct prefix_changes
-        changes;           /* empty with `in_parts`, and incomplete if the put does not fit */
-    const char *violation; /* the first one, with `is_large` */
+    /* Empty with `in_parts`, and incomplete if the put does not fit. */
+    struct prefix_changes changes;
+    const char *violation; /* with `is_large`: the first validation error, or NULL */
     struct prefix_put *parts;
     uint32_t part_count;
-    uint64_t count;    /* of changes */
-    struct bytes keys; /* of the changes, each after its size */
+    uint64_t count;    /* number of changes */
+    struct bytes keys; /* the changed keys, each preceded by its 32-bit size */
 };
 
 /* Reads the limits that a node applies to a new put. Returns an error of ca_settings. */
@@ -36,12 +37,13 @@ bool prefix_batch_add(struct prefix_batch *batch, const struct change *change);
 bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key);
 bool prefix_batch_has_key_under(const struct prefix_batch *batch, struct span prefix);
 
-/* Checks puts that fit with the rules of a node. Returns a constant sentence about the first
- * violation, or NULL. */
+/* Validates the puts as a node would; they must be within the size limits. Returns a static message
+ * that describes the first violation, or NULL. */
 const char *prefix_batch_check(const struct prefix_batch *batch);
 
-/* Has permissions and validators applied to each put, which changes no key but may store the data
- * in the log files. `result->error` is CA_OK if all puts would be accepted. */
+/* Sends each put as a dry run, so that the cluster checks permissions and runs validators. No key
+ * changes, but the data may be stored in the log files. `result->error` is CA_OK if all puts would
+ * be accepted. */
 void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *result);
 
 /* Writes one put, unless a key under the prefix has changed after `base` in a way that counts for
@@ -55,8 +57,9 @@ void prefix_batch_close(struct prefix_batch *batch);
 /* Sends the body of a put, and waits for its result. */
 void prefix_batch_send_body(struct ca *ca, const struct bytes *body, struct ca_result *result);
 
-/* The same for a body whose condition cannot hold; that failure becomes CA_OK. It first waits until
- * `*next_ms`, which starts as 0, and then advances it if the handle has a rate limit. */
+/* Like prefix_batch_send_body, for a dry run: the body has a condition that cannot hold, and the
+ * resulting conflict is reported as CA_OK. First waits until `*next_ms`, which starts as 0, and
+ * then advances that time if the handle has a rate limit. */
 void prefix_batch_rehearse_body(struct ca *ca, const struct bytes *body, uint64_t *next_ms,
                                 struct ca_result *result);
 

@@ -5,17 +5,17 @@
 #include "common/temporary_file.h"
 #include "protocol/log/change.h"
 
-/* Zeroed is empty. Beyond the size of one put, the changes move to a temporary file. */
+/* A zeroed list is empty. Beyond the size of one put, the changes move to a temporary file. */
 struct prefix_changes {
-    uint64_t count, size; /* the size is that of the changes in the body of a put */
-    int error;            /* the errno of a failure of the file; the list is then unusable */
-    struct bytes tail;    /* what follows the file */
+    uint64_t count, size; /* `size` is in bytes, as encoded in the body of a put */
+    int error;            /* errno if the temporary file failed; the list is then unusable */
+    struct bytes tail;    /* the newest records, which are not in the file */
     uint64_t file_size;
     bool has_file;
     struct temporary_file file;
 };
 
-/* Zeroed is at the first change. */
+/* A zeroed walk starts at the first change. */
 struct prefix_changes_walk {
     uint64_t offset;
     struct bytes record;

@@ -57,7 +57,7 @@ static enum prefix_verdict judge_change(struct ca *ca, const struct ca_row *row,
     return counts ? PREFIX_CHANGED : PREFIX_UNCHANGED;
 }
 
-/* Gives the check the verdict of the first change of the page that counts, if there is one. */
+/* Sets `check` from the first change in the page that is not ignored, if there is one. */
 static void find_change(struct ca *ca, const struct ca_page *page, uint64_t base,
                         const struct prefix_needs *needs, struct span ignored,
                         struct prefix_check *check)

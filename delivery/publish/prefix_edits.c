@@ -5,7 +5,7 @@
 
 enum { PAGE_ROWS = 10000 };
 
-/* Returns false if the change is that of one of the writer's markers. */
+/* Records a change by another client. Returns false if it changes one of the writer's markers. */
 static bool add_change(struct prefix_edits *edits, const struct ca_row *row)
 {
     if (!row->has_key || (row->id >= edits->own_first && row->id <= edits->own_last))

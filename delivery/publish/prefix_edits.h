@@ -1,4 +1,5 @@
-/* prefix_edits.h - the keys that other clients change while a writer is behind its marker.
+/* prefix_edits.h - the keys that other clients change while a writer is in the middle of a publish
+ * of several puts (prefix_marker.h).
  *
  * The writer leaves these keys out of its remaining puts. The result is the same as if the edits
  * had followed its last put. */
@@ -10,9 +11,9 @@
 #include "delivery/publish/prefix_check.h"
 
 struct prefix_edit_totals {
-    uint64_t count;                    /* of changes, except those of locks */
-    uint64_t kept_count;               /* of keys that the writer has left out */
-    char kept_key[CHANGE_KEY_MAX + 1]; /* one of these */
+    uint64_t count;                    /* changes by other clients, excluding locks */
+    uint64_t kept_count;               /* number of keys that the writer skipped */
+    char kept_key[CHANGE_KEY_MAX + 1]; /* one of the skipped keys */
 };
 
 /* Set the first four members, which are borrowed, and zero the rest. */
@@ -21,15 +22,18 @@ struct prefix_edits {
     const char *prefix;
     uint64_t history;                   /* 0: not compared */
     const struct string_table *markers; /* the keys of the writer's markers */
-    uint64_t read_to;                   /* the caller sets it before the first read */
-    uint64_t own_first, own_last;       /* the writer's last put, which is no edit */
-    uint64_t count;                     /* of changes, except those of locks */
+    /* The last change that has been read. The caller sets it before the first read. */
+    uint64_t read_to;
+    uint64_t own_first, own_last; /* id range of the writer's last put, which is ignored */
+    uint64_t count;               /* changes by other clients, excluding locks */
     struct string_table keys;
-    struct bytes is_kept; /* a flag for each key; it is cleared when a lock is released */
+    /* One flag per entry of `keys`, set if the writer must skip the key. Releasing a lock clears
+     * its flag. */
+    struct bytes is_kept;
 };
 
 /* Reads the changes up to the head. The verdict is PREFIX_UNCHANGED if the writer may continue,
- * PREFIX_CHANGED if another one has taken over a marker, or PREFIX_RESTORED. Returns an error of
+ * PREFIX_CHANGED if another writer has taken over a marker, or PREFIX_RESTORED. Returns an error of
  * ca_head or ca_list_keys. */
 enum ca_code prefix_edits_read(struct prefix_edits *edits, enum prefix_verdict *verdict);
 

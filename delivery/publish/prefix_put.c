@@ -2,7 +2,8 @@
 
 #include "protocol/log/conditions.h"
 
-/* A deletion inherits the tags of its key. Naming them would need permission to write them. */
+/* A deletion is sent without tags, and inherits the tags of its key. Listing the tags explicitly
+ * would require permission to write them. */
 void prefix_put_change(const struct prefix_put *put, const struct difference *difference,
                        struct change *change)
 {
@@ -72,7 +73,8 @@ void prefix_put_encode(const struct prefix_put *put, uint64_t base, uint64_t his
     bytes_append_span(body, bytes_span(&put->changes));
 }
 
-/* The condition is on a key that the writer may read, and no change ever has this id. */
+/* The condition uses the prefix as a key, which the writer may read, and expects the id INT64_MAX,
+ * which no change ever has. */
 void prefix_put_encode_rehearsal(const struct prefix_put *put, struct bytes *body)
 {
     struct prefix_put on_key = *put;

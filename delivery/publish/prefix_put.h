@@ -16,7 +16,7 @@ struct prefix_put {
     const struct change_limits *limits;
     struct span deletion_headers; /* encoded; may be empty */
     struct bytes changes;         /* encoded; discarded when they no longer fit */
-    uint64_t count, changes_size; /* of all changes that were added */
+    uint64_t count, changes_size; /* totals for all added changes, even if discarded */
 };
 
 /* Builds the change that gives a key the state `difference->to`. It borrows from the difference. */
@@ -26,7 +26,8 @@ void prefix_put_change(const struct prefix_put *put, const struct difference *di
 /* The change is counted even if the put exceeds its limits. */
 void prefix_put_add_change(struct prefix_put *put, const struct change *change);
 
-/* Returns true if the put is within its limits, or would be with one more change. */
+/* prefix_put_fits returns true if the put is within its limits, and prefix_put_has_room if it still
+ * would be after adding `change`. */
 bool prefix_put_fits(const struct prefix_put *put);
 bool prefix_put_has_room(const struct prefix_put *put, const struct change *change);
 
@@ -39,7 +40,7 @@ uint64_t prefix_put_size(const struct prefix_put *put);
 void prefix_put_encode(const struct prefix_put *put, uint64_t base, uint64_t history,
                        struct bytes *body);
 
-/* Appends the body with a condition that cannot hold. */
+/* Appends the body with a condition that cannot hold, for a dry run. */
 void prefix_put_encode_rehearsal(const struct prefix_put *put, struct bytes *body);
 void prefix_put_close(struct prefix_put *put);
 

@@ -1,8 +1,9 @@
-/* prefix_steps.h - PURE: the order and the conditions of the puts behind a marker.
+/* prefix_steps.h - PURE: the order and the conditions of the puts of a large publish, which is
+ * guarded by a marker (prefix_marker.h).
  *
  * Every put ends with a change of the prefix's own marker, on the condition that the marker is as
- * the previous put left it. A writer therefore stops if another one has taken over, or if a restore
- * has discarded one of its puts. The requests are sent by prefix_write.h. */
+ * the previous put left it. A writer therefore stops if another writer has taken over, or if a
+ * restore has discarded one of its puts. The requests are sent by prefix_write.h. */
 #ifndef DELIVERY_PUBLISH_PREFIX_STEPS_H
 #define DELIVERY_PUBLISH_PREFIX_STEPS_H
 
@@ -10,12 +11,12 @@
 
 enum prefix_step_kind {
     PREFIX_STEP_CLAIM,
-    PREFIX_STEP_CHECK,    /* no put: fails if a key other than the marker changed after `since` */
-    PREFIX_STEP_BEGIN,    /* the marker gets its base; a promotion writes its plan in this put */
-    PREFIX_STEP_MARK,     /* the items are the markers with these numbers, which are written */
-    PREFIX_STEP_CHANGE,   /* the items are the changes */
-    PREFIX_STEP_UNMARK,   /* the items are markers, which are deleted */
-    PREFIX_STEP_END,      /* deletes the marker */
+    PREFIX_STEP_CHECK,  /* only reads; fails if a key other than the marker changed after `since` */
+    PREFIX_STEP_BEGIN,  /* the marker gets its base; a promotion writes its plan in this put */
+    PREFIX_STEP_MARK,   /* writes the markers of subdirectories; items are marker numbers */
+    PREFIX_STEP_CHANGE, /* writes the changes; items are change numbers */
+    PREFIX_STEP_UNMARK, /* deletes the markers of subdirectories; items are marker numbers */
+    PREFIX_STEP_END,    /* deletes the marker */
     PREFIX_STEP_WITHDRAW, /* deletes a claim after a failure */
     PREFIX_STEP_DONE,     /* this kind and the following ones are final */
     PREFIX_STEP_FAILED,   /* no key other than the marker was changed */
@@ -27,9 +28,10 @@ struct prefix_step {
     uint64_t marker_id; /* condition: the marker's newest change; 0: it is absent */
     bool has_since;     /* condition: no key under the prefix has changed after `since` */
     uint64_t since;
-    uint64_t first, end;         /* the put has one or more of these items, from the first on */
-    bool removes_marker;         /* otherwise it writes `marker` */
-    struct prefix_marker marker; /* of the prefix */
+    /* The range of items that remain. The put takes one or more items, starting at `first`. */
+    uint64_t first, end;
+    bool removes_marker;         /* if false, the put writes `marker` */
+    struct prefix_marker marker; /* value for the prefix's own marker */
 };
 
 /* Set the first four members, and zero the rest. */
@@ -38,11 +40,12 @@ struct prefix_steps {
     const char *tree;
     uint64_t diff_id, change_count;
     enum prefix_step_kind kind;
-    /* For markers that have none: the id before the claim. The check shows that the prefix was then
-     * as at `diff_id`, at which a publish of a shorter prefix may have been unfinished. */
+    /* The base for markers that do not have one yet: the change id just before the claim. The check
+     * step proves that the prefix was then the same as at `diff_id`. `diff_id` itself is not used,
+     * because a publish of an enclosing prefix may have been unfinished at that point. */
     uint64_t base;
-    uint64_t last_id; /* of the previous put, and so of the marker */
-    uint64_t written; /* items of this kind */
+    uint64_t last_id; /* last change id of the previous put, which is the marker's id */
+    uint64_t written; /* number of items written for the current `kind` */
 };
 
 struct prefix_step prefix_steps_next(const struct prefix_steps *steps);
@@ -58,7 +61,7 @@ void prefix_steps_succeed(struct prefix_steps *steps, uint64_t count, uint64_t l
 void prefix_steps_fail(struct prefix_steps *steps);
 
 /* Reports that a put was rejected before any key other than the writer's own markers was changed.
- * The remaining steps delete them. */
+ * The remaining steps delete these markers. */
 void prefix_steps_undo(struct prefix_steps *steps);
 
 #endif

@@ -8,12 +8,13 @@
 
 #include <stdio.h>
 
-/* A put behind a marker is smaller than the limit, because the library holds several copies of it.
- * The overhead is that of the conditions and the marker. */
+/* The puts of a large publish are kept below the cluster's size limit, because the library holds
+ * several copies of each put. OVERHEAD_BYTES is reserved for the conditions and the marker. */
 enum { PUT_BYTES = 1 << 20, OVERHEAD_BYTES = 4 * CHANGE_KEY_MAX + 512 };
 
-/* If other clients get ahead of one put this often, the puts depend on their own keys instead of
- * the prefix. That is slower, because each key must be read. */
+/* After one put has conflicted with other clients' writes REPLANS_MAX times, the remaining puts are
+ * conditional on their own keys instead of the whole prefix. That is slower, because each key must
+ * be read first. */
 enum { REPLANS_MAX = 8, KEY_CONDITIONS_MAX = CONDITIONS_ANY_LEVEL_MAX - 1 };
 
 struct writer {
@@ -23,13 +24,13 @@ struct writer {
     struct prefix_steps steps;
     struct prefix_changes_walk walk;
     struct bytes marker_key;
-    struct bytes changes; /* of the next put, encoded */
+    struct bytes changes; /* encoded changes of the next put */
     uint32_t count;
-    struct bytes key_conditions; /* of the next put, encoded; only if `is_contended` */
+    struct bytes key_conditions; /* encoded per-key conditions; only if `is_contended` */
     uint32_t key_condition_count;
-    bool has_read_failed; /* of a key for its condition */
+    bool has_read_failed; /* reading a key for its condition failed */
     struct prefix_edits edits;
-    struct prefix_edit_totals totals; /* as they will be after the next put */
+    struct prefix_edit_totals totals; /* the totals if the next put succeeds */
     bool is_contended;                /* REPLANS_MAX was reached */
     bool is_rehearsal;
     uint64_t next_rehearsal_ms;
@@ -66,7 +67,7 @@ static void add_marker(struct writer *writer, uint32_t number, const struct pref
                                 .data = bytes_span(&json)});
 }
 
-/* The key must stay as it was when the edits were last read. */
+/* Adds a condition that `key` has not changed since other clients' edits were last read. */
 static void add_key_condition(struct writer *writer, struct span key)
 {
     char name[CHANGE_KEY_MAX + 1];
@@ -166,7 +167,8 @@ static bool is_behind_marker(const struct writer *writer)
            writer->steps.kind <= PREFIX_STEP_END;
 }
 
-/* The condition on the prefix comes last, so it is the only one that has failed if it is named. */
+/* Sends the put with its conditions. The prefix condition comes last, so if the error names it as
+ * unmet, all other conditions have held. */
 static void send_conditional(struct writer *writer, const struct condition *marker,
                              const struct condition *extra, const uint64_t *since)
 {
@@ -281,8 +283,8 @@ static bool read_edits(struct writer *writer)
     return false;
 }
 
-/* Stopping would leave the marker, so the put is built again without the keys that others have
- * changed. */
+/* Performs a step after the publish has begun. Stopping on a conflict would leave the marker in
+ * place, so the put is rebuilt without the keys that other clients have changed, and retried. */
 static bool take_step_behind_marker(struct writer *writer, struct prefix_step step, uint64_t *count)
 {
     struct prefix_outcome *outcome = writer->outcome;
@@ -310,7 +312,7 @@ static bool take_step_behind_marker(struct writer *writer, struct prefix_step st
 }
 
 /* Returns true if a put was rejected while the markers guard nothing: no key has changed, no
- * earlier writer has left any, and no release was promoted. */
+ * earlier writer has left an unfinished publish, and no release was promoted. */
 static bool may_undo(const struct writer *writer)
 {
     const struct prefix_steps *steps = &writer->steps;
@@ -366,8 +368,9 @@ static void run_steps(struct writer *writer)
     writer->outcome = outcome;
 }
 
-/* A marker cannot be found without reading all keys, so this key points `doctor` to it. It is only
- * a hint, and the publisher may lack the permission. */
+/* Writes or deletes a key that tells `doctor` where to look for a marker, which it could otherwise
+ * find only by reading all keys. Errors are ignored: the key is only a hint, and the publisher may
+ * lack permission to write it. */
 static void write_hint(const struct prefix_write *write, bool removes)
 {
     char key[CHANGE_KEY_MAX + 32];

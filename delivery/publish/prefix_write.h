@@ -1,5 +1,5 @@
 /* prefix_write.h - rehearses and writes any number of changes under a prefix: in one put if they
- * fit, and otherwise behind a marker (prefix_steps.h). */
+ * fit, and otherwise in several puts guarded by a marker (prefix_steps.h). */
 #ifndef DELIVERY_PUBLISH_PREFIX_WRITE_H
 #define DELIVERY_PUBLISH_PREFIX_WRITE_H
 
@@ -16,45 +16,50 @@ struct prefix_write {
     const struct change_limits *limits;
     const struct prefix_changes *changes;
     uint64_t base;                    /* the prefix must be unchanged after this id */
-    uint64_t history;                 /* of `base`, as in struct cursor; 0: not compared */
+    uint64_t history;                 /* history id of `base` (struct cursor); 0: not compared */
     const struct prefix_needs *needs; /* may be NULL */
     bool is_large;                    /* false: one put, even if the cluster will reject it */
-    const char *tree;                 /* for the marker */
-    /* The markers at `base`, to which those of the changes are added. NULL: there are none. The
-     * caller has decided with prefix_markers_find_foreign that it may take them over. */
+    const char *tree;                 /* stored in the marker to identify this publish */
+    /* The markers that exist at `base`, or NULL if there are none. The markers that the changes
+     * need are added to this set. The caller has checked with prefix_markers_find_foreign that it
+     * may take over the existing markers. */
     struct prefix_markers *markers;
-    /* A change and a condition, or NULL, for the put after which there is no way back. */
+    /* An optional extra change and condition. They are added to the put that commits the writer to
+     * the publish: the only put, or PREFIX_STEP_BEGIN. */
     const struct change *extra;
     const struct condition *extra_condition;
-    void (*on_progress)(void *owner, uint64_t done, uint64_t total); /* in changes; may be NULL */
+    /* Reports how many changes are done. May be NULL. */
+    void (*on_progress)(void *owner, uint64_t done, uint64_t total);
     void *owner;
 };
 
 struct prefix_outcome {
-    /* Of the last put, or of the first failure. CA_NOMEM also stands for a failure of the temporary
-     * file. */
+    /* The result of the last put, or of the first failure. A failure of the temporary file is also
+     * reported as CA_NOMEM. */
     struct ca_result result;
     enum prefix_verdict verdict; /* after CA_CONFLICT, as with prefix_batch_write */
-    bool is_extra_unmet;         /* the conflict is that of `extra_condition` */
+    bool is_extra_unmet;         /* `extra_condition` caused the conflict */
     bool has_begun;              /* `extra` was written; after a failure, the marker remains */
     bool is_undone;              /* after a failure, the markers were deleted again */
     uint32_t put_count;
-    struct prefix_edit_totals edits; /* by other clients, behind the marker */
+    struct prefix_edit_totals edits; /* changes by other clients during the write */
 };
 
 /* Returns true if the write takes several puts. */
 bool prefix_write_needs_marker(const struct prefix_write *write);
 
-/* Has permissions and validators applied to the changes, the markers and `extra`, at a pace that
- * failed_writes_s allows. `result->error` is CA_OK if all would be accepted. */
+/* Performs a dry run, in which the cluster checks permissions and runs validators for the changes,
+ * the markers and `extra`. It is paced to stay within failed_writes_s. `result->error` is CA_OK if
+ * everything would be accepted. */
 void prefix_write_rehearse(const struct prefix_write *write, struct ca_result *result);
 
 /* Writes the changes, without a rehearsal. There must be something to write or a marker to remove.
  */
 void prefix_write_run(const struct prefix_write *write, struct prefix_outcome *outcome);
 
-/* Reads a prefix at `id`, for a caller that does not do so anyway. Notes its markers in opened
- * `markers`, and adds the keys of its locks to `locks`. Returns an error of ca_scan_at. */
+/* Scans a prefix at `id`, for a caller that has not scanned it already. Records its markers in
+ * `markers`, which must be open, and adds the keys of its locks to `locks`. Returns an error of
+ * ca_scan_at. */
 enum ca_code prefix_write_read_keys(struct ca *ca, const char *prefix, uint64_t id,
                                     struct prefix_markers *markers, struct string_table *locks);
 

@@ -11,12 +11,13 @@ struct publication {
     struct ca *ca; /* linearizable; it is closed with the publication */
     const char *prefix;
     struct prefix_batch batch;
-    struct prefix_markers markers;      /* the caller notes those that it reads */
+    struct prefix_markers markers;      /* the caller records the markers that it reads */
     char tree[PREFIX_MARKER_TREE_SIZE]; /* the caller sets it for the marker of a large batch */
     uint32_t put_count;
-    struct prefix_edit_totals edits; /* during the last write */
-    uint64_t id; /* at which the prefix is read, and then of the last change written */
-    char cursor[CURSOR_TEXT_MAX]; /* of `id` */
+    struct prefix_edit_totals edits; /* changes by other clients during the last write */
+    /* The change at which the prefix is read; after a write, the last change written. */
+    uint64_t id;
+    char cursor[CURSOR_TEXT_MAX]; /* the cursor for `id` */
 };
 
 /* Reads the head and the limits. Returns an error of ca_head or ca_settings. */
@@ -31,19 +32,21 @@ uint64_t publication_history(const struct publication *target);
 /* Returns true if there are changes, or markers to remove. */
 bool publication_has_work(const struct publication *target);
 
-/* Adds the deletion of each marker. For a claim, this stops its writer, if that still runs. */
+/* Adds a deletion of each existing marker to the batch. Deleting a claim stops the writer that made
+ * it, if that writer is still running. */
 void publication_delete_markers(struct publication *target);
 
-/* Describes all changes of a batch without `in_parts`. The result borrows from the publication. */
+/* Returns a prefix_write for all changes of the batch, which must not use `in_parts`. The result
+ * borrows from the publication. */
 struct prefix_write publication_writer(struct publication *target,
                                        const struct prefix_needs *needs);
 
-/* Writes one put as prefix_batch_write does, and moves to its end. */
+/* Writes one put as prefix_batch_write does. On success, advances `id` to the put's last change. */
 enum prefix_verdict publication_write_part(struct publication *target, uint32_t part,
                                            const struct prefix_needs *needs,
                                            struct ca_result *result);
 
-/* Calls prefix_write_run, and moves to the last put if it succeeds. */
+/* Calls prefix_write_run. On success, advances `id` to the last change written. */
 void publication_write(struct publication *target, const struct prefix_write *write,
                        struct prefix_outcome *outcome);
 

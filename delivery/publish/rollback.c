@@ -28,8 +28,8 @@ static enum ca_code keep_mark(const struct differences *differences, struct diff
     return CA_OK;
 }
 
-/* A key that a session has released is an ordinary key. It gets its earlier value, but not the
- * session. */
+/* A key that a Consul session held at the earlier point and has since released counts as an
+ * ordinary key. Its earlier value is restored, but without the session. */
 static enum rollback_action choose_action(const struct difference *difference)
 {
     const struct ca_row *from = difference->from, *to = difference->to;
@@ -111,7 +111,7 @@ enum ca_code rollback_next(struct differences *differences, struct difference *d
     return code;
 }
 
-/* A value without room for more headers is still restored. */
+/* If the rollback headers would exceed the header limits, the value is restored without them. */
 void rollback_change(const struct differences *differences, const struct difference *difference,
                      uint64_t undone_id, const char *message, struct bytes *headers,
                      struct change *change)

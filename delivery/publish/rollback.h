@@ -9,21 +9,22 @@
 
 enum rollback_action {
     ROLLBACK_KEEP,    /* the key is the same at both points */
-    ROLLBACK_SKIP,    /* it is a lock (row_lock.h), or restoring it would bring one back */
-    ROLLBACK_RESTORE, /* it gets the state `difference->to` */
+    ROLLBACK_SKIP,    /* the key is a lock (row_lock.h), or would be restored as a lock */
+    ROLLBACK_RESTORE, /* the key is set to `difference->to` */
 };
 
-/* If the earlier point is behind the marker of the prefix, moves it to the last complete state
- * before it, and sets `*inside` to the id that it had. Returns an error of ca_get_key_at. */
+/* If the rollback target lies in the middle of a large publish (prefix_marker.h), moves it back to
+ * the last complete state, and sets `*inside` to the original target id. Returns an error of
+ * ca_get_key_at. */
 enum ca_code rollback_resolve_point(struct differences *differences, uint64_t *inside);
 
-/* `differences` leads from the current state to the earlier one. Returns the next key as
- * differences_next_key does, and what to do with it. A private key stays private, also if it has
- * been deleted. Markers are kept; the caller decides what they mean. */
+/* Returns the next key as differences_next_key does, and what to do with it. In `differences`,
+ * `from` is the current state and `to` is the earlier state. A private key stays private, even if
+ * it has been deleted. Markers get ROLLBACK_KEEP, and are left to the caller. */
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action);
 
-/* Builds the change for ROLLBACK_RESTORE, with the mark of a rollback, and of an undo unless
+/* Builds the change for ROLLBACK_RESTORE, with ROLLBACK_HEADER, and with UNDO_HEADER unless
  * `undone_id` is 0. Unless `message` is NULL, it replaces the message of the value. The change
  * borrows from the difference and from `headers`. */
 void rollback_change(const struct differences *differences, const struct difference *difference,

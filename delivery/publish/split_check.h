@@ -13,8 +13,8 @@
 /* Set the first member, and zero the rest. */
 struct split_check {
     struct ca *ca;
-    struct ca_validators *validators; /* NULL until the first question */
-    bool is_listed;                   /* false: this client may not list them */
+    struct ca_validators *validators; /* NULL until split_check_is_covered is first called */
+    bool is_listed;                   /* false if this client may not list validators */
     uint64_t next_rehearsal_ms;
     struct ca_error error;
 };

@@ -54,7 +54,8 @@ static void close_reports(struct release *release)
     release->report_count = release->signed_off_count = 0;
 }
 
-/* A name that expires is renewed three times as often, so this one is about to vanish. */
+/* Returns true if the consumer is about to expire. A consumer is renewed three times per expiry
+ * period, so after two thirds of the period it has missed two renewals. */
 static bool is_expiring(const struct ca_consumer_info *info, uint64_t now_ns)
 {
     return info->expire_s > 0 &&
@@ -114,7 +115,8 @@ enum ca_code release_read_answers(struct release *release, struct ca *ca, const 
         struct release_report *report = &release->reports[release->report_count++];
         span_to_string(report->name, sizeof report->name, SPAN(name.data, name.size - suffix.size));
         report->state = change != 0 ? consumer_states_of(&states, info) : ROLLOUT_BEHIND;
-        /* A machine that fails after it has acknowledged the plan still has that change. */
+        /* A machine that fails after acknowledging the plan is still listed as having the change,
+         * so check its failure separately. */
         if (report->state == ROLLOUT_HAS && info->failure != NULL && info->failed_at >= change)
             report->state = ROLLOUT_FAILED;
         report->failure =
@@ -127,7 +129,8 @@ enum ca_code release_read_answers(struct release *release, struct ca *ca, const 
     return CA_OK;
 }
 
-/* A member of the cluster that was not asked may hear a machine. */
+/* Marks machines as silent only if the survey is complete, because a member that was not asked may
+ * still be hearing from a machine. */
 void release_apply_presence(struct release *release, const struct presence_map *presence,
                             uint64_t age_ms)
 {
@@ -350,7 +353,8 @@ static bool shrink_puts(const struct ca_error *error, uint32_t *most)
     return *most > 0 && strcmp(error->name, err_name(ERR_LIMIT)) == 0;
 }
 
-/* Writes up to `most` lists from `first` on that fit into one put, and returns their number. */
+/* Writes as many lists as fit into one put, starting at `first` and at most `most`. Returns the
+ * number of lists sent. */
 static uint32_t put_some_lists(struct ca *ca, const char *prefix,
                                const struct release_action *action, const struct bytes *lists,
                                uint32_t first, uint32_t most, struct ca_result *result)
@@ -421,8 +425,9 @@ enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_
 /* Writes the key of a slice or a list. */
 typedef void key_writer(const char *prefix, uint64_t number, char key[RELEASE_KEY_SIZE]);
 
-/* A scan would download the values. They are written in ascending order and deleted in descending
- * order, so those that exist are always the first ones, and a search finds their number. */
+/* Counts the stored slices or lists by binary search, because a scan would download their values.
+ * They are written in ascending order and deleted in descending order, so the existing keys are
+ * always numbered from 0 without gaps. */
 static enum ca_code count_keys(struct ca *ca, const char *prefix, key_writer *write_key,
                                uint64_t *count)
 {

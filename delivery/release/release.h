@@ -12,36 +12,40 @@
 
 /* A zeroed release is empty. */
 struct release {
-    bool has_plan; /* false if there is none, or if it has another format */
+    bool has_plan; /* false if no plan is stored, or its format is unknown */
     struct release_plan plan;
-    uint64_t change, written_ns; /* of the plan's key; 0 if it does not exist */
-    uint64_t history, head;      /* of the cluster, read after the plan */
+    uint64_t change, written_ns; /* id and log time of the plan's last write; 0 if absent */
+    uint64_t history, head;      /* the cluster's history id and head, read after the plan */
     /* From release_read_reports, in the order of the consumers' names. */
     struct release_report *reports;
     size_t report_count;
-    size_t signed_off_count;        /* during another release; they have no report */
-    struct consumer_list consumers; /* owns their failures */
+    /* Machines that signed off during another release. They are not in `reports`. */
+    size_t signed_off_count;
+    struct consumer_list consumers; /* owns the strings in `reports` */
 };
 
-/* Reads the plan, and replaces the previous one. It is no error if there is none. */
+/* Reads the stored plan into `release`, replacing the previous plan. A missing plan is not an
+ * error. */
 enum ca_code release_read(struct release *release, struct ca *ca, const char *prefix);
 
-/* Reads the lists of a large release, without which its plan has no machines. */
+/* Reads the machine lists of a large release. Until then, its plan has no machines. */
 enum ca_code release_read_machines(struct release *release, struct ca *ca, const char *prefix);
 
-/* Reads what the machines have answered to the plan that was written as `change`. The first
- * function is for the release that was read last, and the second for the release `id`. */
+/* Reads what the machines have answered to the plan that was written as `change`.
+ * release_read_reports is for the release that was read last, and release_read_answers for the
+ * release `id`. */
 enum ca_code release_read_reports(struct release *release, struct ca *ca, const char *prefix,
                                   uint64_t change);
 enum ca_code release_read_answers(struct release *release, struct ca *ca, const char *prefix,
                                   const char *id, uint64_t change);
 
-/* Marks the reports of the machines that no member has heard, by a survey that is `age_ms` old. */
+/* Sets `is_silent` in the reports of machines that no member has heard from recently. `age_ms` is
+ * the age of the survey in `presence`. */
 void release_apply_presence(struct release *release, const struct presence_map *presence,
                             uint64_t age_ms);
 
-/* For a view: reads the machines of the plan that was read last, their reports and their presence.
- */
+/* For status output: reads the machines of the plan that was read last, their reports and their
+ * presence. */
 enum ca_code release_read_status(struct release *release, struct ca *ca, const char *prefix);
 void release_close(struct release *release);
 
@@ -52,8 +56,8 @@ const char *release_state(const struct release *release);
 
 /* Returns "ready", "checking", "left_out" or "silent" during the call; "passed", "failed",
  * "trying", "silent" or "left" for an admitted machine; "unaffected"; "waiting" for a machine of a
- * later stage or round, and "left_out" for one of none. Returns "idle" if the release is not open.
- */
+ * later stage or round, and "left_out" for a machine that no stage includes. Returns "idle" if the
+ * release is not open. */
 const char *release_machine_state(const struct release *release,
                                   const struct release_report *report);
 
@@ -81,32 +85,35 @@ enum ca_code release_read_body(struct ca *ca, const char *prefix, const struct r
 void release_plan_change(const char *prefix, const struct release_plan *plan, struct bytes *storage,
                          struct change *change);
 
-/* Write the plan of an action, or a slice, if `plan_change` is the last change of the plan's key.
- * They return the code of `result`, which is CA_CONFLICT otherwise. Write slices in ascending
- * order. The first function also writes the lists, if the action says so. */
+/* Write the plan of an action, or a slice, on the condition that `plan_change` is still the last
+ * change of the plan's key. Both return the code in `result`, which is CA_CONFLICT if the condition
+ * fails. Write slices in ascending order. release_put_plan also writes the machine lists if
+ * `action->writes_lists` is set. */
 enum ca_code release_put_plan(struct ca *ca, const char *prefix,
                               const struct release_action *action, struct ca_result *result);
 enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_change,
                                const struct release_slice *slice, struct ca_result *result);
 
-/* Deletes all slices and lists, on the same condition. */
+/* Deletes all slices and lists, if `plan_change` is still the last change of the plan's key. */
 enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t plan_change,
                                  struct ca_result *result);
 
 /* Deletes the marker of the prefix if it is only a claim, and older than the change `before`. An
- * interrupted large promotion leaves one. `result->last_id` is 0 if nothing was deleted. */
+ * interrupted large promotion leaves such a claim. `result->last_id` is 0 if nothing was
+ * deleted. */
 enum ca_code release_delete_claim(struct ca *ca, const char *prefix, uint64_t before,
                                   struct ca_result *result);
 
 struct release_abort {
     const char *id;     /* only this release; NULL: any */
-    const char *reason; /* for the plan */
-    bool keeps_claim;   /* for a caller that deletes it together with its own changes */
-    /* The results. The outcome is RELEASE_OUTCOME_ABORTED also if it had been aborted earlier. */
+    const char *reason; /* stored in the aborted plan */
+    bool keeps_claim;   /* set if the caller deletes the claim marker with its own changes */
+    /* The results. The outcome is RELEASE_OUTCOME_ABORTED even if the release was already
+     * aborted. */
     enum release_outcome outcome;
-    char aborted_id[RELEASE_ID_SIZE]; /* empty unless this call has aborted it */
-    char found_id[RELEASE_ID_SIZE];   /* of the plan that was stored, if any */
-    uint64_t found_change;            /* that has written that plan */
+    char aborted_id[RELEASE_ID_SIZE]; /* set only if this call aborted the release */
+    char found_id[RELEASE_ID_SIZE];   /* id of the stored plan, if any */
+    uint64_t found_change;            /* the change that wrote the stored plan */
     struct ca_error error;
 };
 

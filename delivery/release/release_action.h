@@ -7,7 +7,7 @@
 
 enum release_outcome {
     RELEASE_OUTCOME_PROMOTED,
-    RELEASE_OUTCOME_PASSED,  /* all stages, with `no_promote` */
+    RELEASE_OUTCOME_PASSED,  /* all stages have passed, and `no_promote` is set */
     RELEASE_OUTCOME_ABORTED, /* see `cause` and `reason` of the run's plan */
     RELEASE_OUTCOME_EXPIRED,
     RELEASE_OUTCOME_VOID,     /* the cluster was restored */
@@ -15,10 +15,11 @@ enum release_outcome {
     RELEASE_OUTCOME_OTHER,    /* another release is open, or the id differs */
     RELEASE_OUTCOME_OUTDATED, /* the prefix changed before the plan was written */
     RELEASE_OUTCOME_AWAITS_APPROVAL,
-    RELEASE_OUTCOME_NEEDS_NO_APPROVAL, /* RELEASE_INTENT_APPROVE, but it has not reached an
-                                          `approve` */
-    RELEASE_OUTCOME_OTHER_STAGES, /* the given ones omit a stage that has passed, or an `approve` */
-    RELEASE_OUTCOME_NEEDLESS,     /* `is_empty`, and no release is open any more */
+    /* The intent is RELEASE_INTENT_APPROVE, but the release has not reached an `approve` stage. */
+    RELEASE_OUTCOME_NEEDS_NO_APPROVAL,
+    /* The requested stages omit a stage that has passed, or an `approve` stage. */
+    RELEASE_OUTCOME_OTHER_STAGES,
+    RELEASE_OUTCOME_NEEDLESS, /* the run has nothing to write, and no release is open */
 };
 
 enum release_step {
@@ -27,18 +28,19 @@ enum release_step {
     RELEASE_STEP_WRITE_BODY, /* delete the slices that exist, and write the new ones */
     RELEASE_STEP_PROMOTE,    /* write the changes of the body and `plan` in one put */
     RELEASE_STEP_STOP,
-    RELEASE_STEP_SUPERSEDE, /* write `plan`, which aborts another release, and wait for its machines
-                             */
+    /* Write `plan`, which aborts another release, and wait for that release's machines to
+     * revert. */
+    RELEASE_STEP_SUPERSEDE,
 };
 
 /* A zeroed action is empty. Close `plan` at the end. */
 struct release_action {
     enum release_step step;
     struct release_plan plan;
-    bool writes_lists;    /* those of `plan`, before it; see release_roster.h */
+    bool writes_lists;    /* write the machine lists (release_roster.h) before `plan` */
     uint64_t plan_change; /* every put requires that this is the last change of the plan's key */
-    bool checks_prefix;   /* and, if set, that the prefix has not changed after plan.base */
-    enum release_outcome outcome; /* of RELEASE_STEP_STOP */
+    bool checks_prefix;   /* the put also requires that the prefix is unchanged since plan.base */
+    enum release_outcome outcome; /* set for RELEASE_STEP_STOP */
 };
 
 /* Makes the action write a copy of `plan`, and returns that copy for the caller to change. */

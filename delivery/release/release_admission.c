@@ -9,7 +9,7 @@ struct candidate {
     struct release_machine *machine;
 };
 
-/* Some of the machines, in their order. */
+/* A subset of the machines, in admission order. */
 struct queue {
     struct candidate *at;
     size_t count;
@@ -71,7 +71,8 @@ static bool wants(const struct release_stage *stage, const char *name, size_t ta
     return taken < size;
 }
 
-/* The plan of an earlier publisher lists too few machines to compute its percentages again. */
+/* Assigns a stage to each machine in the queue. A plan from an older publisher is left unchanged,
+ * because it lists too few machines to recompute its percentages. */
 static void assign(struct release_plan *plan, const struct queue *queue)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];

@@ -1,24 +1,24 @@
-/* release_admission.h - PURE: the order of the machines of a release, and who is admitted next.
+/* release_admission.h - PURE: the order of the machines of a release, and which are admitted next.
  *
- * The order is that of a hash of the release id and the name, so it need not be stored. When to
- * admit is decided in release_rules.h. */
+ * Machines are sorted by a hash of the release id and their name, so the order need not be stored.
+ * When to admit is decided in release_rules.h. */
 #ifndef DELIVERY_RELEASE_RELEASE_ADMISSION_H
 #define DELIVERY_RELEASE_RELEASE_ADMISSION_H
 
 #include "delivery/format/release_plan.h"
 
-/* Gives each waiting machine the stage that will add it if no other one drops out. */
+/* Assigns each waiting machine to the stage that will admit it if no other machine drops out. */
 void release_admission_assign(struct release_plan *plan);
 
-/* Assigns the stages, and admits the next round of the current one. */
+/* Assigns the stages, and admits the next round of machines in the current stage. */
 void release_admission_admit(struct release_plan *plan);
 
-/* Admits one waiting machine to the current stage: the first of the earliest stage that has any.
- * `is_eligible` has an entry for each machine of the plan; NULL allows all. */
+/* Admits one waiting machine to the current stage: the first eligible machine of the earliest
+ * stage. `is_eligible` has an entry for each machine of the plan; NULL allows all. */
 void release_admission_admit_one(struct release_plan *plan, const bool *is_eligible);
 
-/* Gives each machine that has none a place (release_roster.h). Those of one stage are consecutive,
- * and in the order of their admission. */
+/* Assigns a roster position (release_roster.h) to each machine that lacks one. The positions within
+ * a stage are consecutive, and in order of admission. */
 void release_admission_place(struct release_plan *plan);
 
 #endif

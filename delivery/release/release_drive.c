@@ -18,8 +18,8 @@ enum {
 
 /* ---- the facts ------------------------------------------------------------------------------- */
 
-/* The next release may replace the plan before a waiting publisher has seen how its own has ended.
- */
+/* Looks up the last plan of this run's release in the history of the plan's key. The next release
+ * may replace the plan before a waiting publisher has seen how its own release ended. */
 static void recall_end(struct release_driver *driver)
 {
     struct release *seen = &driver->seen;
@@ -52,8 +52,9 @@ static void survey_presence(struct release_driver *driver)
     driver->surveyed_ms = clock_now_ms();
 }
 
-/* One answer would stand for all machines that share a name, and hide the failures of the others,
- * so the call leaves them out. */
+/* Marks silent machines. During a call, it also fails each name that several processes share, which
+ * leaves the name out of the release: one process's answer would hide the failures of the other
+ * processes. */
 static void apply_presence(struct release_driver *driver, const struct release_plan *plan)
 {
     const struct presence_map *presence = &driver->presence;
@@ -83,7 +84,8 @@ static enum ca_code read_answers(struct release_driver *driver, const struct rel
     return code;
 }
 
-/* A run has the machines of its own plan, and does not care for a release that ended before it. */
+/* Returns true if the stored plan's machine lists must be read. They are not needed if this run
+ * wrote the plan itself, or if the release ended before this run joined it. */
 static bool needs_machines(const struct release_driver *driver)
 {
     const struct release *seen = &driver->seen;
@@ -209,7 +211,8 @@ static struct release_event count_returns(const struct release_driver *driver)
     return event;
 }
 
-/* The release is aborted whatever happens here, so an error only ends the wait. */
+/* Waits for the machines to revert after an abort. The release is already aborted, so an error only
+ * ends the wait. */
 static void await_revert(struct release_driver *driver, const struct release_plan *plan,
                          uint64_t change)
 {
@@ -244,7 +247,8 @@ static void record(struct release_driver *driver, uint64_t change)
         await_revert(driver, plan, change);
 }
 
-/* The machines would otherwise keep trying a change that can never be promoted. */
+/* Aborts the release because its body or its promotion could not be written. The machines would
+ * otherwise keep trying a change that can never be promoted. */
 static enum release_drive_end reject(struct release_driver *driver, const char *reason)
 {
     const struct publication *target = driver->promotion.target;
@@ -283,7 +287,8 @@ static enum release_drive_end perform(struct release_driver *driver)
         return reject(driver, "the stored changes are incomplete");
     }
     if (error->code == CA_OK) {
-        /* Behind a marker, the plan is not the last change of the last put. */
+        /* In a promotion of several puts, the plan is not the last change written, so its change id
+         * must be read back. */
         bool is_marked = action->step == RELEASE_STEP_PROMOTE && outcome.put_count > 1 &&
                          release_read(&driver->seen, target->ca, target->prefix) == CA_OK &&
                          strcmp(driver->seen.plan.id, action->plan.id) == 0;
@@ -303,7 +308,8 @@ static enum release_drive_end perform(struct release_driver *driver)
 
 /* ---- the end --------------------------------------------------------------------------------- */
 
-/* A job that is repeated after a rollback must not succeed. */
+/* Checks that the changes of an already promoted release are still in effect, so that a job that is
+ * rerun after a rollback does not report success. */
 static enum release_drive_end confirm_effect(struct release_driver *driver)
 {
     const struct publication *target = driver->promotion.target;
@@ -314,7 +320,8 @@ static enum release_drive_end confirm_effect(struct release_driver *driver)
     return is_in_effect ? RELEASE_DRIVE_CONCLUDED : RELEASE_DRIVE_REPLACED;
 }
 
-/* A release that was already promoted at the first look has no publisher to wait for. */
+/* Waits for another publisher's promotion, and completes it if necessary. If the release was
+ * already promoted when this run first read it, there is no publisher to wait for. */
 static enum release_drive_end finish_promotion(struct release_driver *driver)
 {
     struct publication *target = driver->promotion.target;

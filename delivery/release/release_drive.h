@@ -8,13 +8,13 @@
 #include "delivery/rollout/presence_map.h"
 
 enum release_drive_end {
-    RELEASE_DRIVE_CONTINUES,   /* is never returned by release_drive */
-    RELEASE_DRIVE_CONCLUDED,   /* see `action.outcome`; the other ends have an `error` */
+    RELEASE_DRIVE_CONTINUES,   /* never returned by release_drive */
+    RELEASE_DRIVE_CONCLUDED,   /* see `action.outcome`; the results below set `error` */
     RELEASE_DRIVE_UNSTARTED,   /* the rehearsal of the promotion has failed */
     RELEASE_DRIVE_GAVE_UP,     /* the release may still be open */
-    RELEASE_DRIVE_UNCONFIRMED, /* another publisher has promoted it, and a later read has failed */
-    RELEASE_DRIVE_UNFINISHED,  /* it is promoted, but the prefix may be incomplete */
-    RELEASE_DRIVE_REPLACED, /* it was promoted earlier, and the prefix no longer has its change */
+    RELEASE_DRIVE_UNCONFIRMED, /* another publisher promoted the release; a later read failed */
+    RELEASE_DRIVE_UNFINISHED,  /* promoted, but the prefix may be incomplete */
+    RELEASE_DRIVE_REPLACED,    /* promoted earlier, but its changes were since overwritten */
 };
 
 /* Set `run` and `promotion`, and zero the rest. To start a release, the target must hold its
@@ -23,9 +23,9 @@ enum release_drive_end {
  * and at RELEASE_EVENT_STOP, `action` has the outcome.
  *
  * After an abort, and after the step RELEASE_STEP_SUPERSEDE, the driver waits for the machines to
- * revert. `aborted` is then that plan, and `seen` has the answers for release_rules_return. At each
- * RELEASE_EVENT_REVERTING, `done` of `total` are back; RELEASE_EVENT_REVERTED ends the wait, and
- * precedes RELEASE_EVENT_STOP. */
+ * revert. `aborted` is then the aborted plan, and `seen` has the answers for release_rules_return.
+ * At each RELEASE_EVENT_REVERTING, `done` of `total` machines have reverted; RELEASE_EVENT_REVERTED
+ * ends the wait, and precedes RELEASE_EVENT_STOP. */
 struct release_driver {
     struct release_run *run;
     struct release_promotion promotion;
@@ -34,13 +34,14 @@ struct release_driver {
     struct release_plan aborted;
     struct ca_error error;        /* may be CA_OK if `promotion.is_body_lost` is set */
     uint64_t reached_ms;          /* when the facts were last read */
-    uint32_t rounds;              /* how often */
+    uint32_t rounds;              /* number of times the facts have been read */
     struct presence_map presence; /* as of `surveyed_ms` */
     uint64_t surveyed_ms;
     bool has_promoted;
 };
 
-/* After a promotion, the target is at a change that includes all of it. */
+/* Runs the release until it has a result. After a promotion, the target's `id` is a change that
+ * includes all promoted changes. */
 enum release_drive_end release_drive(struct release_driver *driver);
 void release_driver_close(struct release_driver *driver);
 

@@ -45,7 +45,8 @@ static enum ca_code read_previous(struct release_log *log, const char *key,
     return CA_OK;
 }
 
-/* A name that is already there is better than the id of a key. */
+/* Sets `name` to the name of the row's writer. If the name is unknown, keeps a non-empty `name`,
+ * and otherwise uses the writer's key id. */
 static void name_writer(struct release_log *log, const struct ca_row *row,
                         char name[CA_WRITER_FULL_NAME_SIZE])
 {
@@ -62,14 +63,15 @@ static void note_beginning(struct release_log *log, const struct ca_row *row,
     record->first_change = row->id;
     record->began_ns = row->ts;
     span_to_string(record->writer, sizeof record->writer, SPAN_TEXT(plan->writer));
-    /* Any later plan may be the work of someone who has only resumed or aborted the release. */
+    /* Only a plan of the first call identifies the client that started the release. A later plan
+     * may come from a client that only resumed or aborted it. */
     if (plan->state != RELEASE_STATE_CALLING || plan->stage > 0 || row->writer.size == 0)
         return;
     name_writer(log, row, record->writer);
 }
 
-/* A release can have thousands of plans. They all follow its base, so a search from there finds the
- * first one without reading the others. */
+/* Finds the first plan of a release. A release can have thousands of plans, all written after its
+ * base, so a forward search from the base avoids reading the rest. */
 static enum ca_code find_beginning(struct release_log *log, const char *key,
                                    struct release_record *record)
 {
@@ -99,7 +101,8 @@ static enum ca_code find_beginning(struct release_log *log, const char *key,
     return CA_OK;
 }
 
-/* Only a restore lets a release begin while the previous plan is open. */
+/* Returns the state to show for a release. An open plan from another history is "void"; a restore
+ * is the only way for a new release to begin while the previous plan is open. */
 static const char *state_of(const struct release_log *log, const struct release_plan *plan,
                             bool is_removed)
 {
@@ -195,7 +198,7 @@ struct reading {
     struct ca *ca;
     const char *prefix;
     const struct release_record *record;
-    struct ca_point *base; /* NULL: the present */
+    struct ca_point *base; /* the point to compare with; NULL for the current state */
     bool (*wants)(void *owner, struct span key);
     void (*visit)(void *owner, const struct difference *difference);
     void *owner;
@@ -235,7 +238,8 @@ static void compare(const struct reading *reading, const struct ca_row *from,
     reading->visit(reading->owner, &difference);
 }
 
-/* The index of a large file stands for its parts. */
+/* Visits one change. The parts of a large file are skipped, because its index represents the
+ * file. */
 static enum ca_code visit_change(const struct reading *reading, const struct change *change)
 {
     char key[RELEASE_KEY_SIZE];
@@ -253,8 +257,9 @@ static enum ca_code visit_change(const struct reading *reading, const struct cha
     return code == CA_NOT_FOUND ? CA_OK : code;
 }
 
-/* The slices are deleted only after the last plan. Returns CA_NOT_FOUND unless they are the body.
- */
+/* Reads the body and visits its changes. For a finished release, the slices are read as of its last
+ * plan, because they are deleted only after that plan is written. Returns CA_NOT_FOUND if the
+ * slices are missing or do not match the plan. */
 static enum ca_code read_body(const struct reading *reading)
 {
     const struct release_record *record = reading->record;
@@ -278,7 +283,8 @@ static enum ca_code read_body(const struct reading *reading)
     return code == CA_OK && !release_decoder_end(&decoder, &record->plan) ? CA_NOT_FOUND : code;
 }
 
-/* While a release is open, the prefix is as it was at the base. */
+/* Checks that the base can still be read. If it was trimmed and the release is open, uses the
+ * current state instead, because the prefix does not change while a release is open. */
 static enum ca_code check_base(struct reading *reading)
 {
     struct ca_page *page = NULL;

@@ -11,19 +11,22 @@
 
 /* A zeroed record is empty. */
 struct release_record {
-    struct release_plan plan; /* as it was written last; it has the message and the reason */
+    struct release_plan plan; /* the last version written, with the message and the reason */
     const char *state;        /* calling, running, promoted, aborted, expired or void */
     bool is_open;
-    uint64_t first_change, began_ns;       /* of the oldest plan that is still in the log */
-    uint64_t last_change, written_ns;      /* of the last plan, or of its expiry */
-    char writer[CA_WRITER_FULL_NAME_SIZE]; /* who began it: a name, a key id, or empty */
+    /* Change id and log time of the release's oldest plan that is still in the log. */
+    uint64_t first_change, began_ns;
+    /* Change id and log time of the release's last plan, or of that plan's expiry. */
+    uint64_t last_change, written_ns;
+    /* The client that started the release: a name, a key id, or empty. */
+    char writer[CA_WRITER_FULL_NAME_SIZE];
 };
 
 /* Set the first two members, and zero the rest. */
 struct release_log {
     struct ca *ca;
     const char *prefix;
-    bool is_partial; /* after the last record: older releases may have existed */
+    bool is_partial; /* after the last record, true if older releases may be missing */
 
     uint64_t history, before;
     struct ca_page *page;
@@ -45,26 +48,26 @@ void release_log_find_approver(struct release_log *log, const struct release_rec
 enum ca_code release_log_find(struct ca *ca, const char *prefix, const char *id,
                               struct release_record *record);
 
-/* Calls `visit` for each key that the release changes, in the order of its changes, also after its
- * end. The difference is borrowed during the call. The parts of a large file are left out. Do not
- * show the data of one that difference_is_secret. `*is_available` is false, and nothing is visited,
- * if the log no longer has the change or the state before it, or if the publisher never stored all
- * of it. */
+/* Calls `visit` for each key that the release changes, in the order of its changes. This also works
+ * after the release has ended. The difference is borrowed during the call. The parts of a large
+ * file are skipped. Do not show the data of a difference for which difference_is_secret returns
+ * true. `*is_available` is false, and nothing is visited, if the log no longer has the changes or
+ * the state before them, or if the publisher never stored all the changes. */
 enum ca_code release_log_diff(struct ca *ca, const char *prefix,
                               const struct release_record *record,
                               void (*visit)(void *owner, const struct difference *difference),
                               void *owner, bool *is_available);
 
-/* The same, but it reads and visits only the keys for which `wants` returns true. */
+/* Like release_log_diff, but reads and visits only the keys for which `wants` returns true. */
 enum ca_code release_log_diff_some(struct ca *ca, const char *prefix,
                                    const struct release_record *record,
                                    bool (*wants)(void *owner, struct span key),
                                    void (*visit)(void *owner, const struct difference *difference),
                                    void *owner, bool *is_available);
 
-/* Says whether the keys that a release has changed are still as it left them. `change` has written
- * its promoted plan. Returns CA_TRUNCATED if the prefix was written since, and the log no longer
- * has the release. */
+/* Checks whether the keys that a release has changed are still as it left them. `change` is the
+ * change that wrote the promoted plan. Returns CA_TRUNCATED if the prefix was written since, and
+ * the log no longer has the release. */
 enum ca_code release_log_is_in_effect(struct ca *ca, const char *prefix,
                                       const struct release_plan *plan, uint64_t change,
                                       bool *is_in_effect);

@@ -18,7 +18,7 @@ static void fail(struct prefix_outcome *outcome, struct ca *ca)
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-/* `*id` is 0 if there is none. */
+/* Reads the marker of the prefix. `*id` is 0 if there is no marker. */
 static enum ca_code read_marker(const struct publication *target, uint64_t *id,
                                 struct prefix_marker *marker)
 {
@@ -33,7 +33,8 @@ static enum ca_code read_marker(const struct publication *target, uint64_t *id,
     return code == CA_NOT_FOUND ? CA_OK : code;
 }
 
-/* This decides when the cluster has forgotten deletions or earlier values. */
+/* Compares the keys under the prefix with the plan's fingerprint. This is the fallback when the
+ * cluster has discarded the deletions or old values that a check of the log needs. */
 static enum ca_code compare_fingerprint(const struct publication *target,
                                         const struct release_plan *plan, struct span ignored,
                                         struct prefix_check *check)
@@ -79,7 +80,8 @@ static enum ca_code examine_log(const struct release_promotion *promotion,
     return compare_fingerprint(target, plan, bytes_span(&ignored), check);
 }
 
-/* Without a verdict, the condition of the promotion still covers what was not examined. */
+/* If the check is inconclusive, `unchanged_to` does not advance, so the condition of the promotion
+ * still covers the changes that were not examined. */
 enum ca_code release_promotion_check(struct release_promotion *promotion,
                                      const struct release_plan *plan, uint64_t head,
                                      bool *has_changed)
@@ -164,8 +166,9 @@ static bool read_changes(struct release_promotion *promotion, const struct relea
     return is_complete;
 }
 
-/* A validator may have been added since the release began. If it rejected a put behind the marker,
- * the release would be promoted, and could neither be finished nor aborted. */
+/* Repeats the dry run before a promotion of several puts, because a validator may have been added
+ * since the release began. If it rejected one of the later puts, the release would already be
+ * promoted, and could be neither finished nor aborted. */
 static bool rehearse_again(const struct release_promotion *promotion,
                            const struct prefix_write *write, struct prefix_outcome *outcome)
 {
@@ -176,7 +179,8 @@ static bool rehearse_again(const struct release_promotion *promotion,
     return outcome->result.error.code == CA_OK;
 }
 
-/* `terms` has the base, and the extra change with its condition. */
+/* Writes the release's stored changes to the prefix. `terms` supplies the base, and the extra
+ * change with its condition. */
 static void write_body(struct release_promotion *promotion, const struct release_plan *plan,
                        const struct prefix_write *terms, struct prefix_outcome *outcome)
 {
@@ -193,7 +197,8 @@ static void write_body(struct release_promotion *promotion, const struct release
         fail(outcome, target->ca);
         return;
     }
-    /* A new promotion fails if a lock was taken after the diff. An interrupted one must finish. */
+    /* Skip locked keys only when resuming an interrupted promotion, which must finish. A new
+     * promotion fails instead if a lock was taken after the diff. */
     if (write.extra != NULL)
         string_table_clear(&body.locks);
     if (!read_changes(promotion, plan, &body, outcome))

@@ -6,7 +6,8 @@
 #include "delivery/publish/publication.h"
 #include "delivery/release/release.h"
 
-/* A live writer rewrites its marker with every put, which is far more often than this. */
+/* How long a marker may stay unchanged before its writer is presumed dead. A live writer rewrites
+ * its marker with every put, which is far more often. */
 enum { RELEASE_PROMOTION_PATIENCE_MS = 60000 };
 
 /* The progress of a publisher. The first five kinds are described in release_drive.h. */
@@ -21,7 +22,7 @@ struct release_event {
         RELEASE_EVENT_LOCK,    /* `key` is left out of the promotion, because it is a lock */
         RELEASE_EVENT_WRITE,   /* `write` begins */
         RELEASE_EVENT_CHANGES, /* `done` of `total` changes are rehearsed or written */
-        RELEASE_EVENT_END,     /* of a rehearsal or a write, even if it has failed */
+        RELEASE_EVENT_END,     /* a rehearsal or a write has ended, successfully or not */
     } kind;
     uint64_t done, total;
     struct span key;
@@ -30,12 +31,12 @@ struct release_event {
 
 /* Set the first three members, and zero the rest. */
 struct release_promotion {
-    struct publication *target; /* opened */
+    struct publication *target; /* must be open */
     void (*on_event)(void *owner, const struct release_event *event);
     void *owner;
-    char id[RELEASE_ID_SIZE]; /* of the release that was checked last */
-    uint64_t unchanged_to;    /* the prefix is as at its base, at least up to this change */
-    char changed_key[CHANGE_KEY_MAX + 1]; /* that a check has found; may be empty */
+    char id[RELEASE_ID_SIZE]; /* id of the release that was checked last */
+    uint64_t unchanged_to;    /* the prefix is unchanged from the base up to this change */
+    char changed_key[CHANGE_KEY_MAX + 1]; /* a key that a check found changed; may be empty */
     bool is_body_lost;                    /* set if a write has found the body incomplete */
 };
 
@@ -43,12 +44,13 @@ void release_promotion_notify(const struct release_promotion *promotion,
                               struct release_event event);
 
 /* Finds out whether the prefix has changed between the base of the plan and `head`. The claim that
- * an interrupted large promotion has left is no change. */
+ * an interrupted large promotion has left does not count as a change. */
 enum ca_code release_promotion_check(struct release_promotion *promotion,
                                      const struct release_plan *plan, uint64_t head,
                                      bool *has_changed);
 
-/* Has permissions and validators applied to the promotion of the target's changes. */
+/* Performs a dry run of the promotion of the target's changes, in which the cluster checks
+ * permissions and runs validators. */
 void release_promotion_rehearse(struct release_promotion *promotion,
                                 const struct release_plan *plan, struct ca_result *result);
 
@@ -57,8 +59,9 @@ void release_promotion_rehearse(struct release_promotion *promotion,
 void release_promotion_write(struct release_promotion *promotion,
                              const struct release_action *action, struct prefix_outcome *outcome);
 
-/* Moves the target to a change that includes all of a plan that someone else has promoted. If its
- * marker remains and has not been written for `patience_ms`, this writes the changes again. */
+/* Waits until another publisher's promotion of `plan` is complete, and moves the target to a change
+ * that includes the whole promotion. If the promotion's marker remains and is not rewritten for
+ * `patience_ms`, this function takes over and writes the changes again. */
 void release_promotion_finish(struct release_promotion *promotion, const struct release_plan *plan,
                               uint64_t patience_ms, struct prefix_outcome *outcome);
 

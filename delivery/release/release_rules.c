@@ -20,8 +20,8 @@ static void abort_for_change(struct release_action *action, const struct release
                          has_key ? ", at the key " : "", has_key ? key : "");
 }
 
-/* The stored plan is this publisher's last write. A change of the prefix also makes machines fail,
- * so it is tested first. */
+/* Decides the next step when the stored plan is this publisher's last write. A changed prefix is
+ * tested first, because it also makes machines fail. */
 static void drive(struct release_run *run, const struct release_facts *facts,
                   struct release_action *action)
 {
@@ -55,8 +55,8 @@ static void call_again(struct release_plan *next)
         next->survey = RELEASE_SURVEY_NONE;
 }
 
-/* Returns true if the stages of this run begin with those that have passed or lead to an approval.
- */
+/* Returns true if this run's stages match the stored stages that can no longer change: the stages
+ * that have passed, and all stages up to the last `approve`. */
 static bool can_continue(const struct release_run *run, const struct release_plan *stored)
 {
     struct release_stage old[RELEASE_STAGES_MAX], new[RELEASE_STAGES_MAX];
@@ -182,7 +182,8 @@ static void start(struct release_run *run, const struct release_facts *facts,
         call_again(release_action_write(action, &run->plan));
 }
 
-/* An abort that loses a race tries again, but only for the same release. */
+/* Aborts the stored release. Its id is recorded, so that a retry after a conflict cannot abort a
+ * different release. */
 static void request_abort(struct release_run *run, const struct release_facts *facts,
                           struct release_action *action)
 {
@@ -216,8 +217,9 @@ static void stop_at_pass(const struct release_plan *plan, struct release_action 
                                                     : RELEASE_OUTCOME_PASSED);
 }
 
-/* Another publisher has written the plan. It ends at an approval, or once all stages have passed
- * with `no_promote`. A run whose first write was too late tries again. */
+/* Handles a plan that another publisher has written. This run waits until that publisher stops,
+ * which it does at an approval, or once all stages have passed with `no_promote`. A run whose first
+ * write lost the race tries again if it has an approval or new options to apply. */
 static void observe(struct release_run *run, const struct release_facts *facts,
                     struct release_action *action)
 {
@@ -257,8 +259,8 @@ static void follow(struct release_run *run, const struct release_facts *facts,
         drive(run, facts, action);
 }
 
-/* A publisher that crashed would leave its machines in their trials until the release expires, so
- * an open release is aborted instead. */
+/* Replaces an illegal state transition with an abort of the release. Crashing on an assertion
+ * instead would leave the machines in their trials until the release expires. */
 static void check_transition(const struct release_plan *stored, struct release_action *action)
 {
     if (stored == NULL || strcmp(stored->id, action->plan.id) != 0 ||

@@ -5,11 +5,11 @@
 
 #include <inttypes.h>
 
-/* One look at the answers to the plan that this publisher has written. */
+/* A snapshot of the answers to the plan that this publisher has written. */
 struct view {
     const struct release_plan *plan;
     const struct release_facts *facts;
-    const struct release_report **reports; /* of each machine of the plan; may be NULL */
+    const struct release_report **reports; /* one per machine of the plan; entries may be NULL */
     struct release_tally tally;
     bool is_late;
 };
@@ -29,7 +29,8 @@ static bool says(const struct view *view, size_t slot, uint64_t answers)
     return view->reports[slot] != NULL && (view->reports[slot]->answers & answers) != 0;
 }
 
-/* Without its machines, the plan takes little of the put that it shares with the changes. */
+/* The promoted plan omits its machines, to save space in the put that it shares with the
+ * changes. */
 static void promote(struct release_action *action, const struct release_plan *plan)
 {
     action->step = RELEASE_STEP_PROMOTE;
@@ -43,7 +44,8 @@ static void promote(struct release_action *action, const struct release_plan *pl
 
 /* ---- admitting ------------------------------------------------------------------------------- */
 
-/* A machine that has not even begun to switch in all that time has fallen silent. */
+/* Returns a machine's role in the next plan. An admitted machine that has not begun to switch by
+ * the deadline is considered silent, and is withdrawn. */
 static enum release_role role_of(const struct view *view, size_t slot)
 {
     enum release_role role = view->plan->machines[slot].role;
@@ -113,7 +115,9 @@ static struct span find_unmet_pattern(const struct view *view)
     return SPAN("", 0);
 }
 
-/* An earlier `sync` that has passed a stage is ready again only after a restart. */
+/* Returns the name of a machine that was restarted after passing a stage, if there are more such
+ * machines than tolerated, and otherwise NULL. This detects older versions of `sync`: after passing
+ * a stage, they answer a call as ready only if they have been restarted. */
 static const char *find_restarted_machine(const struct view *view)
 {
     const struct release_plan *plan = view->plan;
@@ -187,8 +191,9 @@ static void call(struct release_run *run, const struct view *view, struct releas
 
 /* ---- the survey ------------------------------------------------------------------------------ */
 
-/* Without any trial, only the word of every known machine allows a promotion. That includes one
- * that signed off during an earlier trial, which may have been of the same change. */
+/* If no machine has tried the change, aborts the release unless every known machine has reported
+ * that it is unaffected. Machines that signed off during an earlier trial count as known, because
+ * that trial may have been of the same change. Returns true after an abort. */
 static bool abort_if_untested(const struct view *view, struct release_action *action)
 {
     uint64_t unknown = view->facts->signed_off_count;
@@ -229,8 +234,9 @@ static void run_survey(const struct view *view, struct release_action *action)
 
 /* ---- the stages ------------------------------------------------------------------------------ */
 
-/* The share is of the whole stage, or it would matter in which round a broken machine has its turn.
- * No round begins unless a machine has passed. */
+/* Returns how many machines may fail or be silent. The percentage applies to the whole stage, so
+ * that it does not matter in which round a broken machine is admitted. The result is capped so that
+ * at least one machine must pass before the next round begins. */
 static uint64_t count_tolerated(const struct view *view)
 {
     const struct release_plan *plan = view->plan;
@@ -258,8 +264,9 @@ static bool has_lost_pattern(const struct view *view)
            lost == added;
 }
 
-/* A pattern may have chosen the only canary of its kind, and the change may be what has ended it.
- */
+/* Returns the name of a machine in a pattern stage that signed off before it was healthy, or NULL.
+ * The pattern may have selected the only canary of its kind, and the change may be what stopped
+ * that machine. */
 static const char *find_unproven_canary(const struct view *view)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -281,7 +288,9 @@ static bool have_too_many_left(const struct view *view)
            tally->left + tally->failed > size * view->plan->tolerate_percent / 100;
 }
 
-/* Machines that are replaced while a release waits for a person say nothing about the change. */
+/* Aborts the release, and returns true, if it has lost essential machines or too many machines.
+ * Dropouts are ignored when the release has been waiting for an operator, because machines that are
+ * replaced during that wait say nothing about the change. */
 static bool abort_if_shrunk(const struct view *view, struct release_action *action)
 {
     const struct release_plan *plan = view->plan;
@@ -311,8 +320,9 @@ static bool abort_if_shrunk(const struct view *view, struct release_action *acti
     return action->step != RELEASE_STEP_WAIT;
 }
 
-/* The machine may be switching at this moment. Its place is therefore filled only by the next plan,
- * for which its report is read again. */
+/* Writes a plan that withdraws admitted machines that went away before switching, and returns true
+ * if there are any. Such a machine may be switching at this moment, so a replacement is admitted
+ * only by a later plan, after the machine's report has been read again. */
 static bool withdraw(const struct view *view, struct release_action *action)
 {
     for (size_t i = 0; i < view->plan->machine_count; i++)
@@ -324,7 +334,9 @@ static bool withdraw(const struct view *view, struct release_action *action)
     return false;
 }
 
-/* Silence that is tolerated must not let rounds overlap. */
+/* Returns true if rounds are limited in size and a live machine is still in its trial before the
+ * deadline. The next round then waits even if the missing answer is within the tolerance, so that
+ * rounds do not overlap. */
 static bool is_round_busy(const struct view *view)
 {
     for (size_t i = 0; view->plan->at_once > 0 && !view->is_late && i < view->plan->machine_count;
@@ -397,8 +409,9 @@ static void run_stage(const struct view *view, struct release_action *action)
                              tally->silent, tally->total, plan->stage, patience_s(plan));
 }
 
-/* The name of a machine may expire before the next plan records its last answer. Writing one now
- * would restart the bake. */
+/* Records in the in-memory plan which admitted machines have left or are unaffected, because their
+ * consumers may expire before the next plan is written. Writing a plan now would restart the bake
+ * time. */
 static void remember_answers(struct release_plan *plan, const struct view *view)
 {
     for (size_t i = 0; i < plan->machine_count; i++) {

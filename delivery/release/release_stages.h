@@ -1,5 +1,5 @@
-/* release_stages.h - PURE: ends the call, the rounds and the stages of a release, by the answers of
- * its machines.
+/* release_stages.h - PURE: decides from the machines' answers when the call for ready machines, a
+ * round or a stage of a release ends.
  *
  * Whether a publisher may drive the release at all is decided in release_rules.h. */
 #ifndef DELIVERY_RELEASE_RELEASE_STAGES_H
@@ -7,8 +7,8 @@
 
 #include "delivery/release/release_rules.h"
 
-/* The reports must be those to the run's last plan. `action` must be empty, and stays so if the
- * publisher has to wait. */
+/* Sets `action` to the next step. The reports must be answers to the last plan that the run wrote.
+ * `action` must be empty, and stays empty if the publisher has to wait. */
 void release_stages_judge(struct release_run *run, const struct release_facts *facts,
                           struct release_action *action);
 

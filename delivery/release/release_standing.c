@@ -10,7 +10,8 @@ static bool is_away(const struct release_report *report)
     return report == NULL || report->is_silent || says(report, RELEASE_ANSWER_GONE);
 }
 
-/* A `sync` that cannot read lists does not see that the plan asks for flags. */
+/* Returns true if the machine acknowledged the plan without flags. A `sync` that is too old to read
+ * machine lists does this, because it does not see that the plan asks for flags. */
 static bool lacks_flags(const struct release_report *report)
 {
     return report->state == ROLLOUT_HAS && report->answers == 0;
@@ -30,7 +31,8 @@ static enum release_standing standing_at_call(const struct release_plan *plan,
     return report->state == ROLLOUT_FAILED ? RELEASE_STANDING_LEFT_OUT : RELEASE_STANDING_SILENT;
 }
 
-/* During a survey, a failure is that of the render or the check. */
+/* Returns the standing of a waiting machine. During a survey, a reported failure means that
+ * rendering or checking the change failed, so the machine counts as failed instead of dropped. */
 static enum release_standing standing_in_queue(const struct release_plan *plan,
                                                const struct release_report *report)
 {
@@ -47,7 +49,7 @@ static enum release_standing standing_in_queue(const struct release_plan *plan,
                : RELEASE_STANDING_DROPPED;
 }
 
-/* Without a word to the contrary, an admitted machine may have switched. */
+/* An admitted machine is assumed to have switched unless its report says otherwise. */
 static enum release_standing standing_of_admitted(const struct release_plan *plan,
                                                   const struct release_report *report)
 {
@@ -100,7 +102,7 @@ enum release_standing release_rules_standing_of(const struct release_plan *plan,
         return RELEASE_STANDING_UNAFFECTED;
     case RELEASE_ROLE_LEFT:
         return RELEASE_STANDING_LEFT;
-    case RELEASE_ROLE_WITHDRAWN: /* it may have switched just before that plan was written */
+    case RELEASE_ROLE_WITHDRAWN: /* the machine may have switched just before it was withdrawn */
         if (report != NULL && !says(report, RELEASE_ANSWER_UNSWITCHED))
             return standing_of_admitted(plan, report);
         break;

@@ -7,15 +7,15 @@
 #include "delivery/format/release_plan.h"
 #include "delivery/rollout/rollout.h"
 
-/* The answer of a machine: ROLLOUT_BEHIND is silence. */
+/* The answer of a machine. The state ROLLOUT_BEHIND means that it has not answered. */
 struct release_report {
     char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
     enum rollout_state state;
     const char *failure; /* may be NULL */
-    uint64_t answers;    /* enum release_answer; 0 unless they are about this release */
-    const char *detail;  /* the reason that came with them, or NULL */
-    bool is_silent;      /* the cluster no longer hears from it */
-    /* For the caller, to decide that. */
+    uint64_t answers;    /* enum release_answer flags; 0 if they are for another release */
+    const char *detail;  /* the reason that came with `answers`, or NULL */
+    bool is_silent;      /* the cluster no longer hears from the machine */
+    /* The caller uses these two fields to determine `is_silent`. */
     bool has_heartbeats;
     uint64_t age_ms;
 };
@@ -26,7 +26,7 @@ enum release_standing {
     RELEASE_STANDING_READY,
     RELEASE_STANDING_CHECKING,
     RELEASE_STANDING_SILENT,
-    RELEASE_STANDING_LEFT_OUT, /* also later, if it was not ready */
+    RELEASE_STANDING_LEFT_OUT, /* the machine was not ready; also applies after the call */
     /* Admitted machines. */
     RELEASE_STANDING_TRYING, /* it has not answered this plan */
     RELEASE_STANDING_PASSED,
@@ -38,20 +38,21 @@ enum release_standing {
     RELEASE_STANDING_DROPPED, /* it went away before it switched */
 };
 
-/* Where a machine is after an abort. */
+/* A machine's progress in reverting after an abort. */
 enum release_return {
     RELEASE_RETURN_NEEDLESS, /* it has not switched */
     RELEASE_RETURN_PENDING,
     RELEASE_RETURN_HEALTHY,
     RELEASE_RETURN_UNHEALTHY, /* see `detail` of its report */
-    RELEASE_RETURN_UNKNOWN,   /* it has stopped, is silent, or cannot give this answer */
+    RELEASE_RETURN_UNKNOWN,   /* it has stopped, is silent, or cannot report a revert */
 };
 
 /* The answers of the admitted machines of a running plan, or of all machines during the call. */
 struct release_tally {
     uint64_t total, passed, failed, silent;
-    const struct release_report *first_failed;   /* or NULL */
-    uint64_t checking;                           /* of `silent`, during a call */
+    const struct release_report *first_failed; /* NULL if no machine has failed */
+    /* During a call, the number of `silent` machines that are still running their checks. */
+    uint64_t checking;
     uint64_t waiting, unaffected, dropped, left; /* these are not part of `total` */
 };
 
@@ -61,7 +62,8 @@ struct release_tally release_rules_tally(const struct release_plan *plan,
 /* `report` is NULL if the consumer of the machine does not exist. */
 enum release_standing release_rules_standing(const struct release_plan *plan, const char *name,
                                              const struct release_report *report);
-/* The same without a search. `machine` is NULL for a machine that the plan does not list. */
+/* Like release_rules_standing, for a machine that has already been looked up. `machine` is NULL for
+ * a machine that the plan does not list. */
 enum release_standing release_rules_standing_of(const struct release_plan *plan,
                                                 const struct release_machine *machine,
                                                 const struct release_report *report);
@@ -72,7 +74,8 @@ enum release_return release_rules_return(const struct release_plan *plan, const 
  * may be NULL. */
 const char *release_rules_reason(const struct release_report *report);
 
-/* Returns true during a call, unless the machine was admitted before it. */
+/* Returns true if the publisher is asking which machines are ready, and this machine has to answer:
+ * the plan does not list it, or it is waiting or has dropped out. */
 bool release_rules_is_called(const struct release_plan *plan, const char *name);
 
 /* Returns the report, or NULL, of each machine of the plan. The caller frees the array. */

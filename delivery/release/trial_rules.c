@@ -8,7 +8,7 @@
 #define TO(phase) (1U << PHASE_##phase)
 
 /* A new release or a new call leads back to PHASE_IDLE, unless there is a candidate. A process that
- * finds the trial of an earlier one begins in PHASE_TRYING. */
+ * finds an unfinished trial of an earlier process begins in PHASE_TRYING. */
 static const unsigned transitions[] = {
     [PHASE_IDLE] = TO(IDLE) | TO(HEALTHY) | TO(DONE),
     [PHASE_HEALTHY] = TO(IDLE) | TO(READY) | TO(DONE),
@@ -51,8 +51,10 @@ static bool has_candidate(const struct trial_rules *rules)
     return rules->phase >= PHASE_RENDERED && rules->phase <= PHASE_FOLLOWED;
 }
 
-/* A watch may skip the promotion if the next release follows immediately. The base of that release
- * shows that the watch on the prefix is about to deliver a state, which ends the trial. */
+/* Returns true if the plan belongs to another release that is based on a different state of the
+ * prefix. The watch may skip our release's promotion if the next release follows immediately. The
+ * different base shows that the watch on the prefix is about to deliver a new state, which ends the
+ * trial. */
 static bool is_overtaken(const struct trial_rules *rules)
 {
     const struct trial_plan *plan = &rules->plan;
@@ -67,7 +69,8 @@ static bool must_recall(const struct trial_rules *rules)
     return !rules->has_recalled && rules->plan.asks && is_open(&rules->plan);
 }
 
-/* That report must stay, even if the release ends while the service is still reloading. */
+/* Returns true if this machine has reported that it left the release. That report must not be
+ * replaced, even if the release ends while the service is still reloading. */
 static bool has_reported_leaving(const struct trial_rules *rules)
 {
     return rules->part.has_left && rules->phase == PHASE_DONE &&
@@ -79,7 +82,8 @@ static uint64_t bake_end_ms(const struct trial_rules *rules)
     return max_u64(rules->reloaded_ms, rules->arrived_ms) + rules->plan.bake_ms;
 }
 
-/* The end of the bake brings the next run forward, but a reload always gets one interval. */
+/* Returns when the next health check is due. The check runs early at the end of the bake time, but
+ * never less than one interval after the reload. */
 static uint64_t health_due_ms(const struct trial_rules *rules)
 {
     uint64_t regular_ms = rules->health_ms + rules->interval_ms;
@@ -109,7 +113,8 @@ static void join_new_release(struct trial_rules *rules)
     rules->has_checked_edits = false;
 }
 
-/* Hours may lie between two calls, so a machine that still waits answers as after a restart. */
+/* Resets a waiting machine for a new call, so that it repeats its checks as it would after a
+ * restart. Hours may have passed since the previous call. */
 static void forget_call(struct trial_rules *rules)
 {
     if (rules->phase > PHASE_READY && rules->failure != FAILURE_NOT_READY)
@@ -123,7 +128,7 @@ static void forget_call(struct trial_rules *rules)
     rules->has_checked_edits = false;
 }
 
-/* The first reason stays. */
+/* Records a failure, unless one has already been recorded. */
 static void fail(struct trial_rules *rules, enum trial_failure reason)
 {
     if (rules->failure == FAILURE_NONE)
@@ -198,7 +203,8 @@ static enum trial_step next_when_built(struct trial_rules *rules, const struct t
     return rules->phase != PHASE_CONFIRMED ? STEP_CONFIRM : STEP_SWITCH;
 }
 
-/* The change may be what stops the machine, so the publisher limits how many may leave. */
+/* Records that the process is stopping during a trial, and whether it signs off. The publisher
+ * limits how many machines may leave, because the change may be what stops them. */
 static void note_stop(struct trial_rules *rules, const struct trial_facts *facts)
 {
     if (rules->failure == FAILURE_NONE)
@@ -206,7 +212,8 @@ static void note_stop(struct trial_rules *rules, const struct trial_facts *facts
     fail(rules, FAILURE_STOPPED);
 }
 
-/* A machine that merely removed its name could not be told from one that has switched and died. */
+/* Reports a failure when the process stops before its trial. If the machine merely removed its
+ * consumer, the publisher could not distinguish it from a machine that switched and died. */
 static void stop_outside_trial(struct trial_rules *rules)
 {
     if (rules->plan.asks && is_open(&rules->plan) && rules->phase <= PHASE_READY) {
@@ -227,7 +234,7 @@ static void note_return(struct trial_rules *rules, const struct trial_facts *fac
         rules->part.back = facts->is_reverting ? 0 : RELEASE_ANSWER_BACK;
 }
 
-/* A new state of the prefix may be the promotion, so it comes before any reason to revert. */
+/* A new state of the prefix may be the promotion, so it is handled before any reason to revert. */
 static enum trial_step next_in_trial(struct trial_rules *rules, const struct trial_facts *facts)
 {
     bool is_restored = facts->history != rules->joined.history;
@@ -270,7 +277,8 @@ static void finish_health(struct trial_rules *rules, const struct trial_outcome 
     }
 }
 
-/* At the call, the edit may still be undone in time. Later, another machine takes over. */
+/* A check that fails during the call is retried, because the edit may still be undone in time. A
+ * later failure is final, and another machine is admitted instead. */
 static void finish_check_edits(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     rules->has_checked_edits = outcome->is_ok;
@@ -462,7 +470,7 @@ void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, u
 enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_facts *facts)
 {
     rules->due_ms = UINT64_MAX;
-    /* The plan of an earlier publisher has no digest. */
+    /* A plan from an older publisher has no digest, so take the digest from the local copy. */
     if (!rules->joined.fingerprint.has_digest && has_base(rules, facts))
         rules->joined.fingerprint = facts->fingerprint;
     if (rules->phase == PHASE_FOLLOWED)
@@ -558,7 +566,7 @@ enum trial_failure trial_rules_failure(const struct trial_rules *rules)
                                                                                 : FAILURE_NONE;
 }
 
-/* The flags of a process that has not been ready. */
+/* Returns the flags of a process that has not become ready for this release. */
 static uint64_t flags_of_newcomer(const struct trial_rules *rules)
 {
     const struct trial_part *part = &rules->part;

@@ -2,8 +2,8 @@
  *
  * The caller passes each synced event of the watch on the plan to trial_rules_see. It asks
  * trial_rules_next for a step, performs it, and passes the outcome to trial_rules_finish; no event
- * comes in between. After either, trial_rules_answer says what to report for the last event. The
- * steps are performed in trial.h. */
+ * may be passed between these two calls. After an event or a step, trial_rules_answer says what to
+ * report for the last event. The steps are performed in trial.h. */
 #ifndef DELIVERY_RELEASE_TRIAL_RULES_H
 #define DELIVERY_RELEASE_TRIAL_RULES_H
 
@@ -13,39 +13,39 @@ enum { TRIAL_SILENCE_MS = 30000, TRIAL_RETRY_MS = 1000, TRIAL_RELEASE_MAX = 64 }
 
 enum trial_plan_state {
     TRIAL_PLAN_NONE,
-    TRIAL_PLAN_UNREADABLE, /* of another format */
+    TRIAL_PLAN_UNREADABLE, /* the plan has an unknown format */
     TRIAL_PLAN_CALLING,
     TRIAL_PLAN_RUNNING,
     TRIAL_PLAN_PROMOTED,
     TRIAL_PLAN_ABORTED,
 };
 
-/* What a plan means for this machine. Zeroed: there is none. */
+/* What a plan means for this machine. A zeroed struct means that there is no plan. */
 struct trial_plan {
     enum trial_plan_state state;
     char release[TRIAL_RELEASE_MAX + 1];
-    uint64_t change;  /* that wrote this version of the plan */
-    uint64_t history; /* that the plan names */
+    uint64_t change;  /* the change that wrote this version of the plan */
+    uint64_t history; /* the history id stored in the plan */
     struct release_fingerprint fingerprint;
     uint64_t bake_ms;
-    bool is_admitted; /* it is admitted */
-    /* All of these are false in the plan of an earlier publisher. */
-    bool asks;             /* for release_answer.h */
-    bool needs_connection; /* a pass needs STEP_CONNECT */
+    bool is_admitted; /* this machine may try the change */
+    /* The following flags are false in a plan from an older version of the publisher. */
+    bool asks;             /* the plan asks for the flags of release_answer.h */
+    bool needs_connection; /* STEP_CONNECT must succeed before the trial passes */
     bool includes_unhealthy;
-    bool is_listed;    /* it was ready at a call */
-    bool was_admitted; /* now or earlier */
-    bool is_surveyed;  /* it must say whether the change affects it */
-    bool needs_list;   /* until it has read that, it counts as not listed */
+    bool is_listed;    /* this machine was ready at a call */
+    bool was_admitted; /* this machine is admitted, or was admitted earlier */
+    bool is_surveyed;  /* this machine must report whether the change affects it */
+    bool needs_list;   /* this machine must read its list; until then it counts as unlisted */
 };
 
 struct trial_facts {
     uint64_t now_ms;
-    /* The last complete state of the prefix that the copy has stored. */
+    /* The last complete state of the prefix in this machine's local copy. */
     uint64_t history, id;
     struct release_fingerprint fingerprint;
     bool is_live;         /* the directory was brought to that state, and reloaded */
-    uint64_t rest_end_ms; /* no trial begins earlier */
+    uint64_t rest_end_ms; /* no trial begins before this time */
     bool is_stopping, signs_off;
     const char *update_error; /* why an update or a reload keeps failing, or NULL */
     bool is_reverting;        /* the reload or the health run after a revert is not over */
@@ -53,14 +53,14 @@ struct trial_facts {
 };
 
 enum trial_step {
-    STEP_WAIT,        /* for an event, or until `due_ms` */
+    STEP_WAIT,        /* wait for an event, or until `due_ms` */
     STEP_RUN_HEALTH,  /* run the health command */
     STEP_CHECK_EDITS, /* if the live files are edited, run the check on them */
-    STEP_CONFIRM,     /* read the plan linearizably, and the list if it needs that */
+    STEP_CONFIRM,     /* read the plan linearizably, and this machine's list if needed */
     STEP_BUILD,       /* verify the body, build the copy plus the changes, and run the check */
     STEP_DISCARD,     /* remove what was built */
     STEP_SWITCH,      /* point `good` at the live version, switch, and reload */
-    STEP_FOLLOW,      /* bring the directory to the copy, comparing all files; `good` stays */
+    STEP_FOLLOW,      /* update the directory from the copy, comparing all files; keep `good` */
     STEP_KEEP,        /* drop `good` */
     STEP_REVERT,      /* rename `good` to the directory, and reload; only the rename can fail */
     STEP_RECALL,      /* read the answers that an earlier process has stored */
@@ -76,7 +76,7 @@ struct trial_outcome {
     struct trial_plan plan; /* STEP_CONFIRM and STEP_LOCATE: what was read */
     bool is_interrupted;    /* by a stop signal, or because of trial_rules_interrupts */
     bool is_unchanged;      /* STEP_BUILD: the candidate equals the live version */
-    uint64_t answers;       /* STEP_RECALL: those about the release `joined` */
+    uint64_t answers;       /* STEP_RECALL: the stored flags for the release `joined` */
 };
 
 /* What is reported for the plan. */
@@ -84,36 +84,36 @@ enum trial_answer { ANSWER_NONE, ANSWER_ACKNOWLEDGE, ANSWER_FAIL };
 
 enum trial_failure {
     FAILURE_NONE,
-    FAILURE_OF_STEP,        /* the caller knows why */
+    FAILURE_OF_STEP,        /* a step failed; the caller has the reason */
     FAILURE_OF_UPDATE,      /* see `update_error` */
     FAILURE_PLAN_IGNORED,   /* the plan has another history or format */
     FAILURE_NOT_READY,      /* this process was not ready at the call */
     FAILURE_PREFIX_CHANGED, /* the release no longer applies to the keys */
-    FAILURE_CUT_OFF,        /* from the cluster, for TRIAL_SILENCE_MS */
-    FAILURE_STOPPED,        /* by a signal or a crash */
-    FAILURE_RELEASE_ENDED,  /* without a promotion */
-    FAILURE_EDITED,         /* after the call, in a way that a revert must not load */
+    FAILURE_CUT_OFF,        /* no contact with the cluster for TRIAL_SILENCE_MS */
+    FAILURE_STOPPED,        /* the process was stopped by a signal, or crashed */
+    FAILURE_RELEASE_ENDED,  /* the release ended without a promotion */
+    FAILURE_EDITED,         /* live files were edited after the call; a revert must not load them */
     FAILURE_WITHDRAWN,      /* the plan no longer admits this machine */
 };
 
 /* The legal transitions are at the top of trial_rules.c. */
 enum trial_phase {
     PHASE_IDLE,      /* no release is open, or the machine is not ready for it */
-    PHASE_HEALTHY,   /* it has passed its checks at the call; the plan is not confirmed yet */
-    PHASE_READY,     /* it waits for its stage */
-    PHASE_RENDERED,  /* it has built the candidate, only to compare it */
-    PHASE_BUILT,     /* it has built the candidate to try it */
-    PHASE_ANNOUNCED, /* the cluster knows that it is about to switch */
-    PHASE_CONFIRMED, /* it has read the plan again after that */
+    PHASE_HEALTHY,   /* the checks at the call have passed; the plan is not confirmed yet */
+    PHASE_READY,     /* the machine waits for its stage */
+    PHASE_RENDERED,  /* the candidate was built only to compare it with the live version */
+    PHASE_BUILT,     /* the candidate was built for a trial */
+    PHASE_ANNOUNCED, /* the cluster knows that the machine is about to switch */
+    PHASE_CONFIRMED, /* the plan was read again just before the switch */
     PHASE_TRYING,    /* the candidate is live, and `good` points to the previous version */
     PHASE_FOLLOWED,  /* the directory equals the copy, and `good` still exists */
-    PHASE_DONE,      /* with this release */
+    PHASE_DONE,      /* the machine has finished with this release */
 };
 
 /* What a machine knows about its part in the release `joined`. */
 struct trial_part {
-    bool is_asked;    /* by any of its plans */
-    bool was_healthy; /* on the candidate */
+    bool is_asked;    /* some plan of the release has asked for answer flags */
+    bool was_healthy; /* a health check has passed on the candidate */
     bool was_ready, has_switched, has_left, has_update_error;
     uint64_t effect;    /* RELEASE_ANSWER_AFFECTED, RELEASE_ANSWER_UNAFFECTED or 0 */
     uint64_t back;      /* RELEASE_ANSWER_BACK and RELEASE_ANSWER_UNHEALTHY */
@@ -123,35 +123,39 @@ struct trial_part {
 struct trial_rules {
     uint64_t interval_ms;
     enum trial_phase phase;
-    enum trial_failure failure; /* in the release `joined` */
-    struct trial_plan plan;     /* of the last event; zeroed if it is ignored */
+    enum trial_failure failure; /* why this machine failed in the release `joined` */
+    struct trial_plan plan;     /* the plan of the last event; zeroed if it is ignored */
     struct trial_plan joined;   /* the release to which `phase` refers */
     struct trial_part part;
     bool has_event, is_ignored;
-    bool has_recalled; /* or it is too late, because a report may have replaced those answers */
+    /* The answers of an earlier process have been read, or it is too late to read them because a
+     * new report may have replaced them. */
+    bool has_recalled;
     bool is_baked, must_connect, is_stopping;
-    bool has_checked_edits; /* at this call, or since the build */
-    bool has_passed;        /* the bake of `plan` */
+    bool has_checked_edits; /* the edit check passed at this call, or since the build */
+    bool has_passed;        /* the machine has passed the bake time of `plan` */
     bool has_followed;      /* STEP_FOLLOW was attempted in this trial */
-    uint64_t arrived_ms;    /* of `plan` */
+    uint64_t arrived_ms;    /* when `plan` arrived */
     uint64_t reloaded_ms, contact_ms, health_ms, retry_ms;
     uint64_t promoted_id, promoted_history; /* the change that promoted a tried release, or 0 */
     uint64_t due_ms;                        /* after STEP_WAIT; UINT64_MAX: never */
 };
 
-/* `change` has written the plan, `name` is this machine, and `place` is what it has found in a
- * list. */
+/* Extracts what `plan` means for the machine `name`. `change` is the change that wrote the plan,
+ * and `place` is the machine's entry in the roster (release_roster.h). */
 struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_t change,
                                         const char *name, const struct release_place *place);
 
 /* `has_good` says that an earlier process has left a trial unfinished. */
 void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_good);
 
-/* `history` and `is_stale` are those of the synced event. */
+/* Handles a synced event of the watch on the plan. `history` and `is_stale` come from that
+ * event. */
 void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, uint64_t history,
                      bool is_stale, uint64_t now_ms);
 
-/* With `is_stopping`, the process may exit after STEP_WAIT. */
+/* Returns the next step. If `facts->is_stopping` is set, the process may exit once this returns
+ * STEP_WAIT. */
 enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_facts *facts);
 void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *outcome);
 
@@ -160,15 +164,15 @@ enum trial_answer trial_rules_answer(const struct trial_rules *rules);
 /* Returns the reason for ANSWER_FAIL, and otherwise FAILURE_NONE. */
 enum trial_failure trial_rules_failure(const struct trial_rules *rules);
 
-/* Returns the flags of enum release_answer to report with it, or also with ANSWER_NONE. They are
- * about the release `joined`. */
+/* Returns the flags of enum release_answer to report with any answer, including ANSWER_NONE. They
+ * refer to the release `joined`. */
 uint64_t trial_rules_flags(const struct trial_rules *rules);
 
 /* Returns true if a plan that arrives during STEP_RUN_HEALTH or STEP_CONNECT ends that step. */
 bool trial_rules_interrupts(const struct trial_rules *rules, const struct trial_plan *plan);
 
-/* Returns true if, apart from the steps above, the directory may be brought to the copy and
- * reloaded. */
+/* Returns true if the caller may update the directory from the local copy and reload, outside the
+ * steps of a trial. */
 bool trial_rules_allows_update(const struct trial_rules *rules, const struct trial_facts *facts);
 
 #endif

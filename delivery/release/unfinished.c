@@ -9,14 +9,14 @@
 
 enum {
     MARKER_PATIENCE_S = 60, /* each put of a large publish rewrites its marker */
-    PAGE_BYTES = 64 << 10,  /* less than a slice, so that a page ends at the first one */
-    WATCHED_MS = 200,       /* for the prefixes that only a consumer names */
+    PAGE_BYTES = 64 << 10,  /* smaller than a slice, so that a page ends at the first slice */
+    WATCHED_MS = 200,       /* time limit for examining prefixes known only from consumers */
 };
 
 struct search {
     struct unfinished_list *list;
     struct ca *ca;
-    struct string_table examined; /* prefixes */
+    struct string_table examined; /* the prefixes that have been examined */
 };
 
 static void search_close(struct search *search)
@@ -141,7 +141,8 @@ static enum ca_code add_plan(struct search *search, const struct ca_row *row)
     return code;
 }
 
-/* Moves a position among the slices or the lists past them, because 0 follows / in ASCII. */
+/* If the scan position `after` is inside `directory`, moves it past all keys in that directory, by
+ * replacing the directory's final '/' with '0', the next ASCII character. */
 static void skip_directory(struct bytes *after, const char *directory)
 {
     uint8_t *found = memmem(after->data, after->size, directory, strlen(directory));

@@ -11,10 +11,10 @@ enum { UNFINISHED_MAX = 100, UNFINISHED_FAILED_MAX = 20 };
 
 struct unfinished {
     char prefix[RELEASE_KEY_SIZE];
-    bool is_large; /* it has a marker; otherwise it is a release */
-    bool is_lost;  /* a running publisher would have written by now */
+    bool is_large; /* true for a large publish with a marker, false for a release */
+    bool is_lost;  /* idle for so long that the publisher is presumed dead */
     uint64_t idle_s;
-    /* Of a release. */
+    /* The remaining fields are set only for a release. */
     enum release_state state;
     uint32_t stage, stage_count;
     bool has_passed, awaits_approval;
@@ -29,7 +29,7 @@ struct failed_release {
     uint64_t written_ns;
 };
 
-/* If there are more, those that have lost their publisher are preferred. */
+/* If more than UNFINISHED_MAX publishes are unfinished, entries with `is_lost` take priority. */
 struct unfinished_list {
     struct unfinished at[UNFINISHED_MAX];
     uint32_t count;
@@ -37,11 +37,13 @@ struct unfinished_list {
     uint32_t failed_count;
 };
 
-/* Describes a release that has a plan, except for its prefix. `now_ns` is log time. Pure. */
+/* Fills in `publish`, except for its prefix, from a release that has a plan. `now_ns` is log time.
+ * Performs no I/O. */
 void unfinished_describe(struct unfinished *publish, const struct release *release,
                          uint64_t now_ns);
 
-/* Fills an empty list, without what this client may not read. Returns the errors of ca_scan. */
+/* Fills an empty list, skipping anything that this client may not read. Returns the errors of
+ * ca_scan. */
 enum ca_code unfinished_read(struct unfinished_list *list, struct ca *ca,
                              const struct ca_consumer_page *consumers);
 

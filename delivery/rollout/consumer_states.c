@@ -5,7 +5,8 @@
 #include "protocol/tables/consumer_listing.h"
 #include "delivery/rollout/ended_trials.h"
 
-/* Every consumer has the state before the first change. */
+/* Returns a consumer's state without regard to its health or to releases. Change 0 is the initial
+ * empty state, which every consumer has. */
 static enum rollout_state state_of_position(const struct consumer_states *states,
                                             const struct ca_consumer_info *info)
 {
@@ -67,7 +68,9 @@ const struct ca_consumer_info *consumer_states_gone(const struct consumer_states
     return consumer_at(&states->gone, slot);
 }
 
-/* A machine with a mistyped prefix, such as web/$ROLE/, has every change under web/. */
+/* Returns true if a machine is up to date but has no files, although the prefix has keys. A machine
+ * with a mistyped prefix, such as web/$ROLE/, would otherwise count as having every change under
+ * web/. */
 static bool has_missed_keys(struct consumer_states *states, struct ca *ca,
                             const struct ca_consumer_info *info, enum rollout_state state)
 {
@@ -119,7 +122,9 @@ static void count(struct consumer_states *states, struct ca *ca, consumer_filter
     }
 }
 
-/* A rejection stands for names that it does not show, so it may be the match of any pattern. */
+/* Returns the first pattern that matches no counted consumer, or an empty span. If there is a
+ * rejected report, all patterns count as matched, because its row also stands for consumers whose
+ * names are not listed. */
 static struct span find_unmatched(const struct consumer_states *states, struct span patterns)
 {
     while (patterns.size > 0 && states->rejected == 0) {
@@ -186,7 +191,8 @@ static enum ca_code read_state(struct ca_consumer_info *info, struct ca *ca, uin
 enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *ca, uint64_t change,
                                     const char *prefix)
 {
-    enum { ROWS_PER_REQUEST = 500 }; /* a request for one name costs about as much */
+    /* A request for a single name costs about as much as reading this many rows. */
+    enum { ROWS_PER_REQUEST = 500 };
     struct ca_consumer_page *all = &states->list.all;
     uint64_t requests = 1;
     for (uint32_t i = 0; i < all->count; i++)

@@ -14,33 +14,34 @@ struct consumer_states {
     bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
     const void *owner;
     const char *prefix;     /* only consumers that can receive keys under it count; NULL: all */
-    bool needs_one_healthy; /* the rollout fails if all have the change, and are unhealthy */
+    bool needs_one_healthy; /* fail if every consumer has the change and is unhealthy */
     bool is_superseded;     /* a later change is to blame for machines that are unhealthy */
     bool is_at_head;
-    bool has_scanned, has_keys; /* about `prefix` */
+    bool has_scanned, has_keys; /* whether `prefix` was scanned, and whether it has keys */
     uint64_t now_ns;            /* log time, to compare with `acked` */
     struct consumer_list list;
-    struct bytes consumers; /* those that are counted; they borrow from the list */
-    struct bytes others;    /* those that `prefix` leaves out, or that have none of its files */
-    struct bytes gone;      /* those that consumer_states_ignore has taken out */
-    uint64_t rejected;      /* of those that are behind */
+    struct bytes consumers; /* the counted consumers; they borrow from `list` */
+    struct bytes others;    /* consumers that `prefix` excludes, or that have none of its files */
+    struct bytes gone;      /* consumers removed by consumer_states_ignore */
+    uint64_t rejected;      /* number of consumers that are behind and have `is_rejected` set */
 };
 
 /* Reads all consumers whose names match `pattern`, which may be NULL, except the watches of release
- * plans. Of several patterns, with commas between them, each must match. Returns an error of
- * ca_consumer_page. */
+ * plans. If there are several comma-separated patterns, each must match at least one consumer for
+ * the rollout to complete. Returns an error of ca_consumer_page. */
 enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
                                   const char *pattern);
 
-/* The same for the newest change, to which it sets `change`. A consumer whose last report was a
- * failure counts as failed, even if that was about an earlier change. Works with older nodes too.
- */
+/* Like consumer_states_open, but sets `change` to the newest change. A consumer whose last report
+ * was a failure counts as failed, even if that was about an earlier change. Works with older nodes
+ * too. */
 enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct ca *ca,
                                           const char *pattern);
 
-/* Opens zeroed states without a pattern, or counts such states again for an earlier change. A
- * consumer that has a change also has all earlier ones, so in a long list only the others are read
- * again. Returns the errors of consumer_states_open. */
+/* Counts all consumers for `change`. `states` is either zeroed, or was counted without a pattern
+ * for a later change. A consumer that has a change also has all earlier changes, so in a long list
+ * only the consumers that lacked the later change are read again. Returns the errors of
+ * consumer_states_open. */
 enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *ca, uint64_t change,
                                     const char *prefix);
 
@@ -57,8 +58,8 @@ const struct ca_consumer_info *consumer_states_other(const struct consumer_state
 const struct ca_consumer_info *consumer_states_gone(const struct consumer_states *states,
                                                     size_t slot);
 
-/* A machine that has the change is behind while it reverts a release, and has failed while it is
- * unhealthy since a change. */
+/* Returns the state of one consumer. A machine that has the change still counts as behind while it
+ * reverts a release, and as failed if it became unhealthy after a change. */
 enum rollout_state consumer_states_of(const struct consumer_states *states,
                                       const struct ca_consumer_info *info);
 

@@ -10,7 +10,7 @@
 enum { REPORT_DELAY_NS = 2000000000 };
 
 struct stored_plan {
-    struct release_plan plan; /* empty if there is none */
+    struct release_plan plan; /* empty if the prefix has no plan */
     uint64_t change, written_ns;
     bool is_known, is_open;
 };
@@ -18,8 +18,8 @@ struct stored_plan {
 struct search {
     struct ca *ca;
     struct string_table prefixes;
-    struct bytes plans;                  /* struct stored_plan, by the number of the prefix */
-    const struct consumer_list *answers; /* has each NAME.release with its state; NULL: not read */
+    struct bytes plans;                  /* array of struct stored_plan, parallel to `prefixes` */
+    const struct consumer_list *answers; /* the NAME.release consumers; NULL until read */
     struct consumer_list own_answers;
 };
 
@@ -64,8 +64,8 @@ static enum ca_code find_plan(struct search *search, const char *prefix,
 }
 
 /* Returns the flag that the report of the machine lacks, or 0. The flags of an answer stay until
- * the machine is back, however many releases follow. The lists of a large release are not needed,
- * because all its machines store a flag before they switch. */
+ * the machine has reverted, however many releases follow. The lists of a large release are not
+ * needed, because all its machines store a flag before they switch. */
 static uint64_t missing_flag(const struct stored_plan *stored, const struct ca_consumer_info *info,
                              const struct ca_consumer_info *answer, uint64_t now_ns)
 {
@@ -99,7 +99,8 @@ static enum ca_code find_answer(struct search *search, const char *name,
     return code;
 }
 
-/* This also finds a canary whose report of the trial has not arrived, or that sends none. */
+/* Adds the flag that the machine's NAME.release answer implies. This also finds a canary whose
+ * report of its trial has not arrived, or that sends no such report. */
 static enum ca_code mark_unanswered(struct search *search, const struct stored_plan *stored,
                                     struct ca_consumer_info *info)
 {
@@ -123,8 +124,8 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
     return CA_OK;
 }
 
-/* A fleet can have thousands of prefixes, so the plan of another one than `wanted` is read only for
- * a machine that has not answered it. */
+/* A fleet can have thousands of prefixes, so the plan of a prefix other than `wanted` is read only
+ * for a machine that is in a trial or has not acknowledged that plan. */
 static enum ca_code examine_if_needed(struct search *search, struct ca_consumer_info *info,
                                       const char *wanted)
 {

@@ -2,9 +2,10 @@
 
 #include "common/text.h"
 
-enum { NO_PROCESS = UINT32_MAX, PROCESSES_MAX = 64 }; /* of one name */
+enum { NO_PROCESS = UINT32_MAX, PROCESSES_MAX = 64 }; /* PROCESSES_MAX is per name */
 
-/* The processes of a name form a list, which begins in `newest` at the number of the name. */
+/* The processes of a name form a linked list. `newest` holds the list heads, indexed by the name's
+ * number in `names`. */
 struct process {
     uint64_t id, age_ms, known_ms;
     uint32_t next;

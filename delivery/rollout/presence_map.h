@@ -10,18 +10,18 @@
 
 enum {
     PRESENCE_POLLING_MS = 15000, /* a process that has missed two polls has probably exited */
-    /* Members are asked at different times, and a process may start before its predecessor exits.
-     */
+    /* Two processes count as concurrent only if they overlap for this long, because members are
+     * asked at different times, and a process may start before its predecessor exits. */
     PRESENCE_OVERLAP_MS = 4000,
 };
 
-/* A member that may have heard more than is known. */
+/* A member whose answer is missing or may be incomplete. */
 struct presence_gap {
     char member[136];
     const char *reason; /* a constant, such as "does not reply" */
 };
 
-/* Zeroed is empty. Set a random key in `names` before the first row. */
+/* A zeroed map is empty. Set a random key in `names` before the first row. */
 struct presence_map {
     struct presence_gap gaps[CA_MEMBERS_MAX];
     uint32_t gap_count;
@@ -34,11 +34,12 @@ struct presence_map {
 
 /* What is known of one name. */
 struct presence_contact {
-    uint64_t age_ms;    /* since any member has heard it; UINT64_MAX: none has */
-    uint32_t processes; /* that keep polling at the same time; above 1 for cloned machines */
+    uint64_t age_ms;    /* time since any member heard from the name; UINT64_MAX if never */
+    uint32_t processes; /* number of processes polling concurrently; above 1 for cloned machines */
 };
 
-/* Adds a row of a member. `known_ms` is the time since that member first heard the process. */
+/* Adds a row that a member has reported. `known_ms` is the time since that member first heard from
+ * the process. */
 void presence_map_add(struct presence_map *presence, const char *name, uint64_t process,
                       uint64_t age_ms, uint64_t known_ms);
 void presence_map_add_gap(struct presence_map *presence, const char *member, const char *reason);

@@ -11,23 +11,25 @@ static const char no_reply[] = "does not reply";
 
 struct source {
     struct ca *ca;
-    uint64_t asked; /* a bit for each slot */
+    uint64_t asked; /* one bit per endpoint slot, set once that node has been asked */
 };
 
 struct survey {
     struct presence_map *presence;
     const char *pattern;
-    struct ca_members members; /* none if they could not be read */
+    struct ca_members members; /* empty if the member list could not be read */
     bool is_done[CA_MEMBERS_MAX];
-    uint32_t open_count, reply_count;  /* of members to ask, and of endpoints that have replied */
-    bool has_new_member, has_listened; /* among those that have answered */
+    uint32_t open_count, reply_count; /* members still to ask; endpoints that have replied */
+    /* Whether any member that answered has just started, and whether any has been listening for at
+     * least PRESENCE_SILENT_MS. */
+    bool has_new_member, has_listened;
     struct source sources[PRESENCE_HANDLES_MAX + 1];
     uint32_t source_count;
 };
 
 /* ---- one node -------------------------------------------------------------------------------- */
 
-/* Returns why its answer may be incomplete, or NULL. */
+/* Reads all presence rows of one node. Returns why they may be incomplete, or NULL. */
 static const char *read_pages(struct survey *survey, struct ca *ca, int slot)
 {
     char after[NAME_SIZE];
@@ -53,7 +55,8 @@ static const char *read_pages(struct survey *survey, struct ca *ca, int slot)
     return listening_ms < PRESENCE_SILENT_MS ? "has just started" : NULL;
 }
 
-/* Returns false if the node is no member, or has been asked at another endpoint. */
+/* Marks a member as asked. Returns false if the node is not a member, or has already been asked at
+ * another endpoint. */
 static bool claim_member(struct survey *survey, const char *node)
 {
     for (uint32_t i = 0; i < survey->members.count; i++)
@@ -81,10 +84,10 @@ static void ask_node(struct survey *survey, struct ca *ca, uint32_t slot)
     node_visit_end(ca, &visit);
 }
 
-/* ---- all of them ----------------------------------------------------------------------------- */
+/* ---- all nodes ------------------------------------------------------------------------------- */
 
-/* A handle connects to all its endpoints at the same time, so only those that have replied are
- * asked. Returns true if others may still do so. */
+/* Asks each node whose connection is ready; a handle connects to all its endpoints concurrently.
+ * Returns true if members remain to be asked and some endpoint is still connecting. */
 static bool ask_ready_nodes(struct survey *survey)
 {
     bool is_connecting = false;
@@ -106,8 +109,9 @@ static bool ask_ready_nodes(struct survey *survey)
     return is_connecting && survey->open_count > 0;
 }
 
-/* Only the time spent waiting counts, because a handshake makes no progress while the pages of a
- * member are read over another handle, and that can take seconds. */
+/* Asks nodes as they connect, for up to CONNECT_MS. Only the time spent waiting counts, because a
+ * handshake makes no progress while a member's pages are read over another handle, which can take
+ * seconds. */
 static void ask_all_nodes(struct survey *survey)
 {
     for (uint64_t waited_ms = 0; ask_ready_nodes(survey) && waited_ms < CONNECT_MS;) {
@@ -131,7 +135,8 @@ static void read_members(struct survey *survey, struct ca *ca)
     }
 }
 
-/* Only a handle with keys learns the endpoints of the members, so others may lack some. */
+/* Returns why some members were not reached. Only a handle with keys learns the members' endpoints,
+ * so a handle without keys may have no endpoint for a member. */
 static const char *explain_missing(const struct survey *survey)
 {
     uint32_t unanswered = 0;

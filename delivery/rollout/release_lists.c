@@ -2,7 +2,7 @@
 
 #include "client/private.h"
 
-/* `point` is NULL for the present. */
+/* Adds all lists to the plan, as of `point`, or from the current state if `point` is NULL. */
 static enum ca_code add_lists(struct ca *ca, const char *prefix, struct ca_point *point,
                               struct release_plan *plan)
 {
@@ -28,8 +28,8 @@ static enum ca_code add_lists(struct ca *ca, const char *prefix, struct ca_point
     return CA_OK;
 }
 
-/* Machines read only the present lists, so an open release cannot continue with those of the log.
- */
+/* An open release must use the current lists, not older versions from the log, because machines
+ * read only the current lists. */
 enum ca_code release_lists_read(struct ca *ca, const char *prefix, uint64_t change,
                                 struct release_plan *plan)
 {

@@ -7,8 +7,9 @@
 #include "client/changeagent.h"
 #include "delivery/format/release_roster.h"
 
-/* Gives a packed plan, which `change` has written, its machines. After the end of the release, they
- * come from the log. It is no error if the lists are gone; the plan then stays packed. */
+/* Reads the lists and adds their machines to a packed plan. `change` is the change that wrote the
+ * plan. For a release that has ended, the lists are read as of that change. Missing lists are not
+ * an error; the plan then stays packed. */
 enum ca_code release_lists_read(struct ca *ca, const char *prefix, uint64_t change,
                                 struct release_plan *plan);
 

@@ -47,8 +47,9 @@ bool rollout_is_pending(const struct rollout *rollout)
 }
 
 /* Pauses grow with the time waited, so that a slow rollout costs the node little, and a fast one is
- * noticed quickly. The node reads a long list in the thread that applies the reports, so it gets at
- * least half of the time for those. */
+ * noticed quickly. For a long list, the pause is at least as long as the read. The node serves the
+ * list in the thread that applies reports, which thus keeps at least half of its time for the
+ * reports. */
 uint64_t rollout_pause_ms(uint64_t waited_ms, uint64_t rows, uint64_t read_ms)
 {
     uint64_t for_rows_ms = max_u64(rows * ROW_PAUSE_US / 1000, rows > FEW_ROWS ? read_ms : 0);

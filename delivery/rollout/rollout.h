@@ -13,18 +13,19 @@ enum rollout_state { ROLLOUT_HAS, ROLLOUT_BEHIND, ROLLOUT_FAILED, ROLLOUT_STATES
 
 enum rollout_result {
     ROLLOUT_COMPLETE,     /* all consumers have the change, and there are enough of them */
-    ROLLOUT_INCOMPLETE,   /* some are behind, or fewer than expected */
-    ROLLOUT_HAS_FAILURES, /* one has failed, or all have the change and are unhealthy */
+    ROLLOUT_INCOMPLETE,   /* some consumers are behind, or there are fewer than expected */
+    ROLLOUT_HAS_FAILURES, /* a consumer failed, or all have the change and are unhealthy */
     ROLLOUT_NO_CONSUMERS,
 };
 
 /* Set the first two members, and zero the rest. */
 struct rollout {
-    uint64_t expected;      /* the minimum number of consumers */
-    uint64_t seen_within_s; /* consumers that have not reported for longer are ignored; 0: none */
+    uint64_t expected; /* the minimum number of consumers */
+    /* Ignore consumers that have not reported within this time. 0 turns the limit off. */
+    uint64_t seen_within_s;
     uint64_t counts[ROLLOUT_STATES], ignored;
-    uint64_t unhealthy;    /* of those that have the change */
-    struct span unmatched; /* one of several patterns that matches no consumer, or empty */
+    uint64_t unhealthy;    /* number of consumers that have the change and are unhealthy */
+    struct span unmatched; /* if there are several patterns, one without a match; else empty */
 };
 
 /* Counts a consumer whose last report was at the log time `acked_ns`. Returns false if it is
@@ -32,7 +33,7 @@ struct rollout {
 bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t acked_ns,
                  uint64_t now_ns);
 
-/* Returns true if `seen_within_s` is too short to judge a watcher by its hourly reports. */
+/* Returns true if `seen_within_s` is too short to be checked against a watcher's hourly reports. */
 bool rollout_needs_heartbeats(const struct rollout *rollout);
 
 /* Returns the number of consumers, without those that are ignored. */
@@ -43,7 +44,8 @@ enum rollout_result rollout_result(const struct rollout *rollout);
  * awaited only if they are expected, so that a mistyped pattern fails immediately. */
 bool rollout_is_pending(const struct rollout *rollout);
 
-/* Returns how long such a caller pauses after it has read `rows` consumers in `read_ms`. */
+/* Returns how long a waiting caller pauses before it asks again, after it has read `rows` consumers
+ * in `read_ms`. */
 uint64_t rollout_pause_ms(uint64_t waited_ms, uint64_t rows, uint64_t read_ms);
 
 /* The names in JSON, such as "behind" and "no_consumers". */

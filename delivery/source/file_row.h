@@ -20,12 +20,12 @@ void file_row_encode_headers(struct bytes *headers, bool is_executable, bool is_
                              const char *message);
 
 /* Reads the file. The row keeps the type, content type and tags of `current`, which may be NULL,
- * and gets the tags and the message of the options. Returns false, with `wrong`, if the file cannot
- * be read or the row exceeds `limits`. */
+ * and gets the tags and the message of the options. Returns false, with the reason in `wrong`, if
+ * the file cannot be read or the row exceeds `limits`. */
 bool file_row_open(struct file_row *row, const struct source_file *file, bool is_private,
                    const struct ca_row *current, const struct source_options *options,
                    const struct change_limits *limits);
-/* The same for a row whose `data` the caller has filled. */
+/* Like file_row_open, for a row whose `data` the caller has already filled. */
 bool file_row_describe(struct file_row *row, bool is_executable, bool is_private,
                        const struct ca_row *current, const struct source_options *options,
                        const struct change_limits *limits);

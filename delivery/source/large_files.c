@@ -12,14 +12,14 @@
 
 enum { UNNUMBERED = UINT32_MAX };
 
-/* The value of a key. */
+/* A part that is currently stored in the cluster. */
 struct large_part {
     uint32_t number;
     struct digest digest;
     bool is_private, has_ttl;
 };
 
-/* A range of the file. */
+/* A byte range of the local file, which becomes a part. */
 struct piece {
     uint64_t offset;
     uint32_t size, number;
@@ -102,7 +102,8 @@ static bool cut_pieces(struct cutting *cutting)
     return true;
 }
 
-/* Equal pieces share a part, which only the first one writes. */
+/* Assigns a part number to the piece `first` and to all later pieces with the same content. The
+ * shared part is written at most once, for `first`. */
 static void give_number(struct cutting *cutting, uint32_t first, uint32_t number, bool is_written)
 {
     struct piece *pieces = cutting->pieces;
@@ -151,7 +152,8 @@ static struct span part_key(struct cutting *cutting, uint32_t number)
     return bytes_span(&cutting->key);
 }
 
-/* A part has the tags of the index, so a violation of their limit is reported for the index. */
+/* Adds the change that writes one part. Exceeding the tag limit is not an error here: the index has
+ * the same tags, so the error is reported for the index. */
 static bool add_piece(struct cutting *cutting, const struct piece *piece)
 {
     struct large_files *large = cutting->large;

@@ -1,7 +1,7 @@
 /* large_files.h - finds the changes for the files that are too large for one key.
  *
- * The keys of their parts are not next to the file's name in the order of the keys. These files are
- * therefore put off, and compared when the whole prefix has been read. */
+ * The keys of a file's parts do not sort directly after the file's name. These files are therefore
+ * deferred, and compared when the whole prefix has been read. */
 #ifndef DELIVERY_SOURCE_LARGE_FILES_H
 #define DELIVERY_SOURCE_LARGE_FILES_H
 
@@ -10,8 +10,8 @@
 
 struct large_file {
     const struct source_file *source;
-    bool has_key, has_index;  /* which of the two exist */
-    struct large_part *parts; /* that exist */
+    bool has_key, has_index;  /* whether the file's own key and its index key exist */
+    struct large_part *parts; /* the parts that are currently stored */
     uint32_t part_count;
 };
 
@@ -27,25 +27,26 @@ struct large_files {
     size_t count;
 };
 
-/* Call the next two functions in the order of the keys. This one returns true if the file is put
- * off. It then adds the deletion of `current`, which may be NULL. */
+/* Call large_files_take_file and large_files_take_key in key order. large_files_take_file returns
+ * true if the file is large and has been deferred. It then also adds a deletion of `current`,
+ * unless that is NULL. */
 bool large_files_take_file(struct large_files *large, const struct source_file *file,
                            const struct ca_row *current);
 
 /* Returns true if the row is the index or a part of a file of the tree. If that file has become
- * small, it adds the deletion. */
+ * small, also adds a deletion of the row. */
 bool large_files_take_key(struct large_files *large, const struct ca_row *row);
 
-/* Returns the file with this key if it was put off, or NULL. */
+/* Returns the file with this key if it was deferred, or NULL. */
 struct large_file *large_files_find(const struct large_files *large, struct span key);
 
-/* Reads the row that has the file's tags and mark. `*page` stays NULL if there is none. Returns an
- * error of ca_get_key_at. */
+/* Reads the row that has the file's tags and private mark. `*page` stays NULL if there is none.
+ * Returns an error of ca_get_key_at. */
 enum ca_code large_files_read_current(const struct large_files *large,
                                       const struct large_file *file, struct ca_page **page);
 
-/* Adds the changes of the parts and of the index, which it leaves in `index`. Returns false, with
- * `index->wrong`, if the file cannot be published. */
+/* Adds the changes for the file's parts and its index, and leaves the index row in `index`. Returns
+ * false, with the reason in `index->wrong`, if the file cannot be published. */
 bool large_files_add(struct large_files *large, const struct large_file *file,
                      const struct ca_row *current, bool is_private, struct file_row *index);
 void large_files_close(struct large_files *large);

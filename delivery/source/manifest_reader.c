@@ -40,7 +40,9 @@ void manifest_reader_close(struct manifest_reader *reader)
         fclose(reader->file);
 }
 
-/* With a --mode that excludes others, only its group shows a file of --private-group. */
+/* Returns true if access to the file is more restricted than access to the version's root. If
+ * --mode already excludes other users, a file written with --private-group differs only in its
+ * group. */
 static bool is_withheld(const char *path, uint64_t mode, const struct stat *root)
 {
     struct stat info;

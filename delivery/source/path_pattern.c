@@ -21,7 +21,8 @@ static const char *find_any_depth(const char *glob)
     return NULL;
 }
 
-/* Two asterisks either stay within a name, or take the rest of a name and continue in the next. */
+/* Matches `glob` against the start of `path`. A `**` either matches within one path component, or
+ * consumes the rest of the component and continues in the next component. */
 static bool matches_from_top(const char *glob, const char *path)
 {
     char part[PATH_MAX], name[PATH_MAX];

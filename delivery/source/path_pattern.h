@@ -1,9 +1,9 @@
 /* path_pattern.h - PURE: matches the paths of files against the patterns of --exclude and
  * --private.
  *
- * A pattern has the wildcards of the shell, and `**` for any number of directories. Without a slash
- * before its end, it matches a name at any depth; otherwise it matches from the top.
- * A directory stands for all that it contains. */
+ * A pattern has the wildcards of the shell, and `**` for any number of directories. A pattern with
+ * no slash, or only a trailing slash, matches a name at any depth; any other pattern is anchored at
+ * the top directory. A pattern that matches a directory also matches everything in it. */
 #ifndef DELIVERY_SOURCE_PATH_PATTERN_H
 #define DELIVERY_SOURCE_PATH_PATTERN_H
 

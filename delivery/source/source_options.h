@@ -18,7 +18,7 @@ struct source_options {
     struct source_list tags;                                  /* added to each key */
     const char *message;                                      /* may be NULL */
     bool is_large;      /* a file may be split into several keys */
-    bool follows_links; /* also those that lead outside the directory */
+    bool follows_links; /* also follow symbolic links that lead outside the directory */
 };
 
 #endif

@@ -29,18 +29,19 @@ struct walk {
     const struct source_options *options;
     struct source_tree *tree;
     const char *directory; /* as the user named it */
-    char *root;            /* its real path */
+    char *root;            /* the real path of `directory` */
     size_t prefix_size;
-    char key[CHANGE_KEY_MAX + NAME_MAX + 2]; /* of the current entry; a directory's ends in / */
-    struct cause causes[CAUSES_MAX];         /* the last one also counts all further causes */
-    struct string_table synced_private;      /* real paths that `sync` has written as private */
+    /* The key of the current entry. For a directory, it ends in a slash. */
+    char key[CHANGE_KEY_MAX + NAME_MAX + 2];
+    struct cause causes[CAUSES_MAX];    /* the last one also counts all further causes */
+    struct string_table synced_private; /* real paths that `sync` has written as private */
     size_t rejected_count;
 };
 
 /* A directory that is being listed. */
 struct level {
     const struct level *parent;
-    const char *path; /* real */
+    const char *path; /* absolute, without symbolic links */
 };
 
 static void report(struct walk *walk, const char *action, const char *reason)
@@ -73,7 +74,8 @@ static char *resolve(const char *directory, const char *name)
     return realpath(joined, real) != NULL ? string_copy(real) : NULL;
 }
 
-/* The directory has a real path, so a regular file in it needs no resolution. */
+/* Returns a copy of the entry's real path. The directory's path is already resolved, so a regular
+ * file needs no call to realpath. */
 static char *resolve_entry(const struct level *level, const struct dirent *entry)
 {
     char joined[PATH_MAX + NAME_MAX + 2];
@@ -82,7 +84,8 @@ static char *resolve_entry(const struct level *level, const struct dirent *entry
     return string_copy(path_join(joined, sizeof joined, level->path, entry->d_name));
 }
 
-/* Returns the rest of a path that is `directory` or lies in it, or NULL. Both are real paths. */
+/* Returns `path` relative to `directory`, or NULL if it is outside that directory. Both are real
+ * paths. */
 static const char *path_below(const char *directory, const char *path)
 {
     size_t size = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
@@ -91,7 +94,7 @@ static const char *path_below(const char *directory, const char *path)
     return path + size + (path[size] == '/');
 }
 
-/* Returns why an entry may not have this real path, or NULL. */
+/* Returns why an entry that resolves to `path` cannot be published, or NULL. */
 static const char *check_target(const struct walk *walk, const struct level *level,
                                 const char *path)
 {
@@ -186,7 +189,7 @@ static bool is_skipped(const char *name)
 }
 
 /* A mounted ConfigMap or Secret has its files in a directory such as ..2026_01_01, to which the
- * link ..data leads. The visible names are links into that. */
+ * link ..data leads. The visible names are links into that directory. */
 static bool is_kubernetes_volume(DIR *directory)
 {
     struct stat status;
@@ -240,7 +243,7 @@ static struct span seek(const struct source_tree *tree, struct span key)
     return SPAN_TEXT(low < tree->count ? tree->files[low].key : "");
 }
 
-/* The change time is of no use here, because a new hard link sets it too. */
+/* Does not compare ctime, because creating a hard link also changes it. */
 static bool is_modified(const struct source_file *file)
 {
     const struct stat *listed = &file->status;
@@ -251,7 +254,7 @@ static bool is_modified(const struct source_file *file)
            now.st_mtim.tv_nsec != listed->st_mtim.tv_nsec;
 }
 
-/* Returns false with errno set. */
+/* On failure, returns false with errno set. */
 static bool digest_file(const char *path, struct digest *digest)
 {
     uint8_t buffer[KiB(64)];
@@ -294,8 +297,8 @@ static bool mark_private(const struct walk *walk, const char *pattern)
     return has_matched;
 }
 
-/* If a pattern begins with any path of the published directory, returns a pattern for the same
- * files inside it. Otherwise returns the pattern itself. */
+/* If the pattern begins with a path that resolves to the published directory, returns the
+ * equivalent pattern relative to that directory. Otherwise returns the pattern itself. */
 static const char *strip_directory(const struct walk *walk, const char *pattern)
 {
     char start[PATH_MAX], real[PATH_MAX];

@@ -10,25 +10,26 @@
 
 #include <sys/stat.h>
 
-enum { SOURCE_TREE_LARGE_FILES_MAX = 50000 }; /* with --large */
+enum { SOURCE_TREE_LARGE_FILES_MAX = 50000 }; /* maximum number of files with --large */
 
 struct source_file {
     char *key;
     char *path;       /* absolute, without symbolic links */
-    char *target_key; /* of the file in the directory to which this one links, or NULL */
+    char *target_key; /* for a link to a file in the directory, that file's key; else NULL */
     bool is_executable;
-    bool is_private, is_public; /* it matches --private, --public */
-    struct stat status;         /* when it was listed */
+    /* Whether the file is marked private; whether it matches --public. */
+    bool is_private, is_public;
+    struct stat status; /* the file's status when it was listed */
 };
 
 struct source_tree {
     struct source_file *files; /* in the byte order of their keys */
     size_t count, capacity;
     bool has_world_readable; /* every user can read at least one of the files */
-    /* The patterns of --private as they were applied. One that matches no file as it is written
-     * loses the path of the directory, if it begins with that. */
+    /* The --private patterns as they were applied. If a pattern matches no file as written and
+     * begins with the path of the directory, that path is stripped from it. */
     const char *private_patterns[SOURCE_LIST_MAX];
-    bool has_unmatched_pattern; /* one of them still matches no file */
+    bool has_unmatched_pattern; /* a --private pattern matches no file, even after stripping */
 };
 
 /* Lists the files that the options select. Returns false if an entry cannot be published; the first
@@ -43,14 +44,15 @@ bool source_tree_has_key(const struct source_tree *tree, struct span key);
  * false, after a message on stderr, if a file cannot be read. */
 bool source_tree_digest(const struct source_tree *tree, bool deletes_missing, char hex[65]);
 
-/* Reads a file. Returns false if that fails. */
+/* Computes the SHA-256 of a file. Returns false if the file cannot be read. */
 bool source_file_sha256(const struct source_file *file, uint8_t hash[HASH_SIZE]);
 
 /* Returns a file that was modified, replaced or removed since it was listed, or NULL. */
 const struct source_file *source_tree_find_modified(const struct source_tree *tree);
 
-/* Returns the length of a name that would be both a file and a directory if `key` were kept next
- * to the files, or 0. That name is the start of `key`. */
+/* Checks whether keeping `key` alongside the tree's files would make some name both a file and a
+ * directory. Returns the length of that name, which is a prefix of `key`, or 0 if there is no
+ * conflict. */
 size_t source_tree_find_conflict(const struct source_tree *tree, struct span key);
 
 #endif

@@ -23,7 +23,9 @@ static void name_live_version(const struct audit *audit, char name[AUDIT_VERSION
     span_to_string(name, AUDIT_VERSION_SIZE, SPAN_TEXT(slash != NULL ? slash + 1 : ""));
 }
 
-/* Another process may have switched without running the command. */
+/* Loads the stored health. A pass recorded for a version that is no longer live becomes
+ * HEALTH_CHANGED, because another process may have switched versions without running the health
+ * command. */
 static void load_health(struct audit *audit)
 {
     struct stored_health *stored = &audit->stored;
@@ -42,8 +44,8 @@ static void load_health(struct audit *audit)
         stored->health.state = HEALTH_CHANGED;
 }
 
-/* The file is overwritten in place, which also works on a full disk. Only a failure is worth the
- * delay of a sync. */
+/* The file is overwritten in place, which also works on a full disk. To avoid the delay of
+ * fdatasync, the file is synced only when it records a failure. */
 static void store_health(struct audit *audit)
 {
     const struct health *health = &audit->rules.health;

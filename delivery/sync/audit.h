@@ -8,13 +8,13 @@
 
 enum { AUDIT_VERSION_SIZE = 64 };
 
-/* The content of that file. An earlier release reads and writes only `health`. */
+/* The content of STATE/health. Older versions of `sync` read and write only `health`. */
 struct stored_health {
     struct health health;
     char version[AUDIT_VERSION_SIZE]; /* the name of the version that was live */
 };
 
-/* Zeroed has nothing to do, as with --sqlite. */
+/* A zeroed audit does nothing, which is the case with --sqlite. */
 struct audit {
     struct directory *directory; /* borrowed */
     struct audit_rules rules;
@@ -24,13 +24,15 @@ struct audit {
 void audit_open(struct audit *audit, struct directory *directory, uint64_t health_interval_ms,
                 uint64_t interval_ms);
 
-/* Looks at the directory. The arguments are those of struct audit_facts. */
+/* Passes the directory's current state to the rules, and stores the health if it has changed. See
+ * struct audit_facts for the arguments. */
 void audit_see(struct audit *audit, bool is_loaded, bool is_in_trial);
 
 /* Returns when audit_advance has work, or UINT64_MAX. */
 uint64_t audit_due_ms(const struct audit *audit);
 
-/* Performs one step, if any is due. `poll` may end a health run, which is then repeated later. */
+/* Performs one step, if any is due. `poll` may interrupt the health command, which is then repeated
+ * later. */
 void audit_advance(struct audit *audit, struct hook_poll poll);
 
 #endif
