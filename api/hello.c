@@ -3,13 +3,13 @@
  * A client asks once per connection which cluster and history it has reached. An api that has just
  * started does not know yet, and an empty reply would leave the client without cursors and blind to
  * a restore. So early requests wait for storage and consensus, but not for long: an operator must
- * be able to reach a node on which those do not start. */
+ * be able to reach a node on which these processes do not start. */
 #include "api/hello.h"
 
 #include "api/clients/clients.h"
 #include "api/listeners.h"
 
-enum { HELLO_WAIT_MS = 1500 }; /* from the start of the api */
+enum { HELLO_WAIT_MS = 1500 }; /* measured from the start of the api process */
 
 static bool must_wait(const struct api *api)
 {
@@ -22,13 +22,15 @@ static void reply(struct api *api, const struct frontend_route *route, uint64_t 
 {
     struct message message;
     answer_hello(&api->state, listeners_stream_endpoint(api, route), &api->texts, &message);
-    if (api->state.is_retired) { /* a client takes `history` for that of the cluster */
+    /* A client would mistake a retired node's `history` for the cluster's current history. */
+    if (api->state.is_retired) {
         message.hello_is.retired = message.hello_is.history;
         message.hello_is.history = (struct span){0};
     }
     message.hello_is.now = log_time_now(api);
     requesters_fill_hello(api, route, &message.hello_is);
-    if (api->state.is_retired) /* its members would replace those that the client knows */
+    /* Omit a retired node's members, which would replace the members that the client knows. */
+    if (api->state.is_retired)
         message.hello_is.endpoints.count = message.hello_is.long_endpoints.count = 0;
     reply_send(api, route, request, &message);
 }

@@ -6,7 +6,7 @@
 
 void hello_open(struct api *api);
 request_handler hello_request;
-void hello_reply_to_early(struct api *api); /* in each turn of the loop */
+void hello_reply_to_early(struct api *api); /* call this in each iteration of the event loop */
 
 /* Tells the waiting watchers where the members are, before they lose their only connection. */
 void hello_say_goodbye(struct api *api);

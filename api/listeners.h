@@ -4,19 +4,24 @@
 
 #include "api/core/process.h"
 
-/* Checks the options and reads the key file. ERR_CONFIG, and errors of keys_read_file. */
+/* Checks the options and reads the key file. Returns ERR_CONFIG or an error of keys_read_file. */
 MUST_USE enum err listeners_check(struct api *api);
-MUST_USE enum err listeners_check_addresses(const struct api *api); /* this machine has them */
-/* Binds the endpoints. Returns ERR_CONFIG, explained on stderr, or ERR_SYSTEM if one is in use. */
+/* Checks that the configured addresses belong to this machine. */
+MUST_USE enum err listeners_check_addresses(const struct api *api);
+/* Binds the endpoints. Returns ERR_CONFIG, explained on stderr, or ERR_SYSTEM if an endpoint is in
+ * use. */
 MUST_USE enum err listeners_open(struct api *api, const struct frontend_handlers *handlers);
 void listeners_close(struct api *api);
-/* May a client with this key connect? `follows`: to the stream. */
+/* Returns true if a client with this key may connect. `follows` is true for a connection to the
+ * live stream. */
 bool listeners_key_is_allowed(void *owner, const uint8_t key[KEY_SIZE], bool follows);
-/* What a client without a key may not do beyond loopback. */
+/* Checks a request from a client without a key. Such a client may set validators only if the
+ * endpoint is on loopback. */
 struct refusal listeners_check_plain(const struct api *api, const struct message *message);
 /* Ends the reads of clients whose certificates have expired. Call it periodically. */
 void listeners_expire(struct api *api);
-/* Lends the stream endpoint that belongs to the one where this request came in. */
+/* Returns the stream endpoint, keyed or plain, that matches the endpoint at which the request
+ * arrived. The string is borrowed. */
 const char *listeners_stream_endpoint(const struct api *api, const struct frontend_route *route);
 
 #endif

@@ -10,11 +10,12 @@ request_handler admin_request;
 link_handler admin_on_transferred;
 void admin_on_consensus_up(struct api *api);
 void admin_on_consensus_lost(struct api *api);
-void admin_set_drained(struct api *api, bool drained); /* as consensus reports it */
-void admin_stop(void *owner);                          /* SIGTERM */
+/* Records the drain state reported by consensus. */
+void admin_set_drained(struct api *api, bool drained);
+void admin_stop(void *owner); /* handles SIGTERM */
 void admin_refuse_stopping(struct api *api, const struct frontend_route *route, uint64_t request);
 void admin_expire(struct api *api);
-void admin_flush(struct api *api); /* ends the process when its work is done */
+void admin_flush(struct api *api); /* exits a stopping process once its work is done */
 
 /* ---- admin_members.c ------------------------------------------------------------------------- */
 

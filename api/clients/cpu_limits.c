@@ -5,19 +5,21 @@
 
 #include "common/clock.h"
 
-/* How many queries of a key may be in storage at a time: at most, and at least. */
+/* Upper and lower bounds for the number of queries that one key may have in storage at a time. */
 enum { RUNNING_CHEAP = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
 
-/* While another client is active, this many of them get the full time limit. A key that is beyond
- * its budget gets no more. */
+/* While another client is active, this many concurrent queries of a key get the full time limit. A
+ * key that has exceeded its budget may not run more queries than this. */
 enum { RUNNING_LONG = 4 };
 
 enum {
     SLICE_US = 4000, /* see page_slices.h */
     SHORT_PAGE_BYTES = 128 << 10,
-    REPLY_BYTES_PER_US = 256, /* that the api filters, encrypts and sends */
-    REPLY_ROW_US = 2,         /* to check that the client may see it */
-    PUT_FREE_US = 5000,       /* enough to reject the largest put, unless it is mostly tags */
+    REPLY_BYTES_PER_US = 256, /* rate at which the api filters, encrypts and sends a reply */
+    REPLY_ROW_US = 2,         /* cost of checking that the client may see one row */
+    /* Uncharged CPU time per rejected put; it is enough to reject the largest put, unless that put
+     * consists mostly of tags. */
+    PUT_FREE_US = 5000,
 };
 
 static bool is_contended(const struct api *api, const struct usage *usage)
@@ -81,7 +83,8 @@ void cpu_limits_count_rejection(struct api *api, const struct frontend_route *ro
 
 /* ---- queries --------------------------------------------------------------------------------- */
 
-/* Storage runs queries in the order of their arrival, so other clients wait for all that run. */
+/* Returns true if the key may run one more query. Storage runs queries in the order of their
+ * arrival, so each running query delays other clients. */
 static bool has_room(const struct api *api, const struct usage *usage)
 {
     const struct query_lane *lane = &usage->queries;
@@ -140,8 +143,9 @@ static bool asks_for_short(const struct read_query *query)
     return query->limit_us > 0 && query->limit_us <= CPU_SHORT_QUERY_US;
 }
 
-/* Returns the time for the whole page; 0 means the default of storage. A key that is beyond its
- * budget keeps the full time only for one list at a time, which can be sliced. */
+/* Returns the time limit for the whole page; 0 selects the default of storage. A key that has
+ * exceeded its budget gets the full limit only if it runs one list query at a time, because such a
+ * query can be sliced. */
 static uint64_t page_limit_us(const struct api *api, const struct usage *usage,
                               const struct pending_read *pending, bool is_cut)
 {
@@ -166,7 +170,8 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
     bool is_cut = has_limit && has_costly_queries(api, usage);
     uint64_t page_us = page_limit_us(api, usage, pending, is_cut);
     uint64_t slice_us = is_cut ? CPU_SHORT_QUERY_US : SLICE_US;
-    /* A gateway sets a limit when its own clients compete. A page of keys is one snapshot. */
+    /* A gateway sets a time limit when its own clients compete. A page of keys is not sliced,
+     * because it must come from one snapshot. */
     bool competes = has_limit || pending->query.limit_us > 0;
     bool is_sliced = competes && !pending->query.by_key && page_us > slice_us;
     api->limits.reached[LIMIT_CPU_PERCENT] += is_cut;
@@ -177,7 +182,8 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
         *bytes = *bytes == 0 ? SHORT_PAGE_BYTES : min_u64(*bytes, SHORT_PAGE_BYTES);
 }
 
-/* A gateway with an unlimited key has shared out the time already, and its queries are sliced. */
+/* Returns true if the query is not charged, because it comes from a gateway with an unlimited key.
+ * The gateway has already divided the time among its clients, and its queries are sliced. */
 static bool is_exempt(const struct usage *usage, const struct pending_read *pending)
 {
     return usage->limits.at[LIMIT_CPU_PERCENT] >= CPU_UNLIMITED_PERCENT &&
@@ -195,8 +201,8 @@ static void charge(struct api *api, struct usage *usage, uint64_t cost_us)
         cpu_share_charge(&lane->share, cost_us, percent, clock_now_us());
 }
 
-/* A full short page counts as a long query. Else a client that keeps asking for the largest pages
- * would get one now and then. */
+/* A shortened page that is at least half full is charged as a long query. Otherwise a client that
+ * keeps asking for the largest pages would occasionally get a full-size page. */
 uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uint64_t cpu_us,
                               uint64_t rows, size_t reply_bytes)
 {
@@ -204,7 +210,7 @@ uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uin
     size_t page_bytes = reply_bytes + (pending->slices != NULL ? pending->slices->rows.size : 0);
     if (pending->is_short && page_bytes >= SHORT_PAGE_BYTES / 2) {
         cost_us = cost_us > CPU_STALL_MIN_US ? cost_us : CPU_STALL_MIN_US;
-        pending->limit_us = 0; /* it gets no further slice */
+        pending->limit_us = 0; /* the page gets no further slice */
     }
     struct usage *usage = pending->turn.lane != NULL ? usage_of_queries(pending->turn.lane) : NULL;
     if (usage != NULL && !is_exempt(usage, pending))

@@ -9,14 +9,14 @@
 enum { SWEEP_MS = 1000, WARN_MS = 60000, DETAIL_MAX = 384, FAILED_WRITE_UNIT = 1024 };
 enum { QUOTED_NAME_MAX = 20 };
 
-/* A key whose writes fail while it has more than this many pending is slowed down like one that is
- * over a limit. A client that merely loses a race has fewer. */
+/* If a write fails while its key has more than this many writes pending, the key is throttled as if
+ * it had exceeded a limit. A client that merely loses a race has fewer pending writes. */
 enum { FAILING_BACKLOG = 16 };
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-/* An error needs no filter, and reply_send itself asks this file about a reply. A wait of 0 leaves
- * the usual one. */
+/* Sends an error without reply_send: an error needs no filtering, and reply_send itself calls
+ * limits_check_reply. If `wait_ms` is 0, the error keeps its default retry delay. */
 static void send_error(struct api *api, const struct frontend_route *route, uint64_t request,
                        enum err err, const char *detail, uint64_t wait_ms)
 {
@@ -39,7 +39,8 @@ void limits_note_reached(struct api *api, struct usage *usage, enum client_limit
              kv_u64("value", usage->limits.at[limit]));
 }
 
-/* The C library keeps only the beginning of a long detail, so a long name is left out. */
+/* Writes the error detail for a limit that was reached. The C library keeps only the beginning of a
+ * long detail, so a long name is left out. */
 static void explain_limit(const struct api *api, const struct usage *usage, enum client_limit limit,
                           char detail[DETAIL_MAX])
 {
@@ -89,8 +90,8 @@ static void reply_only_reserve_left(struct api *api, const struct frontend_route
 
 /* ---- keys and connections -------------------------------------------------------------------- */
 
-/* As for the rates of changes, the newest certificate of the key decides. A key that has lost its
- * permissions keeps its limits. */
+/* Refreshes the name and the limits of a key. The limits come from the key's newest certificate, as
+ * its write rates do. A key that has lost its permissions keeps its limits. */
 static void update(struct api *api, struct usage *usage)
 {
     static const struct client_limits none;
@@ -145,7 +146,8 @@ enum err limits_read_options(struct api *api)
     return ERR_NONE;
 }
 
-/* The turn of the loop that this timer causes ends by starting the queries that are due. */
+/* This timer only wakes the event loop, which starts the due queries at the end of each
+ * iteration. */
 static void wake(void *owner)
 {
 }
@@ -180,7 +182,8 @@ struct conn_group *limits_admit_connection(void *owner, const uint8_t key[KEY_SI
     return has_room ? &usage->connections : NULL;
 }
 
-/* Client libraries ignore the error of a hello, so the next request gets it. */
+/* A hello passes even if the key has too many connections. Client libraries ignore the error of a
+ * hello, so the next request gets the error instead. */
 bool limits_check_connection(struct api *api, const struct frontend_route *route,
                              const struct message *message)
 {
@@ -264,7 +267,8 @@ bool limits_check_write(struct api *api, const struct frontend_route *route, uin
                         (struct usage_pool){writes->bytes, PENDING_WRITES_BYTES_MAX});
 }
 
-/* A client that does not count its attempts is not expected to retry. */
+/* After a rejection, later puts must wait for the retry of the rejected put. This does not apply to
+ * a client that does not count its attempts, because it is not expected to retry. */
 bool limits_check_put(struct api *api, const struct frontend_route *route,
                       const struct message *message, const struct entry *entry)
 {

@@ -1,5 +1,5 @@
-/* log_time.c - the log time of this moment, from which deadlines count, and the time by which
- * certificates expire. */
+/* log_time.c - estimates the current log time, which deadlines are based on, and the current time
+ * for checking whether certificates have expired. */
 #include "api/clients/clients.h"
 
 #include "common/clock.h"
@@ -15,7 +15,7 @@ uint64_t log_time_now(const struct api *api)
 uint64_t log_time_for_certificates(const struct api *api)
 {
     if (api->state.settings.feature_level < SETTINGS_LEVEL_CLOCK_EXPIRY)
-        return log_time_now(api); /* apply drops revocations by log time */
+        return log_time_now(api); /* at this feature level, revocations are dropped by log time */
     uint64_t passed = (api->base.loop.now_ms - api->clock_now_ms) * 1000000;
     uint64_t now = api->clock_now != 0 ? api->clock_now + passed : clock_wall_ns(NULL);
     uint64_t floor = api->revoked_until * UINT64_C(1000000000);

@@ -1,4 +1,5 @@
-/* requesters.c - who sends a request: a key of the list, one with a certificate, or neither. */
+/* requesters.c - identifies the sender of a request: a key in the list of clients, a key with a
+ * certificate, or neither. */
 #include "api/clients/clients.h"
 
 #include "common/log.h"
@@ -6,11 +7,11 @@
 #include <stdio.h>
 
 enum { MEMBERS_MS = 5000, FIRST_MEMBERS_MS = 1000, AFTER_HELLO_MS = 100 };
-enum { SHORT_ENDPOINT_MAX = 255 }; /* earlier libraries cannot decode a longer one */
+enum { SHORT_ENDPOINT_MAX = 255 }; /* older client libraries cannot decode a longer endpoint */
 
 static const struct refusal allowed = {ERR_NONE, NULL};
 
-/* `shown` is the certificate of the connection, or NULL if it showed none. */
+/* `shown` is the certificate that the connection presented, or NULL if it presented none. */
 static struct requester describe(struct api *api, const uint8_t *key,
                                  const struct accepted_certificate *shown)
 {
@@ -48,7 +49,7 @@ static struct refusal deny(struct api *api, const char *reason)
     return (struct refusal){ERR_DENIED, api->auth_detail};
 }
 
-/* Whoever can sign a new one should know in time. */
+/* Logs a warning if the certificate expires soon, so that an operator can renew it in time. */
 static void warn_of_end(const struct certificate *certificate, uint64_t now_ns)
 {
     uint64_t now_s = now_ns / 1000000000;
@@ -137,7 +138,8 @@ static void copy_terms(const struct terms *terms, struct texts *to)
         *to = (struct texts){.at = {SPAN("*", 1)}, .count = 1};
 }
 
-/* A client that has lost a node sends another hello soon, which should get a current list. */
+/* Adds the members' endpoints to a hello reply, and schedules an early refresh of the member list.
+ * A client that has lost a node sends another hello soon, which should get a current list. */
 static void fill_endpoints(struct member_list *list, uint64_t now_ms, struct message_hello_is *is)
 {
     list->due_ms = min_u64(list->due_ms, now_ms + AFTER_HELLO_MS);
@@ -187,7 +189,8 @@ static bool shows_changes(enum message_type type)
            type == MESSAGE_CHECKPOINTS_ARE;
 }
 
-/* The client may have lost permissions while its request waited. */
+/* Permissions are checked again here, because the client may have lost some while its request
+ * waited. */
 void requesters_filter(struct api *api, const struct frontend_route *route, struct span key,
                        struct message *message)
 {
@@ -214,7 +217,8 @@ void requesters_filter(struct api *api, const struct frontend_route *route, stru
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-/* Without an authority, members need not have told where clients with keys reach them. */
+/* The member list is requested only if there is a certificate authority. Without an authority,
+ * members may not have announced their endpoints for clients with keys. */
 void requesters_ask_members(struct api *api)
 {
     struct member_list *list = &api->member_list;

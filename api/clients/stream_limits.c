@@ -11,10 +11,10 @@ enum { CHECK_CLOSED_MS = 1000 };
 
 struct stream_connection {
     ino_t socket;
-    struct usage_hold hold; /* zeroed: not counted */
+    struct usage_hold hold; /* zeroed if the connection is not counted */
 };
 
-/* Returns 0 if the descriptor is closed. */
+/* Returns the inode number of the socket, or 0 if the descriptor is closed. */
 static ino_t socket_of(int fd)
 {
     struct stat info;

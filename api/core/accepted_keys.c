@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-enum { EXAMINED_MAX = 8 }; /* keys, for each one that is added */
+enum { EXAMINED_MAX = 8 }; /* eviction candidates that are examined for each added key */
 
 static void link_newest(struct accepted_keys *keys, struct accepted_key *at)
 {
@@ -41,8 +41,9 @@ static void mark_used(struct accepted_keys *keys, struct accepted_key *at)
     link_newest(keys, at);
 }
 
-/* A key that a connection holds counts as used, so the next call examines others. The table grows
- * only while nearly all keys are held, and so the number of connections bounds it. */
+/* Evicts the least recently used keys if the table is full. A key that a connection holds is marked
+ * as used instead, so the next call examines other keys. The table exceeds its limit only while
+ * nearly all keys are held, so the number of connections bounds its size. */
 static void make_room(struct accepted_keys *keys)
 {
     for (int i = 0; i < EXAMINED_MAX && keys->table.count >= ACCEPTED_KEYS_MAX; i++) {

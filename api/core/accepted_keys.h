@@ -1,12 +1,13 @@
 /* accepted_keys.h - the keys whose certificates this process has accepted, with what they allow.
  *
  * A key can have several certificates, because processes that share it get a renewed file at
- * different times. A connection holds the certificate that it showed with `hello`. The key keeps
- * its newest one for connections that showed none. Certificates have no date of issue, so the
- * newest is the one that expires last; it is valid if any is.
+ * different times. A connection holds the certificate that it presented with `hello`. The key keeps
+ * its newest certificate for connections that presented none. Certificates have no date of issue,
+ * so the newest is the one that expires last; if any certificate of the key is still valid, so is
+ * the newest.
  *
  * The table is bounded: of the keys that no connection holds, the least recently used one is
- * removed first, and its client shows the certificate again. Pure. */
+ * removed first, and its client presents the certificate again. Pure. */
 #ifndef API_CORE_ACCEPTED_KEYS_H
 #define API_CORE_ACCEPTED_KEYS_H
 
@@ -20,15 +21,16 @@ enum { ACCEPTED_KEYS_MAX = 16384 };
 struct accepted_certificate {
     struct certificate certificate; /* borrowed from the body */
     struct bytes body;
-    struct bytes text; /* as it was shown: the same text need not be verified again */
+    struct bytes text; /* the text as presented, so that the same text is not verified twice */
     uint32_t holders;
     struct accepted_key *key;
     struct accepted_certificate *next;
 };
 
 struct accepted_key {
-    struct accepted_certificate *newest; /* followed by the older ones that are still held */
-    struct quota_bucket bucket;          /* shared by all certificates of the key */
+    /* Head of a list that continues with the older certificates that are still held. */
+    struct accepted_certificate *newest;
+    struct quota_bucket bucket; /* shared by all certificates of the key */
     uint8_t key[KEY_SIZE];
     struct hash_link link;
 };
@@ -59,12 +61,13 @@ void accepted_keys_release(struct accepted_certificate *held);
  * until the next accepted_keys_add. */
 struct accepted_key *accepted_keys_find(struct accepted_keys *keys, const uint8_t key[KEY_SIZE]);
 
-/* Finds a key by its first bytes, which a log entry has, without marking it as used. */
+/* Finds a key by its first bytes, which identify the writer in a log entry. Does not mark the key
+ * as used. */
 struct accepted_key *accepted_keys_find_writer(struct accepted_keys *keys,
                                                const uint8_t writer[CLIENT_WRITER_SIZE]);
 
 struct accepted_expiry {
-    uint64_t count, first_s; /* first_s: the earliest `until` among them, or 0 */
+    uint64_t count, first_s; /* the number of expiring keys, and their earliest expiry time or 0 */
 };
 
 /* Counts the keys of connected clients and operators that are not revoked, and whose newest

@@ -12,7 +12,8 @@
 
 enum { APPLY_LAG_STEP_MS = 100, APPLY_LAG_SAMPLES = 32 };
 
-/* When the samples are full, the oldest one is dropped. Lags up to this one are not affected. */
+/* The largest lag that the samples are sure to cover. When the array is full, the oldest sample is
+ * dropped. */
 enum { APPLY_LAG_EXACT_MS = (APPLY_LAG_SAMPLES - 1) * APPLY_LAG_STEP_MS };
 
 struct apply_lag_sample {
@@ -20,7 +21,7 @@ struct apply_lag_sample {
     uint64_t commit; /* the highest commit index within APPLY_LAG_STEP_MS of begun_ms */
 };
 
-/* Zeroed, nothing is waiting. */
+/* A zeroed struct means that no entry is waiting. */
 struct apply_lag {
     struct apply_lag_sample samples[APPLY_LAG_SAMPLES]; /* oldest first */
     uint32_t count;
@@ -28,7 +29,7 @@ struct apply_lag {
 };
 
 struct apply_lag_indexes {
-    uint64_t commit; /* of the leader */
+    uint64_t commit; /* the leader's commit index */
     uint64_t received, applied;
 };
 

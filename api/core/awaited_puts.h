@@ -1,8 +1,9 @@
 /* awaited_puts.h - PURE: the puts of one key that were rejected at a limit and will be sent again.
  *
- * A limit has room again as soon as an earlier write ends. The puts that were in flight behind a
- * rejected one would then overtake it. So its connection can make no other put until it has sent
- * that one again. A client may also give up, which is why this lasts only for a limited time. */
+ * A client drops below its limit as soon as an earlier write finishes. Puts that were sent after a
+ * rejected put could then overtake it. To prevent this, no other put is accepted from the
+ * connection until the rejected put is sent again. The restriction expires after a while, because
+ * the client may give up. */
 #ifndef API_CORE_AWAITED_PUTS_H
 #define API_CORE_AWAITED_PUTS_H
 
@@ -18,16 +19,16 @@ struct awaited_put {
 /* Zeroed is empty. */
 struct awaited_puts {
     struct awaited_put at[AWAITED_PUTS_MAX];
-    uint64_t until_ms; /* the latest of them all */
+    uint64_t until_ms; /* the latest `until_ms` in `at` */
 };
 
-/* Call this only after awaited_puts_allow has returned true. It does nothing if there is no room.
- */
+/* Records a rejected put, unless the table is full. Call this only after awaited_puts_allow has
+ * returned true. */
 void awaited_puts_add(struct awaited_puts *puts, uint64_t connection, const uint8_t txid[TXID_SIZE],
                       uint64_t now_ms);
 
-/* Returns false if the connection must send another put first. Removes the put if it is that one.
- */
+/* Returns false if the connection must first resend a different put. If `txid` is the awaited put,
+ * removes it from the table. */
 bool awaited_puts_allow(struct awaited_puts *puts, uint64_t connection,
                         const uint8_t txid[TXID_SIZE], uint64_t now_ms);
 

@@ -30,8 +30,9 @@ static void note_entry(struct catch_up *catch_up, const struct catch_up_facts *f
                                                  (int64_t)facts->entry_ms + CATCH_UP_LATE_MS;
 }
 
-/* If the index comes quickly and shows nothing new, the entry only seemed late: a clock has drifted
- * or was set back. */
+/* Raises the target to the read index once that has arrived. If the index arrives quickly and is
+ * already applied, the entry only seemed late because a clock drifted or was set back, so the clock
+ * offsets are reset. */
 static void note_index(struct catch_up *catch_up, const struct catch_up_facts *facts,
                        uint64_t now_ms)
 {

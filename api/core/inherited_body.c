@@ -3,8 +3,8 @@
 #include "protocol/log/entry.h"
 #include "protocol/wire.h"
 
-/* Appends the changes, and notes in `mark` which of them inherit tags. Those that inherit nothing
- * keep their bytes. */
+/* Appends the changes, and notes in `mark` which of them inherit tags. Changes that inherit nothing
+ * are copied verbatim. */
 static bool encode_changes(struct span body, bool keeps_marks, struct inheritance *mark,
                            struct key_tags *known, struct bytes *out, uint32_t *count)
 {

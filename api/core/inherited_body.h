@@ -10,23 +10,23 @@
 /* Appends the keys of the changes that can inherit as msgpack strings, and returns their number. */
 uint32_t inherited_body_list_keys(struct span body, bool keeps_marks, struct bytes *keys);
 
-/* Rewrites a valid body of a client into `out`, which is empty. `known` has the tags of the keys
- * before this put, and afterwards those after it. Of `mark`, the caller sets the ticket and
- * `after`. Returns false if a key is not known or the body becomes too large for an entry; `known`
- * must not be used for further puts then. */
+/* Rewrites a client's valid body into `out`, which must be empty. On entry, `known` holds the tags
+ * that the keys have before this put; on return, it holds their tags after the put. The caller sets
+ * `ticket` and `after` in `mark`. Returns false if a key is not in `known` or the body becomes too
+ * large for an entry; `known` must then not be used for further puts. */
 bool inherited_body_encode(struct span body, bool keeps_marks, struct inheritance *mark,
                            struct key_tags *known, struct bytes *out);
 
-/* Encodes a body that has only the changes of a rewritten body that have inherited their tags. */
+/* Encodes a subset of a rewritten body: only the changes that inherited their tags. */
 void inherited_body_encode_heirs(struct span body, const struct inheritance *mark,
                                  struct bytes *out);
 
-/* Appends the body with its changes as they are, and with the mark, in which the caller has set
- * `body_hash`. Returns false if the result is too large for an entry. */
+/* Appends the body to `out` with `mark` added and its changes unmodified. The caller must have set
+ * `mark->body_hash`. Returns false if the result is too large for an entry. */
 bool inherited_body_add_mark(struct span body, struct inheritance *mark, struct bytes *out);
 
-/* Returns false if no change of a valid body can inherit anything. Also adds the keys that it makes
- * private to the filter, for the writes that follow it. */
+/* Returns false if no change of a valid body can inherit anything. Also adds the keys that the body
+ * makes private to the filter `keys`, so that later writes see them. */
 bool inherited_body_may_differ(struct span body, struct private_keys *keys);
 
 #endif

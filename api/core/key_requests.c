@@ -15,7 +15,8 @@ static struct refusal set_page(uint64_t limit, uint64_t default_limit, uint64_t 
 
 /* ---- watch ----------------------------------------------------------------------------------- */
 
-/* A node without a leader serves what it has. One that has a leader will soon be current. */
+/* Checks whether this node can serve a watch. A node without a leader serves the state that it has.
+ * A node with a leader will soon be current, so the usual check for reads applies. */
 static struct refusal check_watchable(const struct node_state *state)
 {
     bool has_state = state->storage_up && state->founded && node_state_knows_history(state);

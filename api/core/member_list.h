@@ -1,6 +1,6 @@
-/* member_list.h - what this node last heard of the members, to tell clients where the others are.
+/* member_list.h - the cached list of members, used to tell clients where the other nodes are.
  *
- * Pure: who asks for the list, and when, is in requesters.c. */
+ * Pure: requesters.c decides when to refresh the list, and sends the request. */
 #ifndef API_CORE_MEMBER_LIST_H
 #define API_CORE_MEMBER_LIST_H
 
@@ -17,14 +17,15 @@ struct listed_member {
 struct member_list {
     struct listed_member at[MEMBER_LIST_MAX];
     uint32_t count;
-    uint64_t ticket, due_ms; /* of the request that is under way; of the next one */
+    /* The ticket of the request in flight, and when the next request is due. */
+    uint64_t ticket, due_ms;
 };
 
-/* Takes over the rows of MEMBERS_ARE, without removed members. */
+/* Replaces the list with the rows of a MEMBERS_ARE message, skipping removed members. */
 void member_list_read(struct member_list *list, struct span rows);
 
-/* Lends the key of a member with this name that has been silent for a while; empty: there is none.
- */
+/* Returns the key of a member with this name that has been silent for at least
+ * MEMBER_LIST_SILENT_MS, or an empty span if there is none. The key is borrowed from the list. */
 struct span member_list_find_silent(const struct member_list *list, struct span name);
 
 #endif

@@ -9,14 +9,18 @@
 
 struct node_state {
     bool storage_up, consensus_up;
-    bool has_consumer_pages; /* storage of an earlier release does not */
+    bool has_consumer_pages; /* false if storage is too old to list consumers in pages */
     bool disk_low, disk_full;
-    bool removed; /* from the cluster: entries written from now on never arrive here */
+    bool removed; /* this node was removed from the cluster, and receives no new entries */
     bool synced;  /* has applied the first commit index that a leader reported */
     bool is_replica;
-    bool is_retired;    /* by force-new-cluster; the next three are then true */
-    bool is_stale;      /* a replica that has no leader, or has not caught up with it */
-    bool serves_stale;  /* it has been stale for a while, and has applied what it has */
+    /* Set after force-new-cluster has retired this node, which then counts as stale and cut off,
+     * and serves stale reads. */
+    bool is_retired;
+    bool is_stale; /* a replica that has no leader, or has not caught up with it */
+    /* The node has been stale for a while, and has applied the entries that it knew to be committed
+     * when it last had no leader. */
+    bool serves_stale;
     bool is_cut_off;    /* a replica that has had no leader for a while */
     bool holds_back;    /* see catch_up.h */
     uint64_t behind_ms; /* see apply_lag.h */
@@ -24,14 +28,15 @@ struct node_state {
     uint64_t epoch;     /* grows when the leader or the link to it changes */
     uint64_t term, leader, node;
     char role[17], waits_for[513];
-    char self[321]; /* endpoint for other servers, a space, its public key; empty: not known */
+    /* This node's peer endpoint and public key, separated by a space; empty if unknown. */
+    char self[321];
     uint64_t commit_index, leader_commit, applied_index, last_index;
-    bool founded; /* the cluster is bootstrapped, as far as is applied here */
+    bool founded; /* this node has applied the bootstrap of the cluster */
     uint8_t cluster[CLUSTER_ID_SIZE];
-    uint64_t history;                       /* of the log, as applied here */
-    uint64_t log_history;                   /* of the log, as consensus reports it; 0: unknown */
-    uint64_t parent, fork_id;               /* the history before, and its last change; or 0 */
-    char history_text[17], parent_text[17]; /* parent: empty if there is none */
+    uint64_t history;         /* the log's history id, as applied on this node */
+    uint64_t log_history;     /* the log's history id, as reported by consensus; 0 if unknown */
+    uint64_t parent, fork_id; /* the previous history and the id of its last change, or 0 */
+    char history_text[17], parent_text[17]; /* `parent_text` is empty if there is no parent */
     uint64_t ts, first_id, last_id, outcome_floor;
     uint8_t hash[HASH_SIZE]; /* change hash at last_id */
     struct settings settings;
@@ -39,8 +44,8 @@ struct node_state {
     FEED_TABLES(TABLE_MEMBER)
 };
 
-/* False: the log began a new history that is not applied here yet. Until then nothing may be
- * returned under the name of a history. */
+/* Returns false if the log has begun a new history that this node has not applied yet. Until it is
+ * applied, no reply may be labeled with a history id. */
 static inline bool node_state_knows_history(const struct node_state *state)
 {
     return state->log_history == 0 || state->log_history == state->history;

@@ -22,7 +22,7 @@ static const struct zstd_tuning popular_tuning = {.level = 7, .match_min = 6, .w
 static const char *const encoding_names[] = {
     [PAGE_ENCODING_ZSTD] = "zstd", [PAGE_ENCODING_DEFLATE] = "deflate"};
 
-/* These two return 0 if the output does not fit. */
+/* compress_zstd and compress_deflate return the size of the output, or 0 if it does not fit. */
 static size_t compress_zstd(struct page_encoder *encoder, struct zstd_tuning tuning,
                             struct span input, uint8_t *output, size_t capacity)
 {
@@ -44,8 +44,9 @@ static size_t compress_deflate(struct span input, uint8_t *output, size_t capaci
     return compress2(output, &size, input.data, input.size, DEFLATE_LEVEL) == Z_OK ? size : 0;
 }
 
-/* Returns NULL unless a tenth is saved. zstd gives up on random bytes about fifty times as fast as
- * deflate, so it also decides whether deflate is tried. */
+/* Returns the compressed input, or NULL if compression saves less than a tenth. zstd gives up on
+ * random bytes about fifty times as fast as deflate, so it also decides whether deflate is
+ * tried. */
 static struct blob *compress_input(struct page_encoder *encoder, enum page_encoding encoding,
                                    struct zstd_tuning tuning, struct span input)
 {
@@ -84,7 +85,8 @@ static void add_result(struct page_encoder *encoder, struct encoded_page result)
     encoder->bytes += result.input->size;
 }
 
-/* A blob never changes, so the one that a result holds is equal to itself without a comparison. */
+/* Returns true if the result was computed from `input`. Blobs are immutable, so the bytes need not
+ * be compared if address and size match. */
 static bool has_input(const struct encoded_page *result, struct span input)
 {
     struct span own = blob_span(result->input);
@@ -113,7 +115,8 @@ static void keep_input(struct encoded_page *result, struct blob *lender, struct 
     blob_release(former);
 }
 
-/* The first output stays if it is smaller, as it is when the input repeats itself from afar. */
+/* Recompresses a popular page at a higher level. The first output is kept if it is smaller, which
+ * happens when the repetitions in the input are far apart. */
 static void compress_again(struct page_encoder *encoder, struct encoded_page *result)
 {
     struct blob *output =

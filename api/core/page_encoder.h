@@ -1,8 +1,8 @@
 /* page_encoder.h - PURE: compresses the changes of a reply for a client that asks for it.
  *
- * A fleet reads the same changes many times, so recent results are kept. One is reused only if the
- * input is equal byte for byte, and the input is what the client may see. Sharing therefore needs
- * no rules about permissions. */
+ * A fleet reads the same changes many times, so recent results are kept. A result is reused only if
+ * the input is equal byte for byte, and the input is what the client may see. Sharing therefore
+ * needs no rules about permissions. */
 #ifndef API_CORE_PAGE_ENCODER_H
 #define API_CORE_PAGE_ENCODER_H
 
@@ -11,9 +11,9 @@
 enum page_encoding { PAGE_ENCODING_NONE, PAGE_ENCODING_ZSTD, PAGE_ENCODING_DEFLATE };
 
 enum {
-    PAGE_ENCODER_INPUT_MIN = 4 << 10, /* less is not worth the time */
+    PAGE_ENCODER_INPUT_MIN = 4 << 10, /* smaller inputs are not worth compressing */
     PAGE_ENCODER_RESULTS_MAX = 64,
-    PAGE_ENCODER_BYTES_MAX = 12 << 20, /* of their inputs */
+    PAGE_ENCODER_BYTES_MAX = 12 << 20, /* total input size of the cached results */
     PAGE_ENCODER_KEEP_MS = 5000,
 };
 
@@ -30,7 +30,7 @@ struct page_encoder {
     uint32_t count;
     size_t bytes;
     struct ZSTD_CCtx_s *zstd;
-    uint64_t compressed; /* how many inputs were not found among the results */
+    uint64_t compressed; /* number of times that an input was compressed */
 };
 
 void page_encoder_close(struct page_encoder *encoder);
@@ -39,8 +39,8 @@ void page_encoder_close(struct page_encoder *encoder);
 enum page_encoding page_encoding_choose(const struct texts *names);
 
 /* Replaces the changes of the page with their compressed form, unless that saves little. The page
- * borrows it until the next call. `lender` is NULL, or a blob that consists of these changes, which
- * then need not be copied or compared. */
+ * borrows the compressed bytes until the next call. `lender` is NULL, or a blob that consists of
+ * these changes, which then need not be copied or compared. */
 void page_encoder_apply(struct page_encoder *encoder, enum page_encoding encoding, uint64_t now_ms,
                         struct blob *lender, struct message_watch_page *page);
 

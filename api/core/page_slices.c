@@ -43,7 +43,7 @@ static void take_end(struct page_slices *slices, const struct message_page *slic
     slices->page.last_id = slice->last_id;
 }
 
-/* 0 means that the error is not known. */
+/* Returns the larger clock error of the two pages, or 0 (unknown) if either is unknown. */
 static uint64_t larger_clock_error(const struct message_page *a, const struct message_page *b)
 {
     bool is_known = a->clock_error_ns > 0 && b->clock_error_ns > 0;

@@ -1,8 +1,8 @@
 /* page_slices.h - PURE: one page of changes, put together from several short queries.
  *
  * Storage runs one query at a time. While clients compete for it, a long query is therefore run in
- * slices, and those of other clients run in between. Each slice is an ordinary page that starts
- * where the previous one ended. */
+ * slices, and the queries of other clients run in between. Each slice is an ordinary page that
+ * starts where the previous one ended. */
 #ifndef API_CORE_PAGE_SLICES_H
 #define API_CORE_PAGE_SLICES_H
 
@@ -20,7 +20,7 @@ struct page_slices {
 
 void page_slices_close(struct page_slices *slices);
 
-/* Returns true if only the time limit kept this page from being all that `read` asks for. */
+/* Returns true if the page has less than `read` asks for, and only because of the time limit. */
 bool page_slices_is_incomplete(const struct message_read *read, const struct message_page *page);
 
 /* Adds the next slice. `read` is the client's query, with `limit` and `bytes` above 0. A slice that
@@ -29,7 +29,7 @@ bool page_slices_is_incomplete(const struct message_read *read, const struct mes
 void page_slices_add(struct page_slices *slices, const struct message_read *read,
                      const struct message_page *slice);
 
-/* Turns the client's query into the one for the next slice. */
+/* Turns the client's query into the query for the next slice. */
 void page_slices_continue(const struct page_slices *slices, struct message_read *read);
 
 #endif

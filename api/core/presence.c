@@ -5,7 +5,8 @@
 
 enum { GAP_MS = 5000 };
 
-/* Rejected watchers and those that have just been replaced are heard too. */
+/* A sender may have more names than consumers, because rejected watchers and watchers that have
+ * just been replaced send heartbeats too. */
 enum { NAMES_PER_CONSUMER = 2 };
 
 struct presence_sender {
@@ -24,7 +25,7 @@ struct presence_name {
     uint8_t *prefix;
     struct presence_sender *sender;
     struct hash_link in_all, in_sender;
-    struct presence_process processes[PRESENCE_PROCESSES_MAX]; /* the last one heard comes first */
+    struct presence_process processes[PRESENCE_PROCESSES_MAX]; /* most recently heard first */
     uint32_t process_count, levels, prefix_size;
     struct presence_name *next[];
 };
@@ -115,7 +116,8 @@ static struct presence_name *add_entry(struct presence *presence,
     return entry;
 }
 
-/* Returns false if the oldest of these names has not been silent for this long. */
+/* Removes the least recently heard entry of `names` if it has been silent for `silent_ms`. Returns
+ * false if nothing was removed. */
 static bool remove_silent(struct presence *presence, const struct hash_table *names,
                           uint64_t silent_ms, uint64_t now_ms)
 {
@@ -126,8 +128,9 @@ static bool remove_silent(struct presence *presence, const struct hash_table *na
     return true;
 }
 
-/* If the whole table is full, a name is missed through no fault of its sender. The node then says
- * that it has not been listening, so that nobody takes that watcher for silent. */
+/* Makes room for a new name, and returns false if that fails. If the whole table is full, the name
+ * is dropped through no fault of its sender. The node then resets `since_ms`, as if it had not been
+ * listening, so that clients do not conclude that the watcher is silent. */
 static bool make_room(struct presence *presence, const struct presence_heartbeat *heartbeat,
                       uint64_t now_ms)
 {
@@ -144,7 +147,8 @@ static bool make_room(struct presence *presence, const struct presence_heartbeat
     return false;
 }
 
-/* A struct bytes would double the size of an entry. */
+/* Copies the prefix into a plain allocation, because a struct bytes would double the size of an
+ * entry. */
 static void note_prefix(struct presence_name *entry, struct span prefix)
 {
     if (prefix.size > entry->prefix_size)
@@ -255,7 +259,8 @@ void presence_list(const struct presence *presence, const struct presence_query 
         }
         if (!is_visible(query, entry))
             continue;
-        steps += query->pattern.size - stem.size; /* each character may pass over the name */
+        /* Matching may scan the name once for each pattern character after the stem. */
+        steps += query->pattern.size - stem.size;
         if (!consumer_listing_matches(query->pattern, entry->name))
             continue;
         if (room-- == 0)

@@ -1,7 +1,7 @@
 /* presence.h - PURE: when this node last heard from each named watcher.
  *
  * The table is only in memory. Each name counts toward the limit of the client that first sent it,
- * and makes room for another only after PRESENCE_SILENT_MS, so no client can displace a running
+ * and can be evicted only after PRESENCE_SILENT_MS of silence, so no client can displace a running
  * watcher. A heartbeat costs O(log n), and a page a bounded amount of work. */
 #ifndef API_CORE_PRESENCE_H
 #define API_CORE_PRESENCE_H
@@ -12,10 +12,12 @@
 
 enum {
     PRESENCE_NAMES_MAX = 3 * CONSUMER_SET_MAX,
-    /* A larger table forgets a name of this age for each new one, so its size follows its use. */
+    /* Once the table has this many names, each new name evicts a name that has been silent for
+     * PRESENCE_FORGET_MS, if there is one. The size of the table thus follows its use. */
     PRESENCE_NAMES_KEPT = 20000,
     PRESENCE_FORGET_MS = 3600 * 1000,
-    PRESENCE_PROCESSES_MAX = 4, /* of one name; the one that was heard longest ago is replaced */
+    /* Processes tracked per name; the least recently heard process is replaced. */
+    PRESENCE_PROCESSES_MAX = 4,
     PRESENCE_PAGE_NAMES_MAX = 1000,
     PRESENCE_PAGE_STEPS_MAX = 16384,
     PRESENCE_LEVELS = 12,
@@ -25,28 +27,29 @@ struct presence {
     struct presence_name *first[PRESENCE_LEVELS]; /* a skip list, in the order of the names */
     struct hash_table names;                      /* by id, in the order in which they were heard */
     struct hash_table senders;
-    uint8_t key[HASH_KEY_SIZE]; /* random, for the ids */
-    uint64_t since_ms;          /* nothing was missed after this time */
+    uint8_t key[HASH_KEY_SIZE]; /* random key for hashing names to ids */
+    uint64_t since_ms;          /* no heartbeat was missed after this time */
     uint64_t tick_ms;
-    uint64_t names_max; /* PRESENCE_NAMES_MAX */
+    uint64_t names_max; /* capacity; initially PRESENCE_NAMES_MAX */
 };
 
 struct presence_heartbeat {
     struct span name, prefix;
     uint64_t process;
     struct span sender; /* the owner as in consumer_reports_may_send() */
-    uint64_t limit;     /* of the sender's consumers */
+    uint64_t limit;     /* maximum number of consumers that the sender may have */
 };
 
 struct presence_query {
     struct span pattern, after, resume;
     uint64_t limit;
-    struct span owner;                   /* its names are listed; empty: all */
-    const struct key_prefixes *readable; /* so are the watchers of these prefixes; NULL: all */
+    struct span owner; /* names that belong to this owner are listed; empty matches all names */
+    /* Watchers of these prefixes are listed too; NULL matches all watchers. */
+    const struct key_prefixes *readable;
 };
 
 struct presence_page {
-    struct bytes rows; /* of `presence_page_is`, without the header of their array */
+    struct bytes rows; /* rows for `presence_page_is`, without the array header */
     uint32_t count;
     bool at_end;
     struct span resume; /* borrowed until the table changes; it does not reveal a name */
@@ -58,7 +61,8 @@ void presence_close(struct presence *presence);
 /* To be called every second or more often. A long gap means that this process was not running. */
 void presence_tick(struct presence *presence, uint64_t now_ms);
 
-/* Ignores a name that the sender may not use, or for which it has no room. */
+/* Records a heartbeat. Ignores it if the sender may not use the name, or if there is no room for
+ * the name. */
 void presence_hear(struct presence *presence, const struct presence_heartbeat *heartbeat,
                    uint64_t now_ms);
 

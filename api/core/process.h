@@ -1,8 +1,8 @@
 /* process.h - the state of the api process.
  *
- * The other modules of this folder do not depend on it. The folders above do, and each declares its
- * own functions: clients/, read/, admin/ and write/, lowest first. api.c opens everything and
- * passes each message to its handler. */
+ * The other modules of this folder do not depend on this header. The higher layers do, and each
+ * declares its own functions. From lowest to highest, they are clients/, read/, admin/ and write/.
+ * api.c opens everything and passes each message to its handler. */
 #ifndef API_CORE_PROCESS_H
 #define API_CORE_PROCESS_H
 
@@ -31,15 +31,16 @@
 #include "protocol/net/frontend.h"
 #include "protocol/net/link.h"
 
-/* Leadership of this node, and its stop (admin.c). */
+/* The state of leadership transfers and of shutdown (admin.c). */
 struct admin {
     bool drained;
-    bool drained_known; /* consensus has reported it once */
+    bool drained_known; /* consensus has reported `drained` at least once */
     bool pending;       /* a client waits for the reply of consensus */
     struct frontend_route route;
     uint64_t request, due_ms;
-    struct message_transfer transfer; /* that was sent for it */
-    bool stopping, transferring;      /* transferring: to stop, and not finished yet */
+    struct message_transfer transfer; /* the message that was sent to consensus for this request */
+    /* `transferring` is set while the leadership transfer for a shutdown is in progress. */
+    bool stopping, transferring;
     uint64_t stop_due_ms, transfer_due_ms;
 };
 
@@ -49,21 +50,22 @@ struct backup {
     struct frontend_route route;
     uint64_t request, ticket, due_ms;
     uint64_t least_index; /* a new snapshot ends here or later */
-    uint64_t asked_ms;    /* when a new one was last requested */
+    uint64_t asked_ms;    /* when a new snapshot was last requested */
 };
 
 /* The newest read index, and the request for the next one (read_barrier.c). */
 struct read_barrier {
     uint64_t ticket;
-    uint64_t due_ms; /* in flight: when to send it again; else: no request before this */
+    /* When to resend the request in flight, or else the earliest time for the next request. */
+    uint64_t due_ms;
     bool in_flight;
-    uint64_t sent_ms; /* first */
-    bool known;       /* up to known_index is all that was committed by known_ms */
+    uint64_t sent_ms; /* when the request was first sent */
+    bool known;       /* if set, known_index covers every entry that was committed by known_ms */
     uint64_t known_index, known_ms;
-    uint64_t took_ms; /* the last one; it is long if the leader is far away */
+    uint64_t took_ms; /* duration of the last successful request; long if the leader is far away */
 };
 
-/* What a request for changes of the membership has asked consensus last (admin_members.c). */
+/* The last step that a membership request has sent to consensus (admin_members.c). */
 enum member_step { MEMBER_STEP_LIST, MEMBER_STEP_SUBMIT, MEMBER_STEP_CHECK };
 
 /* A client that waits for a change of the members (admin_members.c). */
@@ -71,21 +73,23 @@ struct member_request {
     struct frontend_route route;
     uint64_t request, since, sent_ms, deadline_ms;
     uint64_t ticket;  /* 0: this slot is free */
-    struct bytes ops; /* one after the other */
+    struct bytes ops; /* the operations, concatenated; `sizes` has their lengths */
     uint16_t sizes[TEXTS_MAX];
     uint32_t count;
     enum member_step step;
-    bool is_answered;    /* a leader has replied to that step */
-    bool was_delayed;    /* a step had no such reply in time */
+    bool is_answered;    /* a leader has replied to `step` */
+    bool was_delayed;    /* a step timed out without a reply from a leader */
     bool may_be_applied; /* the changes were submitted, and may have taken effect */
     struct usage_hold hold;
-    uint64_t index_before; /* the configuration was this one, or older, before they were */
-    uint64_t index_after;  /* the configuration in the reply to them; 0: there was no reply */
+    /* Upper bound for the index of the configuration before the changes were submitted. */
+    uint64_t index_before;
+    /* Index of the configuration in the reply to the submission; 0 if there was no reply. */
+    uint64_t index_after;
 };
 
 enum { MEMBER_REQUESTS_MAX = 64, ACK_ALL_MAX = 16384 };
 
-/* A put that is done and waits until every voter has stored it (ack_all.c). */
+/* An applied put whose reply waits until every voter has stored it (ack_all.c). */
 struct ack_all_put {
     struct frontend_route route;
     uint64_t request, due_ms;
@@ -97,10 +101,12 @@ struct ack_all_put {
 struct ack_all {
     struct ack_all_put *at;
     uint32_t count, timer;
-    uint64_t ticket, sent_ms; /* of the request for the members; ticket 0: none is in flight */
+    /* Ticket and send time of the member list request; the ticket is 0 if none is in flight. */
+    uint64_t ticket, sent_ms;
 };
 
-/* Requests that arrived before the api knew its cluster (hello.c). More are answered at once. */
+/* Hello requests that arrived before the api knew its cluster (hello.c). Requests beyond this limit
+ * are answered immediately. */
 enum { EARLY_HELLOS_MAX = 1024 };
 struct early_hellos {
     struct early_hello {
@@ -113,15 +119,15 @@ struct early_hellos {
 
 /* The counters that a process sent last (status.c). */
 struct process_counters {
-    struct bytes map; /* msgpack; empty: none since the link is up */
+    struct bytes map; /* msgpack; empty if none were received since the link came up */
     uint64_t at_ms;
 };
 
-/* The tags whose newest change storage is asked for at the moment (subscriptions.c). */
+/* The request in flight that asks storage for the newest change of some tags (subscriptions.c). */
 struct tag_heads_request {
     uint64_t ticket, sent_ms;
     struct bytes names;
-    struct span tags[TEXTS_MAX]; /* in `names` */
+    struct span tags[TEXTS_MAX]; /* these spans point into `names` */
     uint32_t count;              /* 0: no request is in flight */
 };
 
@@ -132,26 +138,30 @@ struct limits {
     struct hash_table usage;      /* see usage.h */
     struct usage *waiting;        /* the keys whose queries wait for their turn */
     uint32_t query_timer;
-    uint64_t reached[CLIENT_LIMIT_COUNT]; /* how often, since the start of this process */
+    /* How often each limit was reached since this process started. */
+    uint64_t reached[CLIENT_LIMIT_COUNT];
 };
 
 /* The counted connections of the live stream (stream_limits.c). */
 struct stream_limits {
     struct stream_connection *by_fd;
     size_t capacity;
-    uint64_t check_ms; /* they are not checked for closed ones before this time */
+    uint64_t check_ms; /* earliest time of the next scan for closed connections */
 };
 
 /* Reads whose replies may be large (downloads.c). */
 struct downloads {
     struct shared_pages pages;
-    uint64_t version, log[3]; /* see shared_pages.h; the log that has this version */
+    /* The version for shared_pages.h, and the log's history, first id and last id at that
+     * version. */
+    uint64_t version, log[3];
     struct transfers transfers;
-    uint64_t new_bytes, counted_ms; /* of the new transfers; when they were last counted */
-    struct ticket_queue queries;    /* that wait for room in storage */
-    struct ticket_queue resumed;    /* reads that have waited for the network */
+    /* Bytes in flight in recently started transfers, and when they were last counted. */
+    uint64_t new_bytes, counted_ms;
+    struct ticket_queue queries; /* reads that wait for room in storage */
+    struct ticket_queue resumed; /* reads that have waited for the network */
     uint64_t served_ms;
-    uint64_t memory_page_bytes; /* that were read from recent_changes in this turn */
+    uint64_t memory_page_bytes; /* bytes read from recent_changes in this loop iteration */
     uint32_t timer;
 };
 
@@ -164,8 +174,8 @@ struct api_counters {
 
 /* Reports of watchers that wait in `proposals`; see writes_end_turn. */
 struct report_batch {
-    uint64_t connection; /* of the last report */
-    size_t bytes;        /* of the proposals that may wait */
+    uint64_t connection; /* the connection that sent the last report */
+    size_t bytes;        /* size of the proposals that may be delayed */
     uint64_t pause_ms, until_ms;
     uint32_t timer;
 };
@@ -177,20 +187,21 @@ struct api {
 
     struct frontend frontend;
     struct early_hellos hellos;
-    struct keys keys;               /* of key_file, or of the credentials */
-    struct authorities authorities; /* whose certificates are accepted; may be none */
-    char *certificate;              /* of this node; NULL: none */
+    struct keys keys;               /* read from key_file or from the credentials */
+    struct authorities authorities; /* the trusted certificate authorities; may be empty */
+    char *certificate;              /* this node's certificate, or NULL */
     struct accepted_keys accepted_keys;
     struct refused_names refused_names;
     struct reply_filter reply_filter;
     struct member_list member_list;
     char auth_detail[AUTH_DETAIL_MAX];
-    uint64_t rights_due_ms;                 /* of the next check for certificates that have ended */
+    uint64_t rights_due_ms;                 /* when to check next for expired certificates */
     uint8_t fingerprint_key[HASH_KEY_SIZE]; /* random */
     struct link consensus, apply_thread, state_thread;
     struct node_state state;
     struct pending_writes pending_writes;
-    struct pending_writes pending_aborts; /* an abort does not join the put that it ends */
+    /* Kept separately, so that an abort is not merged with the put that it cancels. */
+    struct pending_writes pending_aborts;
     struct pending_writes pending_rejections;
     struct held_write held_write;
     struct write_queues write_queues;
@@ -201,7 +212,7 @@ struct api {
     struct pending_reads pending_reads;
     struct presence presence;
     struct recent_changes recent_changes;
-    uint64_t watched_until_ms; /* they are kept until then */
+    uint64_t watched_until_ms; /* `recent_changes` is updated until this time */
     struct downloads downloads;
     struct page_encoder page_encoder;
     struct admin admin;
@@ -219,20 +230,22 @@ struct api {
     struct process_counters consensus_counters, storage_counters;
     struct reply_texts texts;
     struct report_batch report_batch;
-    struct bytes proposals;   /* sent at the end of the turn */
-    uint64_t log_now_ms;      /* when state.log_now was reported */
-    uint64_t clock_now;       /* the clocks of a majority, as last reported; 0: never */
-    uint64_t clock_now_ms;    /* when that was */
+    struct bytes proposals; /* sent at the end of the loop iteration */
+    uint64_t log_now_ms;    /* when state.log_now was reported */
+    /* The time according to a majority's clocks, as last reported; 0 if never reported. */
+    uint64_t clock_now;
+    uint64_t clock_now_ms;    /* when clock_now was reported */
     uint64_t revoked_until;   /* see revocation_floor.h */
-    uint64_t stale_since_ms;  /* of a replica; 0: it is not stale */
+    uint64_t stale_since_ms;  /* when this replica became stale; 0 if it is not stale */
     uint64_t stale_commit;    /* the commit index that a replica knew when it last had no leader */
-    uint64_t regained_commit; /* the commit index of the leader that ended that time */
-    uint64_t heard_age_ms;    /* contact_ms of leader_is, at log_now_ms; 0: not known */
-    uint64_t contact_ms;      /* when a leader was last known */
-    uint64_t synced_at;       /* the first commit index that a leader reported */
-    bool watching;            /* storage has reported its state, and sends its feed */
-    uint32_t interest;        /* the level that storage was told (interest.c) */
-    bool interest_fell;       /* it was already too high at the last check */
+    uint64_t regained_commit; /* the leader's commit index when this node last found a leader */
+    /* `contact_ms` of the leader_is message received at log_now_ms; 0 if unknown. */
+    uint64_t heard_age_ms;
+    uint64_t contact_ms; /* when a leader was last known */
+    uint64_t synced_at;  /* the first commit index that a leader reported */
+    bool watching;       /* storage has reported its state, and sends its feed */
+    uint32_t interest;   /* the level that storage was told (interest.c) */
+    bool interest_fell;  /* `interest` was already higher than needed at the last check */
     struct api_counters counters;
 };
 

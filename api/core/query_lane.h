@@ -1,7 +1,7 @@
 /* query_lane.h - PURE: the queries of one client key that wait for storage, or are running there.
  *
- * Storage runs queries in the order of their arrival. So each key has only a few there at a time,
- * and the rest waits here, in order. cpu_limits.c decides when the next one starts. */
+ * Storage runs queries in the order of their arrival. So each key has only a few queries in storage
+ * at a time, and the rest wait here, in order. cpu_limits.c decides when the next one starts. */
 #ifndef API_CORE_QUERY_LANE_H
 #define API_CORE_QUERY_LANE_H
 
@@ -9,7 +9,7 @@
 
 struct pending_read;
 
-/* Zeroed, it is in no lane. */
+/* A query's position in a lane. A zeroed struct is in no lane. */
 struct query_turn {
     struct query_lane *lane;
     struct pending_read *read;
@@ -19,17 +19,18 @@ struct query_turn {
 
 /* Zeroed is empty. */
 struct query_lane {
-    struct query_turn *first, *last; /* those that wait */
+    struct query_turn *first, *last; /* the list of waiting queries */
     uint32_t running;
     uint64_t recent_us; /* the highest cost among the last few queries; 0: none has ended yet */
     struct cpu_share share;
     struct cpu_stalls stalls;
 };
 
-/* Adds a query at the end of those that wait. */
+/* Appends a query to the list of waiting queries. */
 void query_lane_add(struct query_lane *lane, struct query_turn *turn, struct pending_read *read);
 
-/* Returns the first waiting query, which then counts as running. There must be one. */
+/* Returns the first waiting query, which then counts as running. At least one query must be
+ * waiting. */
 struct pending_read *query_lane_start(struct query_lane *lane);
 
 /* Call this with the cost of each query that has ended. */

@@ -60,7 +60,7 @@ void recent_changes_add(struct recent_changes *recent, const struct effect *effe
     }
 }
 
-/* Returns the change after `since`, or NULL if the range is not here or the hash differs. */
+/* Returns the change after `since`, or NULL if the range is not cached or the hash differs. */
 static const struct recent_change *find_first(const struct recent_changes *recent,
                                               const struct recent_query *query)
 {

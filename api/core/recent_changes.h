@@ -11,11 +11,11 @@
 enum {
     RECENT_CHANGES_MAX = 2048,
     RECENT_CHANGES_BYTES_MAX = 2 << 20,
-    RECENT_CHANGES_DATA_MAX = 16 << 10, /* a larger value is left to storage */
+    RECENT_CHANGES_DATA_MAX = 16 << 10, /* larger values must be read from storage */
 };
 
 struct recent_change {
-    size_t at;                   /* of its key in `texts`; its row follows */
+    size_t at;                   /* offset of the key in `texts`; the encoded row follows the key */
     uint32_t key_size, row_size; /* the row is empty if the value is too large */
     uint8_t previous_hash[HASH_SIZE];
 };
@@ -30,24 +30,25 @@ struct recent_changes {
 
 void recent_changes_close(struct recent_changes *recent);
 
-/* Adds the changes of an effect; `hash` is that of the change before them. If they are missing or
- * do not follow, it starts over. */
+/* Adds the changes of an effect; `hash` is the hash of the preceding change. The cache is cleared
+ * first if the effect has no body, or if its changes do not directly follow the cached changes. */
 void recent_changes_add(struct recent_changes *recent, const struct effect *effect,
                         const uint8_t hash[HASH_SIZE]);
 
 struct recent_query {
-    uint64_t since, last_id;   /* the range, which is not empty */
+    uint64_t since, last_id;   /* the ids after `since` up to `last_id`; must not be empty */
     const uint8_t *since_hash; /* may be NULL */
     struct key_filter key;
     uint64_t limit, bytes;
 };
 
-/* Appends the rows of all matches. Returns false if the range is not here, the hash differs, or
- * they do not fit; then `rows` is undefined. */
+/* Appends the rows of all matching changes. Returns false if the range is not cached, `since_hash`
+ * does not match, or the rows exceed a limit; `rows` is then undefined. */
 bool recent_changes_read(const struct recent_changes *recent, const struct recent_query *query,
                          struct bytes *rows, uint64_t *count);
 
-/* Returns the id before the first match, or `since` if that is not known. */
+/* Returns the id before the first matching change, or `last_id` if no change matches. Returns
+ * `since` if the range is not cached or `since_hash` does not match. */
 uint64_t recent_changes_skip(const struct recent_changes *recent, const struct recent_query *query);
 
 #endif

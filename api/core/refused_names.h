@@ -1,4 +1,4 @@
-/* refused_names.h - counts the refused connections of clients by the name in their certificate.
+/* refused_names.h - counts the rejected connections of clients by the name in their certificate.
  *
  * Such a client cannot report anything itself. Only a certificate of the cluster's own authority
  * has a name that can be trusted. Pure. */
@@ -14,12 +14,12 @@ struct refused_name {
     uint64_t count, until_ms;
 };
 
-/* Zeroed is empty. A new name replaces the one that was refused least recently. */
+/* A zeroed struct is empty. A new name replaces the least recently rejected name. */
 struct refused_names {
     struct refused_name at[REFUSED_NAMES_MAX];
 };
 
-/* Returns true if the name is new. */
+/* Counts a rejection. Returns true if the name is new. */
 bool refused_names_add(struct refused_names *names, struct span name, uint64_t now_ms);
 
 /* Appends a map from the recent names to their counts, or nothing if there are none. */

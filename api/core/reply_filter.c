@@ -15,7 +15,7 @@ void reply_filter_close(struct reply_filter *filter)
         bytes_close(&filter->lists[i]);
 }
 
-/* A cursor ends with the digits of the hash. */
+/* Overwrites the hash digits at the end of a cursor with zeros. */
 static void hide_digits(uint8_t *cursor, size_t size)
 {
     if (size > HASH_DIGITS)
@@ -63,7 +63,8 @@ static bool may_see_all(const struct reader *reader, struct span map)
     return true;
 }
 
-/* Rules and checkpoints name what they are for. */
+/* Returns true if the client may read the prefix, tag or scope that a rule or checkpoint applies
+ * to. */
 static bool may_see_tag(const struct reader *reader, struct span map)
 {
     struct wire_value head, name, value;
@@ -82,7 +83,7 @@ static bool may_see_tag(const struct reader *reader, struct span map)
     return false;
 }
 
-/* `map` is our own copy. */
+/* Zeroes the hashes in `map` in place, so `map` must be our own copy. */
 static void hide_hashes(uint8_t *map, size_t size)
 {
     struct span rest = SPAN(map, size), whole;
@@ -131,7 +132,7 @@ static void filter_list(struct reply_filter *filter, uint32_t slot, const struct
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-/* As for a change or key that does not exist. */
+/* Replaces the reply with the error for a change or key that does not exist. */
 static void set_not_found(struct message *reply, uint64_t born)
 {
     uint64_t request = reply->request;
@@ -159,7 +160,8 @@ static void filter_failed(struct reply_filter *filter, const struct reader *read
                           struct message *reply)
 {
     struct span *checkpoint = &reply->failed.checkpoint;
-    /* The detail would show whether a change is hidden, but none is hidden in a permitted key. */
+    /* Replace the detail, which would reveal whether a change is hidden. This is unnecessary for a
+     * key that the client may read, because none of its changes is hidden. */
     if (!reader->by_key && span_is(reply->failed.error, err_name(ERR_NOT_FOUND)))
         set_not_found(reply, reply->failed.born);
     if (checkpoint->size == 0)
@@ -170,14 +172,15 @@ static void filter_failed(struct reply_filter *filter, const struct reader *read
     *checkpoint = bytes_span(&filter->lists[0]);
 }
 
-/* Storage of an older release ignores the key, and has then counted the changes of all clients. */
+/* Clears an estimate that was not restricted to the requested key. Storage of an older release
+ * ignores the key, and counts the changes of all clients. */
 static void filter_estimate(const struct reader *reader, struct message_estimate_is *estimate)
 {
     if (reader->by_key && estimate->key.size + estimate->prefix.size == 0)
         *estimate = (struct message_estimate_is){.born = estimate->born};
 }
 
-/* Returns false if the reply is not one to a read of changes. */
+/* Filters the reply to a read of changes. Returns false for any other type of reply. */
 static bool filter_read(struct reply_filter *filter, const struct reader *reader,
                         struct message *reply)
 {

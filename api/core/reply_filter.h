@@ -1,9 +1,9 @@
-/* reply_filter.h - removes from a reply what a client may not know, who may read only some tags
- * or keys.
+/* reply_filter.h - filters replies for a client that may read only some tags or keys.
  *
- * Changes, rules and checkpoints outside of its terms are left out, as if they did not exist.
- * Change hashes become zeros, also in cursors: with two real ones it could confirm a guess of the
- * change between them. Ids, times and amounts are no secret. Pure. */
+ * Changes, rules and checkpoints outside the client's permissions are left out, as if they did not
+ * exist. Change hashes are replaced with zeros, including in cursors: with two real hashes, the
+ * client could confirm a guess about the change between them. Ids, times and amounts are not
+ * secret. Pure. */
 #ifndef API_CORE_REPLY_FILTER_H
 #define API_CORE_REPLY_FILTER_H
 
@@ -11,7 +11,8 @@
 #include "protocol/log/cursor.h"
 #include "protocol/message.h"
 
-/* What a filtered reply lends; valid until the next one. */
+/* The buffers that a filtered reply points into. They are valid until the next reply is
+ * filtered. */
 struct reply_filter {
     struct bytes lists[2];
     char cursors[2][CURSOR_TEXT_MAX];
@@ -23,13 +24,15 @@ void reply_filter_close(struct reply_filter *filter);
  * them, so the caller must not send them unless the client may read all keys of the request. */
 bool reply_filter_is_all_or_nothing(enum message_type type);
 
-/* Does what reply_filter_apply does for a watch page, which is the same for all clients. If
- * `hidden` is not NULL, the filtered changes are taken from there, or are stored there if it has
- * none yet. The caller releases them, and must use them only for these same changes. */
+/* Filters a watch page as reply_filter_apply does; the result is the same for all clients. Unless
+ * `hidden` is NULL, it caches the filtered changes: `*hidden` is used if it is set, and is filled
+ * otherwise. The caller releases that blob, and may reuse it only for a page with the same
+ * changes. */
 void reply_filter_watch_page(struct reply_filter *filter, struct blob **hidden,
                              struct message_watch_page *page);
 
-/* `by_key`: the request named a key or prefix within the client's `read_keys`. */
+/* Filters `reply` in place. `by_key` means that the request named a key or prefix within the
+ * client's `read_keys`. */
 void reply_filter_apply(struct reply_filter *filter, const struct certificate *client, bool by_key,
                         struct message *reply);
 

@@ -124,8 +124,9 @@ static bool is_paced(const struct shared_page *page)
            page->uses >= SHARED_PAGES_FIRST_READERS;
 }
 
-/* A large page that had a single reader is not kept, because a lone client that reads many keys is
- * faster if each page reuses the memory of the last. */
+/* Evicts idle pages beyond the memory limit. A large page that had a single reader is not kept,
+ * because a lone client that reads many keys is faster if each page reuses the memory of the
+ * last. */
 static void drop_idle_excess(struct shared_pages *pages)
 {
     const struct shared_page_list *idle = &pages->lists[SHARED_PAGE_IDLE];

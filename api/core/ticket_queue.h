@@ -7,7 +7,7 @@
 /* Zeroed is empty. */
 struct ticket_queue {
     struct bytes tickets;
-    size_t taken; /* bytes of `tickets` */
+    size_t taken; /* number of bytes already consumed at the start of `tickets` */
 };
 
 static inline bool ticket_queue_is_empty(const struct ticket_queue *queue)
@@ -20,7 +20,7 @@ static inline void ticket_queue_add(struct ticket_queue *queue, uint64_t ticket)
     bytes_append(&queue->tickets, &ticket, sizeof ticket);
 }
 
-/* The queue must not be empty. */
+/* Removes and returns the oldest ticket. The queue must not be empty. */
 static inline uint64_t ticket_queue_take(struct ticket_queue *queue)
 {
     uint64_t ticket = load_u64(queue->tickets.data + queue->taken);

@@ -2,22 +2,24 @@
 
 /* A share of N means that one packet in N is sent again. */
 enum {
-    CONGESTED_SHARE = 20, /* from which reads wait */
-    LOSS_PACKETS_MIN = 8, /* that must have been sent again recently for that */
-    OVERLOAD_SHARE = 12,  /* above which the limit falls, unless the throughput has risen */
+    CONGESTED_SHARE = 20, /* loss rate at which a crowd is congested and reads wait */
+    LOSS_PACKETS_MIN = 8, /* congestion also requires this many recent retransmissions */
+    /* Loss rate above which the limit is halved, unless the throughput has risen. */
+    OVERLOAD_SHARE = 12,
     LIMIT_MAX = 1 << 16,
 };
 
 struct crowd {
     struct hash_link link;
     uint64_t key;
-    uint32_t count;                      /* of its transfers */
-    uint32_t running, limit;             /* those that have a turn */
-    uint64_t recent_sent, recent_resent; /* packets; a quarter is forgotten in each tick */
+    uint32_t count;          /* number of transfers in the crowd */
+    uint32_t running, limit; /* current and maximum number of transfers that have a turn */
+    uint64_t recent_sent, recent_resent; /* packet counts that decay by a quarter per tick */
     uint64_t round_ms;                   /* when the round began */
     uint64_t round_sent, round_resent;
     uint64_t round_all; /* transfers->delivered when the round began */
-    /* Packets per second before the limit last changed: of this crowd, and of all limited ones. */
+    /* Packets per second before the limit last changed, for this crowd and for all limited crowds
+     * together. */
     uint64_t last_rate, last_all_rate;
     struct ticket_queue waiting;
 };
@@ -26,8 +28,8 @@ struct transfer {
     struct hash_link link;
     struct transfer_id id;
     struct crowd *crowd;
-    uint64_t began_ms, used_ms; /* when it last used the link */
-    bool is_reserved;           /* for a read that was resumed */
+    uint64_t began_ms, used_ms; /* when the transfer began, and when it last used the link */
+    bool is_reserved;           /* holds a turn for a resumed read whose reply is not sent yet */
     uint64_t counted_bytes;
     struct transfer_sample last;
 };
@@ -66,7 +68,9 @@ static bool is_congested(const struct crowd *crowd)
            crowd->recent_resent * CONGESTED_SHARE >= crowd->recent_sent;
 }
 
-/* Crowds that share a link can gain at each other's cost, so a gain must also show in their sum. */
+/* Doubles, halves or keeps the limit, depending on the round's throughput and losses. Crowds that
+ * share a link can gain at each other's expense, so a gain counts only if their total throughput
+ * has risen too. */
 static void end_round(struct crowd *crowd, uint64_t all_delivered, uint64_t now_ms)
 {
     uint64_t delivered = sub_or_zero(crowd->round_sent, crowd->round_resent);
@@ -85,7 +89,8 @@ static void end_round(struct crowd *crowd, uint64_t all_delivered, uint64_t now_
     crowd->last_all_rate = all_rate;
 }
 
-/* A round counts only if the limit has determined its throughput. */
+/* Evaluates a finished round and starts the next. A round is discarded unless the limit was what
+ * determined its throughput. */
 static void adjust_limit(struct crowd *crowd, uint64_t all_delivered, uint64_t now_ms)
 {
     if (!ticket_queue_is_empty(&crowd->waiting) && crowd->running <= crowd->limit) {

@@ -1,13 +1,13 @@
-/* transfers.h - PURE: the large replies that are travelling, and the reads that wait for them.
+/* transfers.h - PURE: the large replies that are in flight, and the reads that wait for them.
  *
  * If hundreds of connections share a narrow link, TCP loses most of its packets. Connections then
  * stall for so long that their clients start again, and the link carries the same bytes repeatedly.
  *
  * A transfer is a connection with a large reply that its peer has not acknowledged. The caller
- * assigns it to a crowd of transfers that probably share a link. A crowd has no limit until it
- * loses packets. From then on, and until its queue is empty, only a few transfers run at a time.
- * Their number doubles as long as that raises the throughput, as it does if each has a link of its
- * own. It is halved if many packets are lost without such a gain. */
+ * assigns it to a "crowd", a group of transfers that probably share a link. A crowd has no limit
+ * until it loses packets. From then on, and until its queue is empty, only a few transfers run at a
+ * time. Their number doubles as long as that raises the throughput, as it does if each has a link
+ * of its own. It is halved if many packets are lost without such a gain. */
 #ifndef API_CORE_TRANSFERS_H
 #define API_CORE_TRANSFERS_H
 
@@ -16,10 +16,11 @@
 
 enum {
     TRANSFERS_NEW_MS = 300,
-    TRANSFERS_IDLE_MS = 2000,     /* a transfer that does not use the link then loses its turn */
-    TRANSFERS_RESERVED_MS = 5000, /* for which a resumed read has a transfer without a reply */
+    TRANSFERS_IDLE_MS = 2000, /* a transfer loses its turn after not using the link for this long */
+    /* How long a resumed read keeps its turn before its reply is sent. */
+    TRANSFERS_RESERVED_MS = 5000,
     TRANSFERS_LIMIT_FIRST = 8,
-    TRANSFERS_ROUND_MS = 2000, /* for which the throughput of a crowd is measured */
+    TRANSFERS_ROUND_MS = 2000, /* interval over which a crowd's throughput is measured */
 };
 
 /* The connection of a transfer. */
@@ -28,38 +29,42 @@ struct transfer_id {
 };
 
 struct transfer_sample {
-    uint64_t bytes;  /* that the peer has not acknowledged; 0 ends the transfer */
+    uint64_t bytes;  /* bytes that the peer has not acknowledged; 0 ends the transfer */
     bool uses_link;  /* false if the transfer only waits for its client to read */
-    bool has_counts; /* the next two are set, and a loss is the fault of the link */
-    /* Packets since the connection began. Those that were sent again are among those sent. */
+    bool has_counts; /* `sent` and `resent` are valid, and any packet loss is due to the link */
+    /* Packet counts since the connection was opened. `sent` includes the retransmissions. */
     uint32_t sent, resent;
 };
 
 /* Zeroed is empty. */
 struct transfers {
     struct hash_table by_id, crowds;
-    uint64_t delivered; /* packets, by the crowds in which reads were waiting */
+    uint64_t delivered; /* packets delivered by crowds while they had waiting reads */
 };
 
 typedef struct transfer_sample transfer_sampler(void *owner, struct transfer_id id);
-/* Returns false if the read with this ticket no longer waits. Otherwise it sets its connection. */
+/* Resumes the read with this ticket and stores its connection in `*id`. Returns false if the read
+ * is no longer waiting. */
 typedef bool transfer_resumer(void *owner, uint64_t ticket, struct transfer_id *id);
 
 void transfers_close(struct transfers *transfers);
 
 bool transfers_has(const struct transfers *transfers, struct transfer_id id);
 
-/* Returns true, and adds the ticket to the queue of the crowd, if its transfer must wait. */
+/* Returns true if a new transfer in this crowd must wait, and then adds the ticket to the crowd's
+ * queue. */
 bool transfers_defer(struct transfers *transfers, uint64_t crowd, uint64_t ticket);
 
-/* Starts a transfer. If the connection has one, that is renewed and keeps its crowd. */
+/* Starts a transfer. If the connection already has a transfer, it is renewed and keeps its
+ * crowd. */
 void transfers_start(struct transfers *transfers, struct transfer_id id, uint64_t crowd,
                      const struct transfer_sample *sample, uint64_t now_ms);
 
-/* Makes the transfer that was started last count for transfers_new_bytes, with up to this size. */
+/* Includes the most recently started transfer in transfers_new_bytes, with at most `bytes`. */
 void transfers_count_newest(struct transfers *transfers, uint64_t bytes);
 
-/* Returns the sum of `bytes_of` for those of them that began in the last TRANSFERS_NEW_MS. */
+/* Returns the sum of `bytes_of` over the transfers that were marked by transfers_count_newest and
+ * began in the last TRANSFERS_NEW_MS. */
 uint64_t transfers_new_bytes(const struct transfers *transfers, uint64_t now_ms,
                              uint64_t (*bytes_of)(void *owner, struct transfer_id id), void *owner);
 

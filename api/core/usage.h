@@ -1,8 +1,8 @@
 /* usage.h - PURE: what each client key uses of the resources in client_limits.def.
  *
  * A limit bounds either an amount that is held for a while, such as pending reads, or a rate. A key
- * has its entry while it has a connection, holds something, or has not yet paid off a rate, so a
- * client gains nothing by reconnecting. limits.c applies this to requests. */
+ * keeps its entry while it has a connection, holds a resource, or has a rate allowance that has not
+ * fully refilled, so a client gains nothing by reconnecting. limits.c applies this to requests. */
 #ifndef API_CORE_USAGE_H
 #define API_CORE_USAGE_H
 
@@ -14,34 +14,34 @@
 #include "protocol/zmtp/conn_group.h"
 
 enum {
-    USAGE_BURST_MS = 10000, /* a client may use the rate of this much time at once */
+    USAGE_BURST_MS = 10000, /* a client may spend this much time's allowance in one burst */
     USAGE_WAIT_MIN_MS = 50,
     USAGE_WAIT_MAX_MS = 5000,
 };
 
 struct usage_rate {
-    uint64_t paid_ns;   /* when the rate will have made up for all that was spent */
+    uint64_t paid_ns;   /* when the allowance will be fully refilled */
     uint64_t closed_ms; /* nothing is admitted before this time */
 };
 
 struct usage {
     struct conn_group connections;
     uint8_t key[KEY_SIZE];
-    char name[CERTIFICATE_NAME_MAX + 1]; /* of the client, for messages */
+    char name[CERTIFICATE_NAME_MAX + 1]; /* the client's name, for messages */
     bool is_exempt;                      /* an operator or a server */
-    struct client_limits limits;         /* all are set */
+    struct client_limits limits;         /* the effective limits, with defaults filled in */
     uint64_t held[CLIENT_LIMIT_COUNT];
     struct usage_rate rates[CLIENT_LIMIT_COUNT];
     struct query_lane queries;
     struct cpu_stalls rejected_puts;
-    bool is_waiting; /* it is in the list of keys whose queries wait */
+    bool is_waiting; /* this entry is in the list of keys with waiting queries */
     struct usage *next_waiting;
     uint64_t quiet_until_ms; /* no warning about this client is logged until then */
     struct awaited_puts awaited;
     struct hash_link link;
 };
 
-/* An amount that counts against a limit until usage_release. Zeroed: nothing. */
+/* An amount that counts against a limit until usage_release. A zeroed struct holds nothing. */
 struct usage_hold {
     uint64_t *held, amount;
 };
@@ -53,15 +53,16 @@ struct usage_pool {
 
 enum usage_verdict { USAGE_ALLOWED, USAGE_AT_LIMIT, USAGE_ONLY_RESERVE_LEFT };
 
-/* The table starts zeroed. All holds must have been released, and all connections closed. */
+/* Frees all entries. A zeroed table is empty. All holds must have been released, and all
+ * connections closed. */
 void usage_table_close(struct hash_table *table);
 
-/* Returns the entry of a key. A new one needs usage_set_limits. It is borrowed until it is idle at
- * a call of usage_table_remove_idle. */
+/* Returns the entry of a key, and creates it if necessary. Call usage_set_limits on a new entry.
+ * The pointer is valid until usage_table_remove_idle finds the entry idle. */
 struct usage *usage_table_get(struct hash_table *table, const uint8_t key[KEY_SIZE]);
 void usage_table_remove_idle(struct hash_table *table, uint64_t now_ms);
 
-/* Returns the entry whose connections or queries these are. */
+/* These functions return the entry that contains the given member. */
 struct usage *usage_of_connections(struct conn_group *connections);
 struct usage *usage_of_queries(struct query_lane *queries);
 
@@ -70,13 +71,13 @@ struct usage *usage_of_queries(struct query_lane *queries);
 void usage_set_limits(struct usage *usage, const struct client_limits *own,
                       const struct client_limits *node);
 
-/* Decides whether a client may hold more. The size of the request does not count, so that none is
- * too large, and a small one does not overtake a large one. The last quarter of a pool is reserved
- * for clients that hold less than 1/64 of it. */
+/* Decides whether a client may hold more. The size of the request does not count, so that no
+ * request is too large to be admitted, and small requests do not overtake large ones. The last
+ * quarter of a pool is reserved for clients that hold less than 1/64 of it. */
 enum usage_verdict usage_check(const struct usage *usage, enum client_limit limit,
                                struct usage_pool pool);
 
-/* Counts an amount, also beyond the limit. `usage` may be NULL, which counts nothing. */
+/* Counts an amount, even if it exceeds the limit. `usage` may be NULL, which counts nothing. */
 struct usage_hold usage_hold(struct usage *usage, enum client_limit limit, uint64_t amount);
 void usage_release(struct usage_hold *hold);
 
@@ -85,7 +86,7 @@ void usage_release(struct usage_hold *hold);
  * flight do not overtake the rejected one. */
 uint64_t usage_wait_ms(struct usage *usage, enum client_limit limit, uint64_t now_ms);
 
-/* Counts an amount against a rate, also beyond the limit. */
+/* Counts an amount against a rate, even if it exceeds the limit. */
 void usage_spend(struct usage *usage, enum client_limit limit, uint32_t amount, uint64_t now_ms);
 
 #endif

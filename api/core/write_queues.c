@@ -57,7 +57,8 @@ static struct write_queue *add_queue(struct write_queues *queues, uint64_t conne
     return queue;
 }
 
-/* Lookups find this queue by a number that no connection has. */
+/* Adds a queue without a connection. It is registered under a number that no connection has, so
+ * that the replies to its lookups can find it. */
 static struct write_queue *add_unnamed_queue(struct write_queues *queues)
 {
     return add_queue(queues, ++queues->ticket | UINT64_C(1) << 63);
@@ -210,7 +211,8 @@ void write_queues_set_stale(struct write_queues *queues, struct pending_write *w
     if (write->keeps_marks)
         set_inheriting(write->queued);
     write->copies -= write->copies > 0;
-    write->queued->queue->window = 1; /* every write after a stale one is logged in vain */
+    /* Shrink the next round, because every write after a stale write wastes a log entry. */
+    write->queued->queue->window = 1;
     write_queues_set_waiting(queues, write->queued);
 }
 

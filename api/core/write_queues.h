@@ -1,10 +1,10 @@
 /* write_queues.h - PURE: the pending writes of connections that have sent a deletion without tags.
  *
- * Such a deletion waits for a lookup, and may have to be proposed again with other tags. To keep
- * the order, all writes of its connection go through a queue until no such deletion is left.
- * Writes that wait for a validator move to a side queue, so that they do not stop the others.
- * A write that needs a lookup but no order has a solo queue, so that it stops nobody.
- * deletions.c decides what is proposed when. */
+ * Such a deletion waits for a lookup of its key's tags, and may have to be proposed again with
+ * other tags. To keep the order, all writes of its connection go through a queue until no such
+ * deletion is left. Writes that wait for a validator move to a side queue, so that they do not
+ * block other writes. A write that needs a lookup but no order has a solo queue, so that it blocks
+ * no other write. deletions.c decides what is proposed when. */
 #ifndef API_CORE_WRITE_QUEUES_H
 #define API_CORE_WRITE_QUEUES_H
 
@@ -17,14 +17,17 @@ struct queued_write {
     struct write_queue *queue;
     struct queued_write *previous, *next;
     uint64_t ticket;     /* rises in the order of the queue */
-    bool inherits;       /* it needs a lookup, as a deletion without tags does */
+    bool inherits;       /* the write needs a lookup, as a deletion without tags does */
     bool needs_no_order; /* it is unordered, and inherits only private marks */
     bool is_retry;       /* the client has sent it before */
-    bool is_old; /* it was born before an earlier write, as a stored one that is repeated is */
-    bool is_optimistic;     /* it was never proposed, and can be without a lookup */
-    bool is_validated;      /* its last proposal, with the inherited tags, concerns a validator */
-    bool in_flight;         /* it is proposed and has not come back as stale */
-    struct bytes proposal;  /* the record in flight; empty: the one that the client sent */
+    /* Its `born` time precedes that of an earlier write in the queue, as happens when a client
+     * repeats a stored write. */
+    bool is_old;
+    bool is_optimistic; /* the write was never proposed, and may be proposed without a lookup */
+    bool is_validated;  /* a validator applies to the last proposal, including its inherited tags */
+    bool in_flight;     /* it is proposed and has not come back as stale */
+    /* The rewritten record in flight; empty if the client's record is proposed unchanged. */
+    struct bytes proposal;
     struct bytes inherited; /* a body with the deletions that were charged to tag rules */
 };
 
@@ -36,18 +39,20 @@ struct write_queue_name {
 };
 
 struct write_queue {
-    struct write_queue_name names[2]; /* its connection, and one that has sent its writes again */
+    /* The queue's own connection, and another connection that has resent its writes. */
+    struct write_queue_name names[2];
     struct queued_write *first, *last;
-    uint32_t inheriting, in_flight; /* how many of its writes are */
-    uint32_t deleting;              /* number of its writes that inherit tags */
-    uint32_t untimed;               /* number of its writes without a deadline */
-    uint32_t window;                /* maximum number of writes in the next round */
-    uint32_t round;                 /* number of writes that the lookup is for */
-    uint64_t lookup, lookup_ms;     /* ticket and time of the lookup in flight; ticket 0: none */
-    uint64_t born;                  /* the latest of its writes */
+    /* Number of writes with `inherits` set, and with `in_flight` set. */
+    uint32_t inheriting, in_flight;
+    uint32_t deleting;          /* number of its writes that inherit tags */
+    uint32_t untimed;           /* number of its writes without a deadline */
+    uint32_t window;            /* maximum number of writes in the next round */
+    uint32_t round;             /* number of writes that the lookup is for */
+    uint64_t lookup, lookup_ms; /* ticket and time of the lookup in flight; ticket 0: none */
+    uint64_t born;              /* the latest `born` time among the queue's writes */
     uint64_t refused; /* ticket of the first write that its client has to send again; 0: none */
     struct write_queue *side, *main; /* a main queue and its side queue point to each other */
-    bool is_solo;                    /* it has one write, and no connection */
+    bool is_solo; /* the queue has a single write, and belongs to no connection */
     bool is_ready;
     struct write_queue *next_ready;
 };
@@ -55,7 +60,7 @@ struct write_queue {
 /* Zeroed is empty. Set `ticket` to a random number below 2^63. */
 struct write_queues {
     struct hash_table names;
-    struct write_queue *ready; /* those that have changed since they were last taken */
+    struct write_queue *ready; /* list of the queues that have changed since they were last taken */
     uint32_t writes;
     size_t proposal_bytes;
     uint64_t ticket;
@@ -75,7 +80,7 @@ struct write_queue *write_queues_add(struct write_queues *queues, uint64_t conne
 /* Frees a queue that is empty and not ready. */
 void write_queues_remove(struct write_queues *queues, struct write_queue *queue);
 
-/* Makes another connection use this queue too, unless it has one. */
+/* Makes another connection use this queue too, unless that connection already has a queue. */
 void write_queues_share(struct write_queues *queues, struct write_queue *queue,
                         uint64_t connection);
 
@@ -93,28 +98,31 @@ void write_queues_set_solo(struct write_queues *queues, struct pending_write *wr
 /* Takes a write out of its queue, and frees `queued`. A lookup in flight is cancelled. */
 void write_queues_release(struct write_queues *queues, struct queued_write *queued);
 
-/* The write is in flight with queued->proposal, or is so no longer. */
+/* These functions mark a write as in flight with queued->proposal, or as no longer in flight. */
 void write_queues_set_sent(struct write_queues *queues, struct queued_write *queued);
 void write_queues_set_waiting(struct write_queues *queues, struct queued_write *queued);
 
-/* Called before any write is removed, with the error that its client was told, if any. */
+/* Takes a finished write out of its queue, if it is in one. Call this before any pending write is
+ * removed. `err` is the error that was sent to its client, or ERR_NONE. */
 void write_queues_finish(struct write_queues *queues, struct pending_write *write, enum err err);
 
-/* Apply has found a copy with this ticket stale. Copies of other nodes have other tickets. */
+/* Makes a write wait again after its proposal turned out to be stale when it was applied. Does
+ * nothing if `ticket` does not match, as for a copy that another node proposed. */
 void write_queues_set_stale(struct write_queues *queues, struct pending_write *write,
                             uint64_t ticket);
 
 /* Makes a write that keeps private marks wait for a lookup, because a copy that was proposed
- * without one may be stale. */
+ * without a lookup may be stale. */
 void write_queues_require_lookup(struct write_queues *queues, struct pending_write *write);
 
-/* Storage has restarted, so lookups and stale effects may have been lost. */
+/* Makes the queues repeat their lookups after a restart of storage, in which lookups and reports of
+ * stale writes may have been lost. */
 void write_queues_restart(struct write_queues *queues, const struct pending_writes *writes);
 
 void write_queues_set_ready(struct write_queues *queues, struct write_queue *queue);
 void write_queues_set_all_ready(struct write_queues *queues);
 
-/* Returns a queue that was ready, or NULL. */
+/* Removes a queue from the ready list and returns it, or returns NULL if the list is empty. */
 struct write_queue *write_queues_take_ready(struct write_queues *queues);
 
 #endif

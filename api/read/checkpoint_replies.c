@@ -1,5 +1,5 @@
-/* checkpoint_replies.c - where a consumer can start: the list, the one in E_TRUNCATED, topic `c`.
- */
+/* checkpoint_replies.c - tells consumers which checkpoints they can start from: in the reply to
+ * `checkpoints`, in E_TRUNCATED errors, and on the stream topic `c`. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -65,7 +65,7 @@ static const struct checkpoint_scope *find(const struct checkpoints *table, cons
     return NULL;
 }
 
-/* Publishes the newest checkpoints that are not in the table of before. */
+/* Publishes the newest checkpoint of each scope, if it is newer than the checkpoint in `before`. */
 static void publish_new(struct api *api, const struct checkpoints *before)
 {
     const struct checkpoint_log log = log_of(&api->state);

@@ -1,6 +1,7 @@
-/* consumer_reads.c - asks storage for named consumers; and how many of them a client may add.
+/* consumer_reads.c - asks storage for named consumers, and sets the limit on how many consumers a
+ * client may add.
  *
- * The consumers change too often for a copy here, so storage lists them. */
+ * The consumers change too often for the api to keep a copy, so storage lists them. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -17,8 +18,9 @@ struct span consumers_owner(struct api *api, const struct frontend_route *route)
     return client == NULL || client->is_operator ? (struct span){0} : client_name(client);
 }
 
-/* Log time stands still while nothing is written, so names expire by the time that the leader
- * reports. A node that is cut off or behind cannot tell that a name has been silent. */
+/* Returns the time against which consumer names expire. Log time stands still while nothing is
+ * written, so names expire by the time that the leader reports. A node that is cut off or behind
+ * cannot tell that a name has been silent, so it returns 0. */
 static uint64_t expiry_time(const struct api *api)
 {
     const struct node_state *state = &api->state;
@@ -66,8 +68,9 @@ static void answer(struct api *api, enum message_type verb,
     }
 }
 
-/* A follower of an earlier release reads the whole list in this way. If it did not find its row, it
- * would start as a new consumer. */
+/* Returns true if the request may come from a follower of an earlier release, which reads the whole
+ * list to find its position. If its row were missing from the reply, it would start as a new
+ * consumer. */
 static bool may_look_for_position(const struct pending_read *pending)
 {
     return pending->verb == MESSAGE_CONSUMERS && pending->query.linearizable &&

@@ -1,30 +1,34 @@
-/* downloads.c - the reads whose replies may be large: when storage is asked, and when they are
- * sent.
+/* downloads.c - schedules the storage queries and the replies of reads whose results may be large.
  *
  * The page of a watch is read once for all its readers. Each turn of the loop spends only a short
- * time on them, so writes are not delayed. Other pages take turns in storage, so that a small read
- * waits for only a few of them.
+ * time on these readers, so writes are not delayed. Other pages take turns in storage, so that a
+ * small read waits for only a few of them.
  *
  * A large reply waits only for clients that read the same data over a congested link (transfers.h).
  * It is dropped meanwhile, and read again when its turn comes. The frontend bounds the memory for
- * slow clients. As that fills, pages become short, so that only a large value can be rejected. */
+ * slow clients. As that memory fills, pages become short, so that only a large value can be
+ * rejected. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
 #include "common/clock.h"
 
 enum {
-    TURN_US = 2000, /* of CPU time, so that a busy machine does not starve downloads */
+    /* CPU time for serving readers in each loop iteration; it is not wall time, so that a busy
+     * machine does not starve downloads. */
+    TURN_US = 2000,
     SHORT_PAGE_BYTES = 64 << 10,
-    STORAGE_BYTES_MAX = 64 << 20, /* that the pages in storage may have, apart from watches */
-    /* A fleet starts no faster than this, so that congestion is noticed before all have started. */
+    /* Total size limit of the pages being read in storage, excluding watches. */
+    STORAGE_BYTES_MAX = 64 << 20,
+    /* Limits the bytes in flight in new transfers, so that congestion is noticed before a whole
+     * fleet has started to download. */
     NEW_BYTES_MAX = 16 << 20,
     RECOUNT_MS = 5,
     READER_WINDOW_BYTES = 16 << 10, /* with a smaller window, the client is slower than its link */
     NEAR_MS = 2,                    /* a shorter round trip means a local network */
-    JITTER_MS = 20,                 /* by which the round trips of a free link differ */
-    PROBING_MS = 1000,              /* for which a waiting read tests its link */
-    /* A client that waits is told so before its patience ends. */
+    JITTER_MS = 20,                 /* variation of the round-trip time on an uncongested link */
+    PROBING_MS = 1000,              /* how long a waiting read probes its link */
+    /* A waiting client gets a `working` notice before it would time out. */
     NOTICE_AFTER_MS = 500,
     NOTICE_EVERY_MS = 4000,
     NOTICE_WAIT_MS = 5000,
@@ -64,7 +68,8 @@ static struct transfer_sample sample_transfer(void *owner, struct transfer_id id
                                     .resent = tcp.segments_resent};
 }
 
-/* On a local network, what the kernel has taken only waits for the client to read. */
+/* Returns the bytes of a transfer that are still in flight. On a local network, bytes that the
+ * kernel has accepted are not counted, because they only wait for the client to read them. */
 static uint64_t travelling_bytes(void *owner, struct transfer_id id)
 {
     const struct frontend *frontend = &((struct api *)owner)->frontend;
@@ -99,10 +104,11 @@ static uint32_t least_round_trip_ms(const struct api *api, const struct pending_
     return tcp.least_round_trip_ms;
 }
 
-/* Clients that read the same data begin in one crowd, apart from those on the local network. Each
- * leaves it by showing that its own link is free. A connection that was opened during the
- * congestion seems free too, as its least round trip includes the queue, so that separates them
- * further. */
+/* Returns the crowd (transfers.h) of a read. Clients that read the same data start in one crowd,
+ * with a separate crowd for the local network. A client leaves its crowd when a probe shows that
+ * its own link is free. A connection that was opened during the congestion also seems free, because
+ * its minimum round trip includes the queueing delay, so clients with a free link are further
+ * grouped by that round trip. */
 static uint64_t crowd_of(const struct api *api, const struct pending_read *pending)
 {
     const struct read_query *query = &pending->query;
@@ -148,7 +154,8 @@ static void wait_for_network(struct api *api, struct pending_read *pending)
     pending->deadline_ms = max_u64(pending->deadline_ms, api_now_ms(api) + NOTICE_WAIT_MS);
 }
 
-/* Returns NULL if the read no longer waits for this. One whose client is gone is removed. */
+/* Ends the wait of a read and returns the read. Returns NULL if the read is no longer in the state
+ * `wait`, or if its client has disconnected, in which case the read is removed. */
 static struct pending_read *end_wait(struct api *api, uint64_t ticket, enum pending_read_wait wait)
 {
     struct pending_read *pending = pending_reads_find_query(&api->pending_reads, ticket);
@@ -172,8 +179,8 @@ static bool resume_read(void *owner, uint64_t ticket, struct transfer_id *id)
     return true;
 }
 
-/* The queue of a congested link delays a PING. Returns true if the read has stopped waiting, after
- * which it may have been removed. */
+/* Probes the link of a waiting read with a PING, which a congested link would delay. Returns true
+ * if the read has stopped waiting, after which it may have been removed. */
 static bool resume_if_link_is_free(struct api *api, struct pending_read *pending)
 {
     struct transfer_id id;
@@ -308,7 +315,8 @@ static void send_large_page(struct api *api, download_reply *reply,
     api->downloads.new_bytes += bytes;
 }
 
-/* Nobody is charged for such a page, so it is only for a client that competes with no other. */
+/* Prefetches the next page. No client is charged for a prefetched page, so this is done only for a
+ * client that does not compete with others. */
 static void read_ahead(struct api *api, const struct pending_read *pending)
 {
     if (pending->query.limit_us > 0 || pending->query.read.limit < REQUEST_LIMIT_MAX ||
@@ -365,7 +373,8 @@ void downloads_serve(struct api *api, download_reply *reply)
 
 /* ---- clients that wait ----------------------------------------------------------------------- */
 
-/* If storage hangs instead, clients are to try another node. */
+/* Returns true if the read waits for the network, or the node is making progress on other reads.
+ * Returns false if storage seems to hang, so that clients try another node. */
 static bool is_working(const struct api *api, const struct pending_read *pending)
 {
     const struct downloads *downloads = &api->downloads;
@@ -384,7 +393,8 @@ static void send_notice(struct api *api, struct pending_read *pending)
     pending->deadline_ms = max_u64(pending->deadline_ms, api_now_ms(api) + NOTICE_WAIT_MS);
 }
 
-/* Without a reply the client would send its request again, and then get the page twice. */
+/* Fails a waiting read with E_BUSY. Without a reply the client would send its request again, and
+ * then get the page twice. */
 static void send_busy(struct api *api, struct pending_read *pending)
 {
     struct message reply;
@@ -413,7 +423,7 @@ void downloads_check_waiting(struct api *api, struct pending_read *pending)
 
 /* ---- open and close -------------------------------------------------------------------------- */
 
-/* The turn of the loop that this timer causes ends by serving readers. */
+/* This timer only wakes the event loop, which serves readers at the end of each iteration. */
 static void wake(void *owner)
 {
 }

@@ -1,6 +1,7 @@
-/* key_reads.c - watches and reads of the past: what storage is asked, and what the client gets.
+/* key_reads.c - builds the storage queries and the replies for watches and reads of the past.
  *
- * They wait like any other read (reads.c). A watch whose prefix is quiet is a long poll. */
+ * These requests wait like any other read (reads.c). A watch whose prefix is quiet is a long
+ * poll. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -9,11 +10,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A larger page goes through storage, where it counts toward the client's CPU time. So do the pages
- * beyond the limit for one turn, which are then sent a few at a time. */
+/* Limits for serving pages from memory, per page and per loop iteration. Pages beyond either limit
+ * go through storage, where they count toward the client's CPU time and are sent a few at a
+ * time. */
 enum { MEMORY_PAGE_BYTES = 128 << 10, MEMORY_TURN_BYTES = 4 << 20 };
 
-enum { HELD_MS = 500 }; /* then the client is better served by another node */
+/* How long a watch is held back; after that, the client is better served by another node. */
+enum { HELD_MS = 500 };
 
 enum { PAGE_OVERHEAD_BYTES = 256 }; /* about the size of a reply without changes */
 
@@ -41,7 +44,8 @@ static void fill_watch(struct api *api, struct pending_read *pending,
         .position = bytes_span(&api->texts.bytes),
         .hash = SPAN(query->since_hash, query->has_since_hash ? HASH_SIZE : 0),
         .is_confirmed = query->linearizable,
-        .patches = query->takes_patches && position.phase == WATCH_LOG, /* all share a scan */
+        /* Scans use no patches, so that all clients can share their pages. */
+        .patches = query->takes_patches && position.phase == WATCH_LOG,
         .limit = query->read.limit,
         .bytes = query->read.bytes,
         .applied_index = api->state.applied_index,
@@ -54,7 +58,7 @@ static void fill_past(struct api *api, struct pending_read *pending, struct mess
     struct message_read *read = &pending->query.read;
     bool is_history = pending->verb == MESSAGE_KEY_HISTORY;
     bool is_search = pending->verb == MESSAGE_HEAD;
-    if (is_search && read->since == 0) /* a search that continues keeps its goal */
+    if (is_search && read->since == 0) /* a continued search keeps its original target id */
         read->since = api->state.last_id;
     *out = (struct message_read_past){
         .ticket = pending->ticket,
@@ -118,8 +122,9 @@ static void answer_watch(struct api *api, const struct message_watch_read *read,
     page->cursor = SPAN(api->texts.a, cursor_print(&cursor, api->texts.a));
 }
 
-/* The size of a page bounds what a client that does not read is sent. A client that competes for
- * CPU time must ask for each page, because that is how it is charged. */
+/* Returns true if further pages may be pushed without a new request. Pushing stops at the page size
+ * limit, which bounds the data sent to a client that does not read. A client that competes for CPU
+ * time must request each page, because it is charged per request. */
 static bool may_push(struct api *api, const struct pending_read *pending,
                      const struct message_watch_page *page)
 {
@@ -128,8 +133,9 @@ static bool may_push(struct api *api, const struct pending_read *pending,
            !cpu_limits_is_competing(api, &pending->route);
 }
 
-/* Returns false if the watch is to wait for a change after `position`: either nothing has changed,
- * or the reply has announced another one. */
+/* Sends the page, if there is anything to report. Returns false if the watch must keep waiting for
+ * a change after `position`: either nothing has changed, or the reply has announced a further
+ * page. */
 static bool reply_to_watch(struct api *api, struct pending_read *pending,
                            const struct message_watch_read *read,
                            const struct watch_position *position, uint64_t cpu_us)
@@ -146,7 +152,8 @@ static bool reply_to_watch(struct api *api, struct pending_read *pending,
     page->since = pending->pushed_id;
     pending->pushed_id = page->id;
     if (read->synced && read->hash.size == HASH_SIZE)
-        memcpy(pending->query.since_hash, read->hash.data, HASH_SIZE); /* for a held reply */
+        /* key_reads_reply_held needs this hash. */
+        memcpy(pending->query.since_hash, read->hash.data, HASH_SIZE);
     pending->pushed_bytes += PAGE_OVERHEAD_BYTES + read->rows.size;
     page->more = may_wait && may_push(api, pending, page);
     if (reply_to_read(api, pending, &reply) && page->more)
@@ -155,7 +162,8 @@ static bool reply_to_watch(struct api *api, struct pending_read *pending,
     return true;
 }
 
-/* Storage has reached the position of a watch, so its ERR_AHEAD means that the hash differs. */
+/* Builds the error reply for a watch. Storage is known to have reached the watch's position, so
+ * ERR_AHEAD from storage means that the cursor's hash does not match. */
 static void answer_watch_failed(const struct node_state *state, enum err err, struct message *out)
 {
     if (err != ERR_AHEAD) {
@@ -177,7 +185,8 @@ struct pending_read *key_reads_on_watch(struct api *api, const struct message_wa
     struct message reply;
     if (pending == NULL)
         return NULL;
-    /* downloads.c measures what a page costs that was read for somebody else. */
+    /* A page that was read for another client is not charged here; downloads.c measures its
+     * cost. */
     bool is_shared = read->cpu_us == 0 && pending->query.limit_us == 0;
     uint64_t cpu_us = cpu_limits_end_query(api, pending, read->cpu_us, is_shared ? 0 : read->count,
                                            is_shared ? 0 : read->rows.size);
@@ -195,8 +204,9 @@ struct pending_read *key_reads_on_watch(struct api *api, const struct message_wa
     return reply_to_watch(api, pending, read, &position, cpu_us) ? NULL : pending;
 }
 
-/* If that fails, the watch is moved to its first match, so that watches with different cursors have
- * the same query for storage. */
+/* Reads the changes after `since` from memory, and returns false if that is not possible. The watch
+ * is then advanced to just before its first match, so that watches with different cursors send the
+ * same query to storage. */
 static bool read_recent(struct api *api, struct pending_read *pending, uint64_t since,
                         struct bytes *rows, uint64_t *count)
 {
@@ -281,7 +291,8 @@ static void answer_too_early(struct api *api, const struct message_past_read *re
     out->failed.remedy = SPAN_TEXT("choose a later point, or restore a backup for an earlier one");
 }
 
-/* Storage of an older release has not searched. */
+/* Builds the reply to a head request with a search. `searched` is false if storage runs an older
+ * release, which does not search. */
 static void answer_search(struct api *api, const struct message_past_read *read, uint64_t cpu_us,
                           struct message *out)
 {

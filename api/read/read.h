@@ -1,4 +1,4 @@
-/* read.h - the requests that change nothing, and the live stream. */
+/* read.h - read-only requests, and the live stream. */
 #ifndef API_READ_READ_H
 #define API_READ_READ_H
 
@@ -7,31 +7,36 @@
 /* ---- read_barrier.c -------------------------------------------------------------------------- */
 
 void read_barrier_open(struct api *api);
-void read_barrier_flush(struct api *api); /* once per turn, while reads are pending */
-void read_barrier_retry(struct api *api); /* after a change of leader, as for writes */
+void read_barrier_flush(struct api *api); /* call once per loop iteration while reads are pending */
+void read_barrier_retry(struct api *api); /* resends the request after a change of leader */
 link_handler read_barrier_on_reply;
-/* False: the read is not linearizable, or a read index is known that is new enough for it. */
+/* Returns false if the read is not linearizable, or if a known read index is recent enough for
+ * it. */
 bool read_barrier_is_needed(const struct api *api, const struct read_query *query);
-/* True: all that was committed when the request came is applied here. */
+/* Returns true once this node has applied every entry that was committed when the request
+ * arrived. */
 bool read_barrier_is_done(const struct api *api, const struct pending_read *pending);
 
 /* ---- reads.c --------------------------------------------------------------------------------- */
 
 request_handler reads_request; /* get, list, scan, estimate, and the requests of key_reads.c */
 request_handler reads_head, reads_settings;
-/* Begins a read that is allowed: sends the query to storage as soon as enough is applied here. */
+/* Starts a read that has passed its checks. The query is sent to storage as soon as this node has
+ * applied the entries that the read needs. */
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query);
-/* Sends the query to storage when it is its turn, or fails the read if storage is not there. */
+/* Sends the query to storage when it is its turn, or fails the read if storage is unavailable. */
 void reads_query_storage(struct api *api, struct pending_read *pending);
-void reads_start_due(struct api *api); /* once per turn: sends the queries whose turn has come */
+/* Sends the queries that are due; call once per loop iteration. */
+void reads_start_due(struct api *api);
 void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
 link_handler reads_on_keys, reads_on_estimate, reads_on_past;
 void reads_on_watch(struct api *api, const struct message_watch_read *result);
 void reads_on_effect(struct api *api, const struct effect *effect);
 void reads_on_storage_lost(struct api *api);
-void reads_check_keys(struct api *api); /* refuses those of clients that lost their rights */
-void reads_wake(struct api *api); /* once per turn: continues the reads that waited long enough */
+void reads_check_keys(struct api *api); /* fails the reads of clients that lost their permissions */
+/* Resumes the reads whose wait is over; call once per loop iteration. */
+void reads_wake(struct api *api);
 void reads_expire(struct api *api);
 
 /* ---- key_reads.c ----------------------------------------------------------------------------- */
@@ -44,19 +49,22 @@ static inline bool key_reads_has(enum message_type verb)
 
 /* Fills the message for storage, which is valid until the next reply is made. */
 void key_reads_fill_query(struct api *api, struct pending_read *pending, struct message *message);
-/* Returns false if the watch needs a query. Otherwise it is answered, or *is_quiet is set: it is to
- * wait for a change after the newest one. */
+/* Tries to answer a watch from memory. Returns false if the watch needs a storage query. Otherwise
+ * either the watch is finished, or *is_quiet is set and the watch must wait for the next change. */
 bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending, bool *is_quiet);
-/* Answers a watch, or returns it if it is to wait for a change after *id. */
+/* Handles the result of a watch query. Returns the watch if it must wait for a change after *id,
+ * and otherwise NULL. */
 struct pending_read *key_reads_on_watch(struct api *api, const struct message_watch_read *read,
                                         uint64_t *id);
-/* Returns true if the watch has a state, and this node holds back its own (catch_up.h). It then
- * waits at the barrier. If that takes long, key_reads_reply_held tells it to try another node. */
+/* Holds a watch at the barrier and returns true if the watch has a cursor and this node is
+ * withholding its state (catch_up.h). If the wait takes too long, key_reads_reply_held tells the
+ * client to try another node. */
 bool key_reads_hold(struct api *api, struct pending_read *pending);
 void key_reads_reply_held(struct api *api, struct pending_read *pending);
 /* To be called before the state of the node includes the effect. */
 void key_reads_on_effect(struct api *api, const struct effect *effect);
-/* Answers a read of the past or a head, or returns the head if its search needs another query. */
+/* Answers a read of the past or a head request, and returns NULL. If the search of a head request
+ * needs another query, returns the pending read instead. */
 struct pending_read *key_reads_on_past(struct api *api, const struct message_past_read *read);
 
 /* ---- downloads.c ----------------------------------------------------------------------------- */
@@ -65,23 +73,27 @@ typedef void download_reply(struct api *api, const struct message_watch_read *re
 
 void downloads_open(struct api *api);
 void downloads_close(struct api *api);
-/* The result goes to the `reply` of downloads_serve, with the ticket of the query. */
+/* Queues the query of a watch. Its result is passed to the `reply` callback of downloads_serve,
+ * with the ticket of the query. */
 void downloads_add(struct api *api, const struct frontend_route *route,
                    const struct message_read_watch *query);
 link_handler downloads_on_result;
-/* Once per turn, in this order: sends pages to clients, and queries to storage. */
+/* Call these once per loop iteration, in this order. The first sends pages to clients, and the
+ * second sends queries to storage. */
 void downloads_serve(struct api *api, download_reply *reply);
 void downloads_start_due(struct api *api);
 /* Returns false if the query must wait for room in storage. downloads_next_query then returns the
- * read when its query may be sent. Both may lower the size of its page. */
+ * read when its query may be sent. Both functions may reduce the read's page size. */
 bool downloads_begin_query(struct api *api, struct pending_read *pending);
 struct pending_read *downloads_next_query(struct api *api);
-/* As reply_finish_read, unless the reply is large and must wait for the network. It is then
- * dropped, and downloads_next_resumed returns the read when it is to ask storage again. */
+/* Works like reply_finish_read, unless the reply is large and must wait for the network. The reply
+ * is then dropped, and downloads_next_resumed returns the read when it should query storage
+ * again. */
 void downloads_finish_read(struct api *api, struct pending_read *pending, size_t rows_bytes,
                            struct message *reply);
 struct pending_read *downloads_next_resumed(struct api *api);
-/* Tells a read that waits for its turn that it does. May answer it. */
+/* Notifies the client of a queued read that the node is still working on it. May instead resume the
+ * read, or fail it with E_BUSY. */
 void downloads_check_waiting(struct api *api, struct pending_read *pending);
 void downloads_expire(struct api *api);
 
@@ -90,12 +102,13 @@ void downloads_expire(struct api *api);
 request_handler checkpoints_request;
 /* If the reply is E_TRUNCATED, adds the checkpoint from which this read can start. */
 void checkpoints_offer(struct api *api, const struct message_read *read, struct message *reply);
-/* The table has changed. ERR_BAD_MESSAGE: not a table. */
+/* Loads the changed table of checkpoints, and publishes the new checkpoints. Returns
+ * ERR_BAD_MESSAGE if `saved` is not a valid table. */
 MUST_USE enum err checkpoints_on_feed(struct api *api, struct span saved);
 
 /* ---- table_requests.c ------------------------------------------------------------------------ */
 
-request_handler tables_list; /* for the listing of any table of which the api has a copy */
+request_handler tables_list; /* lists any table of which the api has a copy */
 request_handler consumers_request;
 
 /* ---- consumer_reads.c ------------------------------------------------------------------------ */
@@ -105,23 +118,25 @@ static inline bool consumers_has(enum message_type verb)
     return verb == MESSAGE_CONSUMERS || verb == MESSAGE_CONSUMER_PAGE;
 }
 
-/* The name of a client that is no operator; empty: it may see all. */
+/* Returns the client's name if its view of consumers is limited, or an empty span if it may see
+ * all consumers, as an operator may. */
 struct span consumers_owner(struct api *api, const struct frontend_route *route);
 
 void consumers_fill_query(struct api *api, struct pending_read *pending, struct message *message);
 link_handler consumers_on_read;
-link_handler consumers_on_table; /* from storage of an earlier release */
+link_handler consumers_on_table; /* handles the reply from storage of an earlier release */
 
-/* Writes the sender's limit of consumers into an ENTRY_CONSUMER, so that all nodes apply the same.
- * The report of a watcher also gets the name and the end of the sender's certificate; the entry
- * then borrows its body from the empty `body`. */
+/* Writes the sender's limit of consumers into an ENTRY_CONSUMER, so that all nodes apply the same
+ * limit. The report of a watcher also gets the name and the expiry time of the sender's
+ * certificate; the entry then borrows its body from `body`, which must be empty on entry. */
 void consumers_set_sender(struct api *api, const struct frontend_route *route, struct entry *entry,
                           struct bytes *body);
 
 /* ---- presence_requests.c --------------------------------------------------------------------- */
 
 request_handler presence_requests_heartbeat, presence_requests_page;
-request_handler presence_requests_watch; /* records its name, and passes it to reads_request */
+/* Records the watcher's name, and passes the request to reads_request. */
+request_handler presence_requests_watch;
 
 /* ---- status.c -------------------------------------------------------------------------------- */
 
@@ -138,17 +153,17 @@ void status_reply(struct api *api, struct pending_read *pending);
 
 void subscriptions_open(struct api *api);
 void subscriptions_close(struct api *api);
-/* Somebody subscribed to a topic (`on`), or nobody is left. */
+/* Called when a client subscribes to a topic (`on` is true), or when its last subscriber leaves. */
 void subscriptions_on_topic(void *owner, struct span topic, bool on,
                             const struct frontend_subscriber *subscriber);
-/* From now on, the feed of storage contains changes. */
+/* Resumes the live stream. Call this when the feed from storage starts to include changes. */
 void subscriptions_resume(struct api *api);
 /* Asks storage for the newest change of followed tags where it is unknown. Does nothing while such
  * a request is in flight. */
 void subscriptions_request_tag_heads(struct api *api);
 link_handler subscriptions_on_tag_heads;
 void subscriptions_on_storage_lost(struct api *api);
-void subscriptions_publish_progress(void *owner); /* a timer */
+void subscriptions_publish_progress(void *owner); /* timer callback */
 
 /* ---- tenant_stream.c ------------------------------------------------------------------------- */
 
@@ -164,7 +179,8 @@ void tenant_stream_check(void *owner);
 /* ---- interest.c ------------------------------------------------------------------------------ */
 
 void interest_watch(struct api *api); /* asks storage for its state and its feed */
-void interest_raise(struct api *api); /* once per turn */
-void interest_lower(struct api *api); /* now and then */
+/* Requests more of the feed if needed; call once per loop iteration. */
+void interest_raise(struct api *api);
+void interest_lower(struct api *api); /* requests less of the feed if possible; call periodically */
 
 #endif

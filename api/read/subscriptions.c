@@ -1,7 +1,8 @@
 /* subscriptions.c - connects the live stream (feed.h) with its subscribers and with storage.
  *
- * The progress frame of a tag contains the id of its newest change. For a tag that nobody followed
- * before, storage is asked for it: for many tags at once, one request at a time. */
+ * The progress frame of a tag contains the id of its newest change. When a tag gets its first
+ * subscriber, that id is requested from storage. A request covers many tags, and only one request
+ * is in flight at a time. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -36,7 +37,8 @@ void subscriptions_resume(struct api *api)
     feed_resume(&api->feed, &api->state, contact_ms(api));
 }
 
-/* The feed lends the tags only until the last subscriber of each leaves. */
+/* Copies the tags into the request, because the feed keeps a tag only until its last subscriber
+ * leaves. */
 static void copy_tags(struct tag_heads_request *request, const struct texts *tags)
 {
     size_t offset = 0;

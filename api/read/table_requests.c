@@ -19,7 +19,7 @@ static void fill_listing(const struct node_state *state, const struct table_list
         *(uint64_t *)(fields + listing->first_id) = state->first_id;
 }
 
-/* A reply can contain several tables: that to `clients` also has the revocations. */
+/* A reply can contain several tables: the reply to `clients` also has the revocations. */
 void tables_list(struct api *api, const struct frontend_route *route, const struct message *message)
 {
     struct message reply = {.type = MESSAGE_NONE};
@@ -42,7 +42,8 @@ void tables_list(struct api *api, const struct frontend_route *route, const stru
         bytes_close(&rows[i]);
 }
 
-/* A pending read keeps a copy of `keys`, whose prefix is the name or the pattern. */
+/* The consumer name or pattern is passed in `query.keys.prefix`, because a pending read keeps a
+ * copy of `keys`. */
 void consumers_request(struct api *api, const struct frontend_route *route,
                        const struct message *message)
 {

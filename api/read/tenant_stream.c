@@ -2,7 +2,7 @@
  *
  * libzmq cannot send to chosen subscribers, so its stream is only for clients that may read
  * everything. Here the key of each connection is known. A subscription is active while its key
- * could `list` the tag. One that has failed is kept, because a SUB socket sends it only once, and
+ * could `list` the tag. A failed subscription is kept, because a SUB socket sends it only once, and
  * may do so before its client has presented a certificate. */
 #include "api/read/read.h"
 
@@ -10,13 +10,14 @@
 
 enum { CHECK_MS = 1000 };
 
-/* Beyond the first number, only connections with few subscriptions keep those that have failed. */
+/* Once the node has more than FAILED_MAX failed subscriptions, a further one is kept only if its
+ * connection has at most FEW_SUBSCRIPTIONS subscriptions. */
 enum { FAILED_MAX = 65536, FEW_SUBSCRIPTIONS = 8 };
 
 /* What the key of a subscriber may do at present. */
 struct permission {
-    struct refusal refusal;           /* of all topics */
-    const struct certificate *limits; /* NULL: it may read every tag */
+    struct refusal refusal;           /* an error that applies to all topics, if any */
+    const struct certificate *limits; /* NULL if the key may read every tag */
     struct usage *usage;
 };
 
@@ -130,7 +131,7 @@ static void deactivate(struct api *api, struct tenant_subscription *subscription
     usage_release(&subscription->hold);
 }
 
-/* Sends `failed` or the first progress. Returns false if that was dropped. */
+/* Sends `failed` or the first progress message. Returns false if the message was dropped. */
 static bool answer(struct api *api, const struct tenant_subscription *subscription,
                    struct refusal refusal)
 {
@@ -225,7 +226,8 @@ static void update_subscriber(struct api *api, struct tenant_subscriber *subscri
         update_subscription(api, at, &permission);
 }
 
-/* A node that is catching up may not know of a revocation yet. Subscribers notice the gap. */
+/* Sends a message to the subscribers of a topic. Events are dropped while the node is catching up,
+ * because it may not know of a revocation yet. Subscribers notice the gap. */
 static void emit(void *owner, struct span topic, const struct message *message)
 {
     struct api *api = owner;
@@ -243,7 +245,8 @@ static void emit(void *owner, struct span topic, const struct message *message)
             is_event ? conn_publish_in_share(conn, topic, body) : conn_publish(conn, topic, body);
         api->frontend.published += is_sent;
         api->frontend.lost += !is_sent;
-        at->is_answered = at->is_answered && is_sent; /* a later progress reveals the gap */
+        /* After a drop, a later progress message reveals the gap. */
+        at->is_answered = at->is_answered && is_sent;
     }
 }
 
@@ -285,7 +288,8 @@ void tenant_stream_on_left(void *owner, struct conn *conn)
         remove_subscriber(owner, conn->user);
 }
 
-/* All subscribers of a key have the same certificate, so the first one shows whether it is new. */
+/* All subscribers of a key hold the same certificate, so checking the first subscriber shows
+ * whether the certificate has changed. */
 void tenant_stream_on_hello(struct api *api, const uint8_t key[KEY_SIZE])
 {
     struct tenant_subscriber *at =

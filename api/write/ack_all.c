@@ -1,8 +1,8 @@
 /* ack_all.c - puts whose reply waits until every voter has stored them.
  *
- * They are committed and applied already. The leader is asked for its list of members, once for all
- * who wait, which says how much of the log each one has. After a limited time the reply names the
- * level that was reached: a majority. */
+ * These puts are already committed and applied. One request on behalf of all waiting puts fetches
+ * the leader's member list, which shows how much of the log each member has. If the wait times out,
+ * the reply reports only an acknowledgement by a majority. */
 #include "api/write/write.h"
 
 #include "api/admin/admin.h"
@@ -52,7 +52,7 @@ static void reply(struct api *api, struct ack_all_put *put, bool all)
     usage_release(&put->hold);
 }
 
-/* Replies to all whose entry is not above `stored`, or who have waited long enough. */
+/* Replies to each put whose log index is at most `stored`, or whose wait has timed out. */
 static void finish(struct api *api, uint64_t stored)
 {
     struct ack_all *all = &api->ack_all;
@@ -79,7 +79,8 @@ static void on_timer(void *owner)
     loop_move_timer(&api->base.loop, all->timer, ASK_MS);
 }
 
-/* How much of the log a voter has; UINT64_MAX: the row is not that of a voter. */
+/* Reads one member row and returns its match index. Returns UINT64_MAX if the member is not a
+ * voter, or 0 if the row is malformed. */
 static uint64_t read_member(struct span *rows)
 {
     struct wire_value map, name, value;

@@ -3,19 +3,22 @@
  *
  * The queue of such a connection (write_queues.h) is proposed in rounds. A round begins when none
  * of its writes is in flight. It looks up the tags of the keys that its writes delete, puts them
- * into the bodies, and proposes the writes together. Each names the one before it, so that when
- * apply finds one of them stale, all later ones are stale too and go into the next round.
+ * into the bodies, and proposes the writes together. Each write names its predecessor, so that if a
+ * write turns out to be stale when it is applied, all later writes are stale too and go into the
+ * next round.
  *
- * A write that inherits no tags, and none of whose keys is in the filter of private ones, is
+ * A write that inherits no tags, and none of whose keys is in the filter of private keys, is
  * *optimistic*: it joins the writes in flight without a lookup. After a stale write, the queue uses
- * only rounds until they have their full size again.
+ * only rounds until the rounds have their full size again.
  *
  * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
  * one connection. So an unordered write that is held moves to a side queue, followed by the later
- * ones that concern a validator or have a key of that queue. The others pass them.
+ * writes that need a validator or share a key with the side queue. All other writes overtake the
+ * side queue.
  *
  * An unordered write that waits only for its marks gets a solo queue as soon as no write is before
- * it. In a round it would wait for the verdicts on the others, and be stale if one is rejected. */
+ * it. In a round it would wait for the validation of the other writes, and become stale if any of
+ * them is rejected. */
 #include "api/core/inherited_body.h"
 #include "api/write/write.h"
 
@@ -60,7 +63,8 @@ static void add_keys(struct string_table *keys, const struct queued_write *queue
             (void)string_table_add(keys, change.key);
 }
 
-/* `keys` are those of the side queue. */
+/* Returns true if the write belongs in the side queue: it needs a validator, or touches one of
+ * `keys`, the keys of the writes in the side queue. */
 static bool belongs_aside(const struct api *api, const struct queued_write *queued,
                           const struct string_table *keys)
 {
@@ -78,15 +82,17 @@ static bool belongs_aside(const struct api *api, const struct queued_write *queu
     return false;
 }
 
-/* Otherwise each write between two that move aside would take a round of its own. */
+/* Returns true if the first write of a main queue can be proposed directly. Without this shortcut,
+ * each write between two writes that move to the side queue would take a round of its own. */
 static bool needs_no_round(const struct api *api, const struct write_queue *queue)
 {
     return queue->side != NULL && !queue->first->inherits && queue->in_flight == 0 &&
            queue->refused == 0 && writes_may_propose(api);
 }
 
-/* Moves writes from the front of a main queue, so that none passes an earlier one. Returns how many
- * of the remaining writes the next round may have. */
+/* Moves writes to the side queue. They are taken only from the front of the main queue, so that no
+ * write overtakes an earlier one. Returns how many of the remaining writes the next round may
+ * have. */
 static uint32_t set_aside(struct api *api, struct write_queue *queue)
 {
     SCOPED(string_table) keys = {0};
@@ -116,8 +122,9 @@ static uint32_t set_aside(struct api *api, struct write_queue *queue)
     return count;
 }
 
-/* Either all writes of a round concern a validator or none does, so that they move aside together
- * and none of them names a write of the other queue. */
+/* Returns true if the write may join the current round. Either all writes of a round concern a
+ * validator or none does, so that they move aside together and none of them names a write of the
+ * other queue. */
 static bool fits_round(struct api *api, struct queued_write *queued, const struct entry *proposal)
 {
     queued->is_validated = writes_concerns_validator(api, proposal);
@@ -130,7 +137,8 @@ static bool fits_round(struct api *api, struct queued_write *queued, const struc
 
 /* ---- the second half of a round -------------------------------------------------------------- */
 
-/* The rates of tag rules apply to inherited tags too. Returns false if the write was refused. */
+/* Charges the inherited tags to the rate limits of tag rules. Returns false if the write was
+ * rejected. */
 static bool charge_tags(struct api *api, struct queued_write *queued, struct span body,
                         const struct inheritance *mark)
 {
@@ -169,15 +177,18 @@ static void send_unchanged(struct api *api, struct queued_write *queued)
 
 enum chain_step { CHAIN_NAME, CHAIN_SKIP, CHAIN_WAIT };
 
-/* Decides how a write follows an earlier one: it names it, skips it, or waits for the next round.
+/* Decides how `queued` depends on the earlier write `before`: it names `before` as its predecessor,
+ * skips it, or waits for the next round.
  *
- * The leader turns a late write into an abort, and a write that is sent again may be done already,
- * so the outcome of either does not show that the writes before it have one. Such a write can be
- * skipped if it inherits nothing, because it is then stale only after a stale one.
+ * The leader turns a write that missed its deadline into an abort, and a resent write may already
+ * be applied. In both cases, the write's outcome does not prove that the writes before it have an
+ * outcome. Such a write can be skipped if it inherits nothing, because it can then be stale only if
+ * an earlier write is stale.
  *
- * A put with a deadline that only keeps marks must not end the round, or a library could send only
- * two at a time. A put without a deadline may pass it, and so skips it. One with a deadline names
- * it, unless it was late from the start, or the queue needs an unbroken chain, because it has a
+ * If `before` is a put with a deadline that only keeps private marks, it must not end the round, or
+ * a library could send only two such puts at a time. A put without a deadline may overtake
+ * `before`, and so skips it. A put with a deadline names `before`, unless `before` was already late
+ * on arrival or the queue needs an unbroken chain. The queue needs such a chain if it has a
  * deletion or a put without a deadline. */
 static enum chain_step step_to(const struct queued_write *before, const struct queued_write *queued)
 {
@@ -198,8 +209,8 @@ static enum chain_step step_to(const struct queued_write *before, const struct q
     return was_late || has_deletion || queued->queue->untimed > 0 ? CHAIN_SKIP : CHAIN_NAME;
 }
 
-/* Names the write that must have an outcome first. Returns false if the write must wait for the
- * next round. */
+/* Records in `mark` which earlier write must have an outcome before `queued` is applied. Returns
+ * false if `queued` must wait for the next round. */
 static bool set_after(const struct queued_write *queued, struct inheritance *mark)
 {
     const struct queued_write *before = queued->previous;
@@ -212,7 +223,8 @@ static bool set_after(const struct queued_write *queued, struct inheritance *mar
     return step_to(before, queued) == CHAIN_NAME;
 }
 
-/* Proposes one write of a round. Returns false if the round ends with or before it. */
+/* Proposes one write of a round. Returns false if the round ends here, whether or not this write
+ * was proposed. */
 static bool send_next(struct api *api, struct queued_write *queued, struct key_tags *known)
 {
     SCOPED(bytes) body = {0};
@@ -236,7 +248,8 @@ static bool send_next(struct api *api, struct queued_write *queued, struct key_t
     return true;
 }
 
-/* The round stays unsent if proposals take too much memory; a timer begins it again. */
+/* Proposes the writes of a round. Stops if proposals take too much memory; a timer then restarts
+ * the round. */
 static void send_round(struct api *api, struct write_queue *queue, struct key_tags *known)
 {
     struct queued_write *queued = queue->first;
@@ -250,7 +263,9 @@ static void send_round(struct api *api, struct write_queue *queue, struct key_ta
 
 /* ---- optimistic writes ----------------------------------------------------------------------- */
 
-/* A write without a rewritten proposal names no earlier one, so it cannot be part of a chain. */
+/* Proposes an optimistic write, chained to the writes in flight, and returns false if that is not
+ * possible. A write without a rewritten proposal names no predecessor, so it cannot be part of a
+ * chain. */
 static bool extend_chain(struct api *api, struct queued_write *queued)
 {
     SCOPED(bytes) body = {0};
@@ -284,8 +299,9 @@ static void send_optimistic(struct api *api, struct write_queue *queue)
 
 /* ---- the first half of a round --------------------------------------------------------------- */
 
-/* A repeated lookup keeps its ticket and its writes. Otherwise no reply would ever count while
- * storage needs longer than LOOKUP_RETRY_MS for each. */
+/* Asks storage for the tags that the next round needs. A repeated lookup keeps its ticket and its
+ * writes. Otherwise no reply would ever be accepted while storage needs longer than LOOKUP_RETRY_MS
+ * per lookup. */
 static void look_up(struct api *api, struct write_queue *queue, uint32_t round_max)
 {
     SCOPED(bytes) keys = {0};
@@ -310,8 +326,8 @@ static void look_up(struct api *api, struct write_queue *queue, uint32_t round_m
     link_notify(&api->apply_thread, 0, &message);
 }
 
-/* Writes must not overtake one that their client is about to send again. A write without a waiter
- * stays, because nobody would send it again. */
+/* Fails the writes that follow a write that the client must retry, so that they do not overtake it.
+ * A write without a waiter stays, because no client would send it again. */
 static void refuse_later_writes(struct api *api, struct write_queue *queue)
 {
     for (struct queued_write *at = queue->first, *next; at != NULL; at = next) {
@@ -329,7 +345,8 @@ static void send_all_unchanged(struct api *api, struct write_queue *queue)
         release_first(api, queue);
 }
 
-/* A main queue with a side queue waits, because the write may have a key of the side queue. */
+/* Moves the unordered writes at the front of the queue to solo queues. This waits while there is a
+ * side queue, because such a write may share a key with the side queue. */
 static void set_solo(struct api *api, struct write_queue *queue)
 {
     if (queue->is_solo || queue->side != NULL || queue->refused != 0 || queue->in_flight > 0)
@@ -349,7 +366,7 @@ static void advance(struct api *api, struct write_queue *queue)
         queue->lookup != 0 && api->base.loop.now_ms - queue->lookup_ms < LOOKUP_RETRY_MS;
     if (round_max == 0 || queue->in_flight > 0 || is_looking_up)
         return;
-    if (queue->refused != 0) { /* those in flight have just moved aside */
+    if (queue->refused != 0) { /* the writes in flight have just moved to the side queue */
         write_queues_set_ready(&api->write_queues, queue);
         return;
     }
@@ -373,7 +390,7 @@ void deletions_flush(struct api *api)
         else if (queue->side == NULL)
             write_queues_remove(&api->write_queues, queue);
         else
-            queue->refused = 0; /* no later write is left to refuse */
+            queue->refused = 0; /* no later write is left to reject */
     }
 }
 

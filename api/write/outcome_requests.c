@@ -1,12 +1,12 @@
-/* outcome_requests.c - what became of a write, asked by its txid at any node.
+/* outcome_requests.c - looks up the outcome of a write by its txid, on any node.
  *
- * A majority confirms the commit index first, and everything up to there is applied here. So a txid
- * that is not found is not in the log; an abort makes sure that it never will be. */
+ * A majority confirms the commit index first, and this node applies the log up to that index. So a
+ * txid that is not found is not in the log; an abort makes sure that it never will be. */
 #include "api/write/write.h"
 
 #include "api/clients/clients.h"
 
-/* Gives the read; NULL: the client got an error. */
+/* Starts the lookup and returns its pending read, or NULL if an error was sent to the client. */
 static struct pending_read *begin(struct api *api, const struct frontend_route *route,
                                   uint64_t request, const struct entry *entry)
 {
@@ -36,7 +36,8 @@ void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter
     bytes_append_string(&pending->texts, detail);
 }
 
-/* An earlier copy may have been committed before there was this validator. */
+/* Replies to a rejected put with the outcome of an earlier copy, or with the rejection if there is
+ * none. An earlier copy may have been committed before the validator was configured. */
 static void answer_refused_put(struct api *api, const struct pending_read *pending,
                                const struct message_outcomes_are *are)
 {

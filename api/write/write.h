@@ -18,19 +18,23 @@ void writes_give_up(struct api *api, struct pending_write *write, enum err err, 
 bool writes_may_propose(const struct api *api);
 bool writes_concerns_validator(const struct api *api, const struct entry *entry);
 void writes_propose(struct api *api, struct pending_write *write);
-void writes_propose_held(struct api *api); /* the retry that waits for a lookup, if there is one */
-/* After a change of leader, of the link to it, or a restart of consensus. */
+/* Proposes the retried write that waits for a lookup, if there is one. */
+void writes_propose_held(struct api *api);
+/* Proposes the pending writes again. Call this when the leader or the link to it has changed, or
+ * consensus has restarted. */
 void writes_propose_again(struct api *api);
-void writes_give_up_all(struct api *api, const char *detail); /* this node, from the cluster */
+/* Gives up on all pending writes when this node is cut off from the cluster, removed or retired. */
+void writes_give_up_all(struct api *api, const char *detail);
 void writes_expire(struct api *api);
-void writes_flush(struct api *api);    /* sends all proposals */
-void writes_end_turn(struct api *api); /* the same, but reports of watchers may wait briefly */
+void writes_flush(struct api *api); /* sends all proposals */
+/* Like writes_flush, but reports of watchers may be delayed briefly. */
+void writes_end_turn(struct api *api);
 void writes_open(struct api *api);
 
 /* ---- writer_names.c -------------------------------------------------------------------------- */
 
-/* Adds a pending write with the name of the key that sends a put. Returns it for the caller to
- * propose, or NULL if none is needed. */
+/* Adds a pending write that records the name of `key`, the sender of a put. Returns the write for
+ * the caller to propose, or NULL if none is needed. */
 struct pending_write *writer_names_record(struct api *api, const struct frontend_route *route,
                                           const uint8_t *key);
 request_handler writer_names_request;
@@ -39,9 +43,10 @@ request_handler writer_names_request;
 
 void writes_on_effect(struct api *api, const struct effect *effect);
 link_handler writes_on_outcomes;
-/* The change of a pending put, which contains the hash for the reply. */
+/* Replies to a put or an outcome request once storage has returned the write's last change, whose
+ * hash the reply needs. */
 void writes_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
-/* After a restart of storage: what happened to the pending writes meanwhile? */
+/* Asks storage, after it has restarted, for the outcomes of all pending writes. */
 void writes_request_outcomes(struct api *api);
 void writes_answer_put(struct api *api, const struct frontend_route *route, uint64_t request,
                        uint64_t body_hash, const struct effect *effect);
@@ -64,16 +69,18 @@ void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter
 
 /* ---- deletions.c ----------------------------------------------------------------------------- */
 
-void deletions_flush(struct api *api); /* once per turn */
+void deletions_flush(struct api *api); /* advances the ready queues; call once per loop iteration */
 link_handler deletions_on_tags;
 
 /* ---- ack_all.c ------------------------------------------------------------------------------- */
 
 void ack_all_open(struct api *api);
 void ack_all_close(struct api *api);
-/* Replies to a put that is done when every voter has stored it. False: too many wait. */
+/* Defers the reply to an applied put until every voter has stored it. Returns false if too many
+ * puts are already waiting. */
 bool ack_all_add(struct api *api, const struct write_waiter *waiter, const struct effect *effect,
                  const uint8_t hash[HASH_SIZE]);
-link_handler ack_all_on_members; /* also to the requests of admin_members.c */
+/* Also receives the replies for admin_members.c, and forwards them. */
+link_handler ack_all_on_members;
 
 #endif

@@ -1,4 +1,4 @@
-/* write_refusals.c - handles a copy of a write that consensus has refused.
+/* write_refusals.c - handles a copy of a write that consensus has rejected.
  *
  * The reply depends on whether other copies of the write can still reach the log. */
 #include "api/write/write.h"
@@ -8,8 +8,9 @@
 
 #include <stdio.h>
 
-/* Returns the put, abort or rejection with this txid if exactly one copy of them all is in flight:
- * a refusal does not say which one it means. */
+/* Returns the pending put, abort or rejection with this txid if exactly one copy is in flight
+ * across the three tables, and otherwise NULL. A `refused` message does not say which copy it
+ * refers to. */
 static struct pending_write *find_only_copy(struct api *api, const uint8_t *txid, uint64_t scope)
 {
     struct pending_writes *tables[] = {&api->pending_writes, &api->pending_aborts,
@@ -46,9 +47,10 @@ static bool needs_settling(const struct api *api, const struct pending_write *wr
     return settles && api->state.settings.feature_level >= SETTINGS_LEVEL_REJECTIONS;
 }
 
-/* Other copies of a rejected put may be in flight, through any node. So its clients wait for an
- * ENTRY_REJECTION: a copy that is in the log before it decides, and a later one has no effect. The
- * quota is not refunded, because this costs an entry. */
+/* Proposes an ENTRY_REJECTION for a rejected put, and makes the put's clients wait for it. Other
+ * copies of the put may be in flight through any node: a copy that precedes the rejection in the
+ * log determines the outcome, and a later copy has no effect. The quota is not refunded, because
+ * the rejection costs an entry. */
 static void log_rejection(struct api *api, struct pending_write *write, struct span reason)
 {
     const struct entry_rejection body = {.ticket = random_u64(), .put_hash = write->body_hash};
@@ -79,8 +81,9 @@ static void log_rejection(struct api *api, struct pending_write *write, struct s
         writes_propose(api, rejection);
 }
 
-/* One of several copies was refused, so the put waits on. answer_ended() may need the reason for a
- * rejection. After a temporary failure, the client's next retry proposes the put again. */
+/* Records that one of several copies was rejected; the put keeps waiting for the other copies.
+ * answer_ended() may need the reason for a rejection. After a temporary failure, the client's next
+ * retry proposes the put again. */
 static void note_refusal(struct pending_write *put, enum err err, struct span reason)
 {
     if (put == NULL)
@@ -90,8 +93,9 @@ static void note_refusal(struct pending_write *put, enum err err, struct span re
     put->needs_copy = put->needs_copy || err_retryable(err);
 }
 
-/* Consensus refused one copy before it reached a log. If it was the only one, the write was not
- * done; another copy may still succeed. Without a leader the write waits for the next one. */
+/* Handles a copy that consensus rejected before it reached any log. If it was the only copy, the
+ * write has not taken effect; otherwise another copy may still succeed. If there is no leader, the
+ * write waits for the next leader. */
 static void refuse_copy(struct api *api, const uint8_t *txid, uint64_t scope, enum err err,
                         struct span detail)
 {

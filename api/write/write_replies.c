@@ -1,4 +1,4 @@
-/* write_replies.c - replies to puts once storage has reported what became of them. */
+/* write_replies.c - replies to puts once storage has reported their outcome. */
 #include "api/write/write.h"
 
 #include "api/clients/clients.h"
@@ -33,7 +33,8 @@ void writes_request_outcomes(struct api *api)
     write_queues_restart(&api->write_queues, &api->pending_writes);
 }
 
-/* Hash of the last change. NULL: the write was applied earlier, and outcomes are kept without. */
+/* Returns the hash of the write's last change, or NULL if the write was applied earlier, because
+ * stored outcomes do not include hashes. */
 static const uint8_t *last_hash(const struct effect *effect)
 {
     struct span links = effect->links;
@@ -61,14 +62,15 @@ static void request_hash(struct api *api, const struct frontend_route *route, ui
     reads_query_storage(api, pending);
 }
 
-/* E_TXID_REUSED is the outcome of a single request, the one with this body. */
+/* Returns true if the effect answers this waiter. E_TXID_REUSED applies only to the request with
+ * the same body hash. */
 static bool applies_to(const struct write_waiter *waiter, const struct effect *effect)
 {
     return effect->err != ERR_TXID_REUSED || effect->body_hash == waiter->body_hash;
 }
 
-/* A write of settings, holders, rules or clients makes no change: the reply has the head of this
- * node. */
+/* Builds the reply to a write of settings, holders, rules or clients. Such a write creates no
+ * change, so the reply carries this node's head. */
 static void answer_without_change(struct api *api, const struct effect *effect,
                                   struct message *reply)
 {
@@ -115,7 +117,7 @@ static void answer_waiter(struct api *api, const struct pending_write *write,
     }
 }
 
-/* Replies to OUTCOME with what became of the write. */
+/* Replies to an OUTCOME request with the outcome of the write. */
 void writes_answer_outcome(struct api *api, const struct frontend_route *route, uint64_t request,
                            const struct effect *effect)
 {
@@ -133,7 +135,7 @@ void writes_answer_outcome(struct api *api, const struct frontend_route *route, 
     reply_send(api, route, request, &reply);
 }
 
-/* Replies to a put with this body whose txid has an outcome already. */
+/* Replies to a put whose txid already has an outcome. `body_hash` is the hash of the put's body. */
 void writes_answer_put(struct api *api, const struct frontend_route *route, uint64_t request,
                        uint64_t body_hash, const struct effect *effect)
 {
@@ -150,7 +152,8 @@ void writes_answer_put(struct api *api, const struct frontend_route *route, uint
     reply_send(api, route, request, &reply);
 }
 
-/* The abort or the put came first in the log: its outcome is that of both. */
+/* Answers the pending abort for this txid, if any. Whichever came first in the log, the abort or
+ * the put, determines the outcome of both. */
 static void answer_abort(struct api *api, const struct effect *effect)
 {
     struct pending_write *abort =
@@ -162,8 +165,9 @@ static void answer_abort(struct api *api, const struct effect *effect)
     pending_writes_remove(&api->pending_aborts, abort);
 }
 
-/* Only its own entry ends a pending rejection: copies may have been sent after another one. If
- * apply did not keep it, the reply is about this attempt alone. */
+/* Answers the clients of a pending rejection. The entry of a different rejection does not complete
+ * it, because copies of the put may have been sent after that entry. If the rejection was not
+ * stored when it was applied, the reply covers only this attempt. */
 static void answer_rejection(struct api *api, const struct effect *effect)
 {
     struct pending_write *rejection =
@@ -190,7 +194,8 @@ static void answer_rejection(struct api *api, const struct effect *effect)
     pending_writes_remove(&api->pending_rejections, rejection);
 }
 
-/* A rejection in the log has ended the copies of this put, unless the put is newer. */
+/* Fails the pending put whose copies were cancelled by a rejection in the log. A put that is newer
+ * than the rejection is not affected. */
 static void answer_ended(struct api *api, const struct effect *effect)
 {
     struct pending_write *write =
@@ -272,7 +277,8 @@ void writes_on_page(struct api *api, struct pending_read *pending, const struct 
 {
     struct message reply;
     static const uint8_t zeros[HASH_SIZE];
-    /* The change may have been cut since. Its outcome is still known, its hash is not. */
+    /* The change may have been trimmed in the meantime. Its outcome is then still known, but its
+     * hash is not. */
     const uint8_t *hash =
         page->next_hash.size == HASH_SIZE && page->error.size == 0 ? page->next_hash.data : zeros;
     api->counters.puts_done += pending->verb == MESSAGE_PUT;

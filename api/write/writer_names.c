@@ -8,7 +8,8 @@
 /* Within this time the entries for a key have the same txid, so only one of them is in flight. */
 static const uint64_t TXID_PERIOD_NS = 10 * TABLE_NS_PER_S;
 
-/* The txid is a secret of this process, so that no client can use it up beforehand. */
+/* Derives the txid from a secret of this process, so that no client can predict the txid and use it
+ * first. */
 static void choose_txid(const struct api *api, struct entry *entry)
 {
     uint64_t halves[2] = {hash_keyed(api->fingerprint_key, entry->body),
@@ -17,7 +18,8 @@ static void choose_txid(const struct api *api, struct entry *entry)
     memcpy(entry->txid, halves, TXID_SIZE);
 }
 
-/* No client waits for the entry. It is pending so that it is proposed again, like the put. */
+/* Adds an ENTRY_WRITER as a pending write. No client waits for it, but as a pending write it is
+ * proposed again when necessary, like the put that caused it. */
 static struct pending_write *add_pending(struct api *api, struct span body)
 {
     struct entry entry = {.kind = ENTRY_WRITER, .born = api->state.ts, .body = body};
@@ -50,7 +52,8 @@ struct pending_write *writer_names_record(struct api *api, const struct frontend
     return body.size > 0 ? add_pending(api, bytes_span(&body)) : NULL;
 }
 
-/* A tenant gets the same reply for another tenant's key as for one that is unknown. */
+/* Returns the name of a writer, or an empty span if it is unknown. To a tenant, the key of another
+ * tenant appears as unknown. */
 static struct span find_name(const struct node_state *state, const struct certificate *limits,
                              const uint8_t *writer)
 {
