@@ -23,7 +23,8 @@ static const char settings_sql[] = "PRAGMA page_size = 4096;"
                                    "PRAGMA secure_delete = ON;"
                                    "PRAGMA cache_size = -16384;";
 
-/* Changes that remove their key are kept until the end, because older ones may follow. */
+/* Changes that remove their key are kept until the end, because older changes of the key may be
+ * added later. */
 static const char begin_sql[] = "CREATE TABLE removed (id INTEGER PRIMARY KEY);"
                                 "BEGIN";
 
@@ -85,7 +86,8 @@ static enum err check_version(struct checkpoint_writer *file)
     return version == VERSION ? ERR_NONE : version > VERSION ? ERR_VERSION : ERR_CORRUPT;
 }
 
-/* The threads of a node do not preempt this process (SCHED_BATCH). */
+/* SQLite progress handler that yields the CPU, because the threads of a node do not preempt this
+ * process (SCHED_BATCH). */
 static int give_way(void *unused)
 {
     worker_yield();
@@ -132,8 +134,8 @@ static enum err run_with_id(struct checkpoint_writer *file, sqlite3_stmt *statem
     return step(file, statement);
 }
 
-/* The change of this key that the draft has; 0: none. The index has it, so that rows that are
- * replaced anyway need not be read. */
+/* Sets `*id` to the id of the draft's change for this key, or to 0 if there is none. The id comes
+ * from the index, so rows that are about to be replaced need not be read. */
 static enum err find_key(struct checkpoint_writer *file, struct ca_bytes key, uint64_t *id)
 {
     TRY(check(file, checkpoint_tables_bind_text(file->find, 1, SPAN_OF(key))));
@@ -161,7 +163,8 @@ enum err checkpoint_writer_add(struct checkpoint_writer *file, const struct ca_r
 
 /* ---- writing -------------------------------------------------------------------------------- */
 
-/* One by one, so that the memory needed does not depend on their number. */
+/* Deletes the changes that remove their key. They are deleted one by one, so that memory use does
+ * not depend on their number. */
 static enum err drop_removed(struct checkpoint_writer *file)
 {
     sqlite3_stmt *each = NULL;
@@ -214,8 +217,8 @@ static enum err fill_about(struct checkpoint_writer *file, const struct checkpoi
     return put_about(file, "rows", NULL, about->rows);
 }
 
-/* Packs all pages densely, in the order of their keys: they no longer show how the draft was made.
- */
+/* Writes a copy of the draft with densely packed pages in key order, so that the layout does not
+ * depend on how the draft was built. */
 static enum err write_packed(struct checkpoint_writer *file, const char *path)
 {
     sqlite3_stmt *vacuum = NULL;
@@ -229,8 +232,8 @@ static enum err write_packed(struct checkpoint_writer *file, const char *path)
     return err;
 }
 
-/* The header counts changes of the file and of its schema, and names the version of SQLite. Readers
- * ignore what it says there, but equal states must give equal bytes. Then syncs the file. */
+/* Overwrites the change counters and the SQLite version in the file header with constants, and then
+ * syncs the file. Readers ignore these values, but equal states must produce identical files. */
 static enum err finish_header(const char *path)
 {
     static const uint8_t one[4] = {0, 0, 0, 1}, sqlite[4] = {0, 0x2e, 0x63, 0x01}; /* 3.40.1 */

@@ -1,8 +1,9 @@
-/* checkpoint_writer.h - the SQLite file of a checkpoint: of each key the newest change.
+/* checkpoint_writer.h - writes the SQLite file of a checkpoint, which holds the newest change of
+ * each key.
  *
- * It is made in a draft, to which changes are added in any order, and then written in one go: equal
- * states give equal bytes, whatever the draft was made from. Its tables are described in
- * docs/checkpoints.md. Which changes belong to it is decided in state_reader.h. */
+ * Changes are added to a draft in any order, and the final file is then written in one pass. Equal
+ * states produce identical files, however the draft was built. The tables are described in
+ * docs/checkpoints.md. state_reader.h decides which changes belong in the file. */
 #ifndef CHECKPOINTER_CHECKPOINT_WRITER_H
 #define CHECKPOINTER_CHECKPOINT_WRITER_H
 
@@ -18,7 +19,7 @@ struct checkpoint_about {
     uint8_t cluster[16];
     uint64_t history;
     const char *scope;
-    uint64_t id, ts; /* of the newest change of the scope; 0: it has none */
+    uint64_t id, ts; /* id and time of the scope's newest change; 0 if there is none */
     uint8_t hash[HASH_SIZE];
     uint64_t rows; /* filled by checkpoint_writer_write */
 };
@@ -26,18 +27,19 @@ struct checkpoint_about {
 struct checkpoint_writer {
     sqlite3 *db;
     sqlite3_stmt *find, *drop, *put, *note_removed;
-    struct bytes tags, headers; /* as the file has them, of the change being added */
+    struct bytes tags, headers; /* encoding buffers for the change that is being added */
 };
 
-/* Opens a draft at this path, which is overwritten: empty, or with the content of the checkpoint
- * `base`, unless that is NULL.
- * ERR_NOSPACE, ERR_IO: the log says why; so do all functions here.
- * ERR_CORRUPT, ERR_VERSION: `base` is no checkpoint, or of a newer version. */
+/* Opens a draft at the path `draft`, overwriting any file there. The draft starts as a copy of the
+ * checkpoint `base`, or empty if `base` is NULL. Returns ERR_CORRUPT if `base` is not a checkpoint,
+ * or ERR_VERSION if it has a newer format. Opening, adding and writing can all fail with
+ * ERR_NOSPACE or ERR_IO, and log the cause. */
 MUST_USE enum err checkpoint_writer_open(struct checkpoint_writer *file, const char *draft,
                                          const char *base);
 
-/* Adds a change. Of a key the one with the highest id remains, unless it removes the key. Changes
- * without a key, or with an empty one, are no state. */
+/* Adds a change. For each key, only the change with the highest id is kept, and none if that change
+ * removes the key. Changes with a missing or empty key are ignored, because they are not part of
+ * the state. */
 MUST_USE enum err checkpoint_writer_add(struct checkpoint_writer *file, const struct ca_row *row);
 
 /* Writes the file durably to `path`, and closes the draft. */

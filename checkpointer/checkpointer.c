@@ -33,8 +33,8 @@ struct checkpointer {
     bool is_stale;  /* no node has a leader, and that was logged */
     bool is_denied; /* the nodes deny access, and that was logged */
     bool once;
-    bool failed;           /* once: something that was due is not done */
-    bool level_is_too_low; /* was logged */
+    bool failed;           /* with --once: work that was due could not be completed */
+    bool level_is_too_low; /* the warning level_too_low was logged */
     struct worker signals;
 };
 
@@ -80,7 +80,7 @@ static void note_result(struct checkpointer *self, struct maker *maker, enum err
 {
     uint64_t now = ca_log_time(self->context.ca);
     bool is_waiting = err == ERR_PRECONDITION || err == ERR_UNSUPPORTED;
-    maker->retry_at = self->once ? UINT64_MAX : 0; /* once: each scope gets one attempt */
+    maker->retry_at = self->once ? UINT64_MAX : 0; /* with --once, each scope gets one attempt */
     maker->failures = err == ERR_NONE || is_waiting ? 0 : maker->failures + 1;
     if (err == ERR_UNSUPPORTED)
         note_level(self);
@@ -98,7 +98,8 @@ static void note_result(struct checkpointer *self, struct maker *maker, enum err
                  kv_u64("again_in_s", (wait_ms + 999) / 1000));
 }
 
-/* True: something was done, and the lists are old. */
+/* Creates or renews the scope's checkpoint if that is due. Returns true if it tried either, in
+ * which case `listed` may be outdated. */
 static bool act(struct checkpointer *self, struct maker *maker, const struct ca_checkpoints *listed,
                 const struct ca_head *head, uint64_t *wait_ms)
 {
@@ -116,8 +117,8 @@ static bool act(struct checkpointer *self, struct maker *maker, const struct ca_
     return true;
 }
 
-/* Looks at all scopes, each time from another one on, so that none has to wait for ever. Returns
- * when to look again; 0: something was done. */
+/* Acts on the first scope that has work due. The starting scope rotates, so that no scope starves.
+ * Returns the milliseconds until the next check, or 0 if it acted on a scope. */
 static uint64_t act_on_scopes(struct checkpointer *self, const struct ca_checkpoints *listed,
                               const struct ca_head *head)
 {
@@ -137,7 +138,9 @@ static uint64_t act_on_scopes(struct checkpointer *self, const struct ca_checkpo
 
 /* ---- listed files --------------------------------------------------------------------------- */
 
-/* The file `verified` in `work` has the time of the last check, and the history of the log then. */
+/* With --once, returns true if the listed files were verified in the last 24 hours. The
+ * modification time of the file `verified` in `work` is the time of the last check, and its content
+ * is the log's history id at that time. */
 static bool was_verified_today(const struct checkpointer *self, const char *path)
 {
     struct stat stat_of;
@@ -145,7 +148,8 @@ static bool was_verified_today(const struct checkpointer *self, const char *path
            (uint64_t)stat_of.st_mtime + DAY_S > clock_wall_ns(NULL) / 1000000000;
 }
 
-/* True: files were read, and the lists may be old. */
+/* Verifies the listed files if that is due. Returns true if it did, in which case `listed` may be
+ * outdated. */
 static bool verify(struct checkpointer *self, const struct ca_checkpoints *listed)
 {
     char path[LOCAL_PATH_MAX], history[17], earlier[17];
@@ -167,7 +171,8 @@ static bool verify(struct checkpointer *self, const struct ca_checkpoints *liste
 
 /* ---- turns ---------------------------------------------------------------------------------- */
 
-/* Logs only the first of equal failures in a row. */
+/* Returns the error of a failed request to the cluster. Repeats of the same failure are not
+ * logged. */
 static enum err look_failed(struct checkpointer *self)
 {
     enum err err = checkpointer_context_error(&self->context);
@@ -186,8 +191,9 @@ static enum err look_failed(struct checkpointer *self)
     return err;
 }
 
-/* Only operators may list the clients. Others may be shown only some of the checkpoints, and the
- * files of the rest would be deleted as no longer listed. */
+/* Tests for operator permissions by listing the clients, which only operators may do. A client that
+ * is not an operator may see only some checkpoints, and would delete the files of the rest as no
+ * longer listed. */
 static bool is_operator(struct ca *ca)
 {
     static struct ca_clients clients;
@@ -208,7 +214,7 @@ static enum err look(struct checkpointer *self, struct ca_checkpoints *listed, s
     return checkpointer_context_set_cluster(&self->context, head->cursor);
 }
 
-/* A file that is still to be listed must not be removed meanwhile. */
+/* Protects finished files that are not listed yet from being deleted. */
 static void keep_made(struct checkpointer *self, uint64_t now)
 {
     for (uint32_t i = 0; i < self->options.scopes.count; i++)
@@ -216,7 +222,8 @@ static void keep_made(struct checkpointer *self, uint64_t now)
             (void)!sent_files_add(&self->context.sent, self->makers[i].made.path, now);
 }
 
-/* A restored cluster lists the files of its backup, which may have been deleted since. It has also
+/* Resets the makers and schedules a verification, at startup and when the history changes. A
+ * restored cluster lists the files from its backup, which may have been deleted since. It has also
  * lost the records that the makers have sent. */
 static void start_history(struct checkpointer *self)
 {
@@ -263,7 +270,7 @@ static enum err open_handle(struct checkpointer *self)
     return code == CA_OK ? ERR_NONE : code == CA_USAGE ? ERR_CONFIG : ERR_NOMEM;
 }
 
-/* SIGTERM and SIGINT are blocked in all threads, and taken by this one. */
+/* The signal thread. SIGTERM and SIGINT are blocked in all threads, and received here. */
 static int wait_for_signal(void *owner)
 {
     const struct checkpointer *self = owner;
@@ -310,7 +317,7 @@ static void run(struct checkpointer *self)
 
 static int run_all(struct checkpointer *self, const struct option *const *tables)
 {
-    (void)setpriority(PRIO_PROCESS, 0, NICE); /* a node on this machine comes first */
+    (void)setpriority(PRIO_PROCESS, 0, NICE); /* give priority to a node on this machine */
     log_open("checkpointer", LOG_INFO);
     options_log(tables, &self->options);
     enum err err = open_all(self);
@@ -329,7 +336,8 @@ static int run_all(struct checkpointer *self, const struct option *const *tables
                              : EXIT_DONE;
 }
 
-/* Removes the word --once, which has no value. */
+/* Removes the flag --once, which takes no value, from the arguments. Returns true if it was
+ * present. */
 static bool take_once(int *argc, char **argv)
 {
     int count = 0;
@@ -354,7 +362,8 @@ int checkpointer_main(int argc, char **argv)
         "creates checkpoints of the log, from which new consumers start\n\n"
         "  --once                      create the checkpoints that are due, then exit (for cron)",
         argc, argv, &self.options, &done);
-    if (err == ERR_NONE && !(done && self.options.every_s == 0)) /* --help reads nothing */
+    /* With --help, no options were read. */
+    if (err == ERR_NONE && !(done && self.options.every_s == 0))
         err = checkpointer_options_check(&self.options);
     int code = err == ERR_NONE && !done ? run_all(&self, tables) : service_exit_code(err);
     options_release();

@@ -1,8 +1,8 @@
 /* checkpointer.h - the program changeagent-checkpointer: makes checkpoints of its scopes when they
  * are due, and looks after their files.
  *
- * It can be killed at any moment: what it has not finished is repeated or removed by itself at its
- * next start, or by the others. So there is no orderly stop. */
+ * The program can be killed at any moment, so it has no graceful shutdown. Unfinished work is
+ * repeated or cleaned up at its next start, or by other checkpointers. */
 #ifndef CHECKPOINTER_CHECKPOINTER_H
 #define CHECKPOINTER_CHECKPOINTER_H
 

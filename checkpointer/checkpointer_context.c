@@ -52,7 +52,8 @@ static void remove_unfinished(const struct checkpointer_context *context)
     }
 }
 
-/* A damaged table is no reason to stop: at worst, files remain in the store. */
+/* Loads the table of sent files. A corrupt table is not fatal: at worst, old files remain in the
+ * store. */
 static enum err load_sent(struct checkpointer_context *context)
 {
     SCOPED(bytes) text = {0};
@@ -68,7 +69,7 @@ static enum err load_sent(struct checkpointer_context *context)
         return ERR_NONE;
     log_warn("sent_damaged", kv_text("file", path),
              kv_text("advice", "old files may remain in the store; check it manually"));
-    context->sent.changed = true; /* what could be read is written again */
+    context->sent.changed = true; /* rewrite the table with the lines that could be read */
     return ERR_NONE;
 }
 

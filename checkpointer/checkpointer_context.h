@@ -1,9 +1,10 @@
-/* checkpointer_context.h - what all parts of the checkpointer use: the cluster, the store, and the
- * directory `work`.
+/* checkpointer_context.h - the state that all parts of the checkpointer share: the cluster, the
+ * store, and the directory `work`.
  *
- * `work` contains: lock; draft.sqlite and packed.sqlite, unfinished; sent, the table of
- * sent_files.h; verified, from the last check of the listed files; and below the id of the cluster
- * the newest file of each scope, under the same path as in the store. */
+ * `work` contains the file `lock`, the unfinished files `draft.sqlite` and `packed.sqlite`, the
+ * table `sent` (sent_files.h), and `verified`, which records the last check of the listed files. A
+ * subdirectory named after the cluster id holds the newest file of each scope, under the same path
+ * as in the store. */
 #ifndef CHECKPOINTER_CHECKPOINTER_CONTEXT_H
 #define CHECKPOINTER_CHECKPOINTER_CONTEXT_H
 
@@ -20,34 +21,37 @@ struct checkpointer_context {
     struct sent_files sent;
     uint8_t cluster[CLUSTER_ID_SIZE];
     uint64_t history;
-    char prefix[2 * CLUSTER_ID_SIZE + 2]; /* of all paths of this cluster */
-    bool is_new; /* `work` had no table of sent files, and no list was seen yet */
-    int lock;    /* descriptor; -1: `work` is not ours */
+    char prefix[2 * CLUSTER_ID_SIZE + 2]; /* common prefix of this cluster's paths */
+    /* `work` had no table of sent files, and the list of checkpoints has not been read yet. */
+    bool is_new;
+    int lock; /* descriptor of the lock file, or -1 if it is not open */
 };
 
-/* Takes the directory `work`, which it creates if it does not exist, and reads what it contains.
- * ERR_LOCKED: another process uses it.  ERR_IO, ERR_NOSPACE. */
+/* Creates the directory `work` if necessary, locks it, and loads its state. Returns ERR_LOCKED if
+ * another process uses it, or ERR_IO or ERR_NOSPACE on a disk error. */
 MUST_USE enum err checkpointer_context_open(struct checkpointer_context *context,
                                             const struct checkpointer_options *options);
 void checkpointer_context_close(struct checkpointer_context *context);
 
-/* The cluster that the handle is connected to. ERR_BAD_REQUEST: this is not its cursor. */
+/* Sets the cluster id and the history from a cursor of the connected cluster. Returns
+ * ERR_BAD_REQUEST if the cursor is malformed. */
 MUST_USE enum err checkpointer_context_set_cluster(struct checkpointer_context *context,
                                                    const char *cursor);
 
-/* Writes the path of something in `work`. */
+/* Stores the full path of the file `name` in `work` into `full`. */
 void checkpointer_context_path(const struct checkpointer_context *context, const char *name,
                                char full[LOCAL_PATH_MAX]);
 
-/* Makes the table of sent files durable, if it has changed. ERR_IO, ERR_NOSPACE. */
+/* Makes the table of sent files durable, if it has changed. Can fail with ERR_IO or ERR_NOSPACE. */
 MUST_USE enum err checkpointer_context_save(struct checkpointer_context *context);
 
-/* Copies the path of a listed file below its store. False: it is in another store. */
+/* Stores the path of a listed file, relative to its store, in `path`. Returns false if the file is
+ * not in this checkpointer's store. */
 bool checkpointer_context_path_of(const struct checkpointer_context *context,
                                   const struct ca_checkpoint *listed,
                                   char path[CHECKPOINT_PATH_MAX]);
 
-/* The error of the last call of the client library. */
+/* Returns the error of the last call to the client library. */
 enum err checkpointer_context_error(const struct checkpointer_context *context);
 
 #endif

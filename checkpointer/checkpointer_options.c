@@ -88,7 +88,8 @@ static bool is_http(const char *text)
     return strncmp(text, "http://", 7) == 0 || strncmp(text, "https://", 8) == 0;
 }
 
-/* A password here would be in the log, and in the list that all consumers read. */
+/* Returns why the URL is not acceptable, or NULL. Passwords are rejected, because they would appear
+ * in the log and in the list that all consumers read. */
 static const char *find_fault(const char *url)
 {
     const char *host = strstr(url, "://") + 3;
@@ -103,7 +104,7 @@ static const char *find_fault(const char *url)
     return NULL;
 }
 
-/* Copies a path or URL without slashes at its end, and its scheme in lower case. */
+/* Copies a path or URL, removing trailing slashes and converting the scheme to lowercase. */
 static void copy_place(char *to, size_t size, const char *from)
 {
     int length = snprintf(to, size, "%s", from);
@@ -113,7 +114,7 @@ static void copy_place(char *to, size_t size, const char *from)
         *at = (char)(*at >= 'A' && *at <= 'Z' ? *at - 'A' + 'a' : *at);
 }
 
-/* The path as a URL; what may not stand there is written as % and two digits. */
+/* Converts a path to a file:// URL, percent-encoding special characters. */
 static void print_file_url(const char *path, char *url, size_t size)
 {
     size_t at = (size_t)snprintf(url, size, "file://");
@@ -124,7 +125,8 @@ static void print_file_url(const char *path, char *url, size_t size)
     }
 }
 
-/* In the path of an unsigned request, Amazon S3 reads a plus sign as a space. */
+/* Copies a URL with its plus signs percent-encoded. In the path of an unsigned request, Amazon S3
+ * reads a plus sign as a space. */
 static void escape_plus(const char *store, char *url, size_t size)
 {
     for (size_t at = 0; *store != '\0' && at + 4 < size; store++)
@@ -140,7 +142,8 @@ static enum err check_store(struct checkpointer_options *options)
     copy_place(options->store_place, sizeof options->store_place, options->store);
     if (is_http(store)) {
         fault = find_fault(store);
-        return fault == NULL ? ERR_NONE : refuse("store", "%s", fault); /* which may be secret */
+        /* The message omits the URL, which may contain a secret. */
+        return fault == NULL ? ERR_NONE : refuse("store", "%s", fault);
     }
     if (store[0] != '/')
         return refuse("store", "'%.200s' is neither an absolute path nor an http(s) URL", store);

@@ -1,4 +1,4 @@
-/* checkpointer_options.h - the settings of the checkpointer, and what is wrong with them.
+/* checkpointer_options.h - the settings of the checkpointer, and their validation.
  *
  * They are described in docs/checkpointer.md. */
 #ifndef CHECKPOINTER_CHECKPOINTER_OPTIONS_H
@@ -12,16 +12,16 @@ struct checkpointer_options {
     struct option_list scopes;
     const char *store, *url, *work, *name, *s3_region;
     uint64_t every_s, takeover_s, hold_s;
-    /* Values that follow from others: */
-    char store_place[4096]; /* without slashes at its end */
+    /* Values derived from the settings above: */
+    char store_place[4096]; /* `store` without trailing slashes */
     char store_url[CHECKPOINT_URL_MAX + 1];
     char maker[CHECKPOINT_NAME_MAX + 1];
 };
 
 extern const struct option checkpointer_option_table[];
 
-/* Checks what the table cannot, and fills the values that follow. ERR_CONFIG: stderr has the name
- * of the setting, its value, and advice. */
+/* Performs the checks that the option table cannot express, and fills in the derived values.
+ * Returns ERR_CONFIG after printing the setting's name, its value and advice to stderr. */
 MUST_USE enum err checkpointer_options_check(struct checkpointer_options *options);
 
 #endif

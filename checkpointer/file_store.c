@@ -31,8 +31,8 @@ static enum err fail(struct file_store *store, enum err err, const char *reason)
 
 /* ---- a directory ---------------------------------------------------------------------------- */
 
-/* Makers that were killed leave files behind that nobody else knows. One that is still being
- * written is not old. */
+/* Removes the unfinished files left by killed checkpointers, which are not recorded anywhere. A
+ * file that is still being written is spared, because it was modified recently. */
 static void remove_stale(const struct file_store *store, const char *directory)
 {
     uint64_t now_s = clock_wall_ns(NULL) / 1000000000;
@@ -64,8 +64,9 @@ static bool is_open_to_all(const char *directory)
     return true;
 }
 
-/* Where a directory keeps other users out, a web server reads the files through their permissions
- * for others. */
+/* Returns the mode for a new file. Access for other users is removed only if the file may contain
+ * private values and every user can enter the directory. If a directory already keeps other users
+ * out, the file stays world-readable, because a web server relies on that to read it. */
 static mode_t choose_mode(const char *directory, const char *from)
 {
     if (!is_open_to_all(directory) || !checkpoint_file_may_be_private(from))
@@ -77,7 +78,7 @@ static mode_t choose_mode(const char *directory, const char *from)
     return 0640;
 }
 
-/* The file appears under its name when it is complete and durable. */
+/* Copies a file into the store. It gets its final name only when it is complete and durable. */
 static enum err put_into_directory(struct file_store *store, const char *full, const char *from)
 {
     char directory[LOCAL_PATH_MAX], unfinished[LOCAL_PATH_MAX + 64];
@@ -85,7 +86,7 @@ static enum err put_into_directory(struct file_store *store, const char *full, c
     snprintf(unfinished, sizeof unfinished, "%s/" UNFINISHED "%s", directory, store->maker);
     TRY(local_file_make_parents(full));
     remove_stale(store, directory);
-    (void)unlink(unfinished); /* it would keep its mode */
+    (void)unlink(unfinished); /* an existing file would keep its old mode */
     enum err err = local_file_copy(from, unfinished, choose_mode(directory, from));
     if (err == ERR_NONE)
         err = local_file_sync(unfinished);

@@ -1,7 +1,7 @@
-/* id_blocks.h - PURE: reads a range of changes in blocks, the newest one first.
+/* id_blocks.h - PURE: reads a range of changes in blocks, the newest block first.
  *
- * Pages of a node go forwards. A block is read from its first change on, and is made about as large
- * as a page. */
+ * A node returns pages in ascending order, so each block is read forwards from its first change.
+ * The block size adapts to be about one page. */
 #ifndef CHECKPOINTER_ID_BLOCKS_H
 #define CHECKPOINTER_ID_BLOCKS_H
 
@@ -11,18 +11,20 @@
 enum { ID_BLOCKS_PAGE_ROWS = 10000 };
 
 struct id_blocks {
-    uint64_t since;           /* the range: changes behind this one */
-    uint64_t from, at, until; /* the block: changes behind `from`, read up to `at` */
-    uint64_t size;            /* of the next block */
+    uint64_t since;           /* the whole range starts after this id */
+    uint64_t from, at, until; /* the current block is (from, until], and is read up to `at` */
+    uint64_t size;            /* number of ids in the next block */
 };
 
-/* Begins with the changes behind `since`, up to `last`. */
+/* Starts on the range of changes after `since`, up to and including `last`. */
 void id_blocks_begin(struct id_blocks *blocks, uint64_t since, uint64_t last);
 
-/* Ask next for the changes behind `at`, up to `until`. False: everything was read. */
+/* Selects the next ids to request: those after `at`, up to `until`. Returns false if the whole
+ * range has been read. */
 bool id_blocks_next(struct id_blocks *blocks);
 
-/* What the page had: so many rows, all that match up to `scanned_to`. `at_end`: up to `until`. */
+/* Records a page of `rows` rows, which holds all matches up to `scanned_to`, or up to `until` if
+ * `at_end` is true. */
 void id_blocks_note(struct id_blocks *blocks, uint32_t rows, uint64_t scanned_to, bool at_end);
 
 #endif

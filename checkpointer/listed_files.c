@@ -18,8 +18,9 @@ static void listed_paths_close(struct listed_paths *paths)
     bytes_free(paths->at);
 }
 
-/* Finds the paths of all listed files. Those that others have put into this store are removed by
- * whoever notices first that they are no longer needed. */
+/* Collects the paths of all listed files. Files that other checkpointers have put into this store
+ * are tracked too, and are deleted by the first checkpointer that notices that they are no longer
+ * needed. */
 static void find_paths(struct checkpointer_context *context, const struct ca_checkpoints *listed,
                        uint64_t now, struct listed_paths *paths)
 {
@@ -56,7 +57,7 @@ enum err listed_files_clean(struct checkpointer_context *context,
             log_warn("delete_failed", kv_text("store", context->store.place), kv_text("path", path),
                      kv_text("reason", context->store.transfer.reason));
             if (sent_files_add(&context->sent, path, now) == ERR_NONE)
-                continue; /* it is tried again after takeover_s */
+                continue; /* the deletion is retried after takeover_s */
         }
         log_info("file_deleted", kv_text("path", path));
         sent_files_remove(&context->sent, path);
@@ -78,7 +79,7 @@ static bool is_lost(enum err err)
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT;
 }
 
-/* Sends an intact copy from `work`. */
+/* Uploads a listed file again if `work` has an intact copy. Returns true on success. */
 static bool send_again(struct checkpointer_context *context, const struct ca_checkpoint *listed)
 {
     char path[CHECKPOINT_PATH_MAX], from[LOCAL_PATH_MAX];
@@ -110,7 +111,7 @@ static bool verify(struct checkpointer_context *context, const struct ca_checkpo
                    uint64_t pause_ms)
 {
     enum err err = read_listed(context, listed);
-    if (is_lost(err)) { /* perhaps it was just being replaced */
+    if (is_lost(err)) { /* retry, because the file may have been in the middle of being replaced */
         (void)poll(NULL, 0, (int)pause_ms);
         err = read_listed(context, listed);
     }
@@ -138,7 +139,8 @@ bool listed_files_verify(struct checkpointer_context *context, const struct ca_c
     return fine;
 }
 
-/* A file was listed again while it was deleted. */
+/* Checks whether a file was listed again while it was being deleted, and if so, verifies and
+ * repairs it. */
 static void verify_if_listed(struct checkpointer_context *context, const char *path)
 {
     struct ca_checkpoints listed;

@@ -5,14 +5,15 @@
 
 #include "checkpointer/checkpointer_context.h"
 
-/* Removes the files that have not been listed for takeover_s. `now` is log time. ERR_IO,
- * ERR_NOSPACE: `work` refuses. */
+/* Removes the files that have not been listed for takeover_s. `now` is log time. Returns ERR_IO or
+ * ERR_NOSPACE if the directory `work` cannot be written. */
 MUST_USE enum err listed_files_clean(struct checkpointer_context *context,
                                      const struct ca_checkpoints *listed, uint64_t now);
 
-/* Reads the listed files that this program has made, and after a restore all those in its store,
- * because it may have deleted them. One that is missing or damaged is sent again from `work`, or
- * taken off the list. False: some could not be reached, or repaired. */
+/* Verifies the listed files that this checkpointer created. After a restore, verifies all listed
+ * files in its store, because it may have deleted them. A missing or corrupt file is uploaded again
+ * from `work`, or removed from the list. Returns false if any file could not be reached or
+ * repaired. */
 bool listed_files_verify(struct checkpointer_context *context, const struct ca_checkpoints *listed,
                          bool was_restored, uint64_t pause_ms);
 

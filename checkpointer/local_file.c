@@ -23,8 +23,8 @@ enum err local_file_failed(const char *path)
                                                   : ERR_IO;
 }
 
-/* The kernel copies by itself, and shares the blocks where the file system can do that. False:
- * errno says why. */
+/* Copies a file inside the kernel, which shares the blocks if the file system supports that, and
+ * falls back to read and write. Returns false with errno set on failure. */
 static bool copy_all(int from, int to)
 {
     ssize_t copied;

@@ -1,4 +1,4 @@
-/* local_file.h - what the checkpointer does with whole files of this machine.
+/* local_file.h - the checkpointer's operations on whole local files.
  *
  * All functions log the path and the reason when they fail. */
 #ifndef CHECKPOINTER_LOCAL_FILE_H
@@ -11,25 +11,26 @@
 
 enum { LOCAL_PATH_MAX = 4096 };
 
-/* Logs errno and converts it. ERR_NOT_FOUND, ERR_NOSPACE, ERR_IO. */
+/* Logs errno, and converts it to ERR_NOT_FOUND, ERR_NOSPACE or ERR_IO. */
 enum err local_file_failed(const char *path);
 
-/* Copies a file, which replaces the one at `to`. */
+/* Copies a file, replacing any existing file at `to`. */
 MUST_USE enum err local_file_copy(const char *from, const char *to, mode_t mode);
 
-/* Makes the content of a file durable, or the names in a directory. */
+/* Syncs a file or a directory to disk. */
 MUST_USE enum err local_file_sync(const char *path);
 
-/* The SHA-256 and the size of a file. ERR_NOT_FOUND is not logged. */
+/* Computes the SHA-256 and the size of a file. ERR_NOT_FOUND is not logged. */
 MUST_USE enum err local_file_sum(const char *path, uint8_t sha256[32], uint64_t *bytes);
 
-/* Creates the directories that are missing on the way to this file. */
+/* Creates the missing parent directories of `path`. */
 MUST_USE enum err local_file_make_parents(const char *path);
 
-/* Removes a large file in parts. False: errno says why, and nothing is logged. */
+/* Removes a file, and frees its space gradually if it is large. On failure, returns false with
+ * errno set, and logs nothing. */
 bool local_file_remove(const char *path);
 
-/* Removes all files of a directory, except the one with this name; NULL: all. Directories stay. */
+/* Removes all files in a directory except `name`, which may be NULL. Subdirectories are kept. */
 void local_file_remove_others(const char *directory, const char *name);
 
 #endif

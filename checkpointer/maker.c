@@ -23,7 +23,8 @@ static uint64_t hold_s(const struct checkpointer_context *context)
                                                        .hold_s = context->options->hold_s});
 }
 
-/* Logs why a record was not accepted, unless the caller does. */
+/* Returns the error with which a record failed. Logs it, except for the two errors that the callers
+ * handle. */
 static enum err record_failed(const struct checkpointer_context *context, const char *scope,
                               const char *record)
 {
@@ -66,7 +67,8 @@ static const char *url_advice(const struct file_store *store, enum err err)
     return "consumers could not read the file; check that `url` points to the files in `store`";
 }
 
-/* The file is noted before it is sent, so that it is removed if it is never listed. */
+/* Uploads the file and reads it back. The file is first added to the table of sent files, so that
+ * it is deleted if it is never listed. */
 static enum err send_file(struct maker *maker, struct checkpointer_context *context, uint64_t now)
 {
     struct file_store *store = &context->store;
@@ -113,7 +115,8 @@ static enum err send_end(const struct checkpointer_context *context, const char 
                : record_failed(context, scope, "end");
 }
 
-/* The newest file stays in `work`, where the next one begins. */
+/* Removes the scope's other files from `work`. The newest file stays as the base of the next
+ * checkpoint. */
 static void forget_others(const struct checkpointer_context *context, const struct made_file *made)
 {
     char directory[LOCAL_PATH_MAX];
@@ -129,7 +132,8 @@ static void drop_made(struct maker *maker)
     maker->record = (struct ca_write){0};
 }
 
-/* The record has one name in all its attempts, so it takes effect once. */
+/* Writes the end record. All attempts use the same write id, so the record takes effect only
+ * once. */
 static enum err end(struct maker *maker, struct checkpointer_context *context)
 {
     const struct made_file *made = &maker->made;

@@ -1,7 +1,8 @@
-/* maker.h - makes one checkpoint of one scope: start record, file, store, end record.
+/* maker.h - creates one checkpoint of one scope: writes the start record, builds the file, stores
+ * it, and writes the end record.
  *
- * When it is due is decided in schedule.h. A step that fails is repeated later, from there on: a
- * finished file is kept until it is listed, or somebody else was faster. */
+ * schedule.h decides when a checkpoint is due. After a failure, a later run resumes the work: a
+ * finished file is kept until it is listed, or until another checkpointer finishes first. */
 #ifndef CHECKPOINTER_MAKER_H
 #define CHECKPOINTER_MAKER_H
 
@@ -10,25 +11,27 @@
 struct maker {
     const char *scope;
     struct made_file made;
-    struct ca_write record;     /* names the end record in all its attempts; zeros: there is none */
+    /* The write id shared by all attempts of the end record; zeroed if there is none. */
+    struct ca_write record;
     uint64_t after;             /* id of the newest checkpoint when this one was begun */
-    uint64_t begun_ms;          /* as clock_now_ms */
-    uint32_t failures;          /* in a row */
-    uint64_t retry_at, renewed; /* for schedule.h */
+    uint64_t begun_ms;          /* start time, from clock_now_ms */
+    uint32_t failures;          /* number of consecutive failures */
+    uint64_t retry_at, renewed; /* see struct schedule_scope */
 };
 
-/* Makes a checkpoint as of the present head. `listed` is what the cluster lists.
- * ERR_PRECONDITION: somebody else is at it, or was faster.
- * ERR_UNSUPPORTED: some servers do not know checkpoints yet.
- * Others: the log says why; try again later. */
+/* Creates a checkpoint as of the current head. `listed` is the cluster's list of checkpoints.
+ * Returns ERR_PRECONDITION if another checkpointer is building one or has finished first, or
+ * ERR_UNSUPPORTED if some servers do not support checkpoints yet. Other errors are logged; retry
+ * later. */
 MUST_USE enum err maker_run(struct maker *maker, struct checkpointer_context *context,
                             const struct ca_checkpoints *listed);
 
-/* Sends the end record of the newest checkpoint again, which prolongs its hold. */
+/* Sends the end record of the newest checkpoint again, which extends the retention of the log after
+ * it. */
 MUST_USE enum err maker_renew(struct checkpointer_context *context,
                               const struct ca_checkpoint *newest);
 
-/* The newest checkpoint of a scope; NULL: none is listed. */
+/* Returns the newest checkpoint of a scope, or NULL if none is listed. */
 const struct ca_checkpoint *maker_newest(const struct ca_checkpoints *listed, const char *scope);
 
 #endif

@@ -15,11 +15,12 @@ static void rest_since(uint64_t begin_us)
     usleep((useconds_t)(clock_now_us() - begin_us));
 }
 
-/* Puts a part of a file on the disk. */
+/* Writes a range of a file to disk, and then pauses. */
 static bool flush(int fd, off_t from, off_t to)
 {
     uint64_t begin_us = clock_now_us();
-    /* Linux reports a failed write once: fsync() would not repeat what is returned here. */
+    /* Linux reports a write error only once, so a later fsync() would not report an error returned
+     * here. */
     if (sync_file_range(fd, from, to - from,
                         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                             SYNC_FILE_RANGE_WAIT_AFTER) != 0 &&
@@ -32,7 +33,7 @@ static bool flush(int fd, off_t from, off_t to)
 /* ---- what SQLite writes -----------------------------------------------------------------------
  */
 
-/* Of the file that was written to last, and not yet flushed. */
+/* The unflushed range of the most recently written file. */
 static struct {
     int fd;
     off_t from, to;
@@ -60,7 +61,7 @@ static ssize_t write_page(int fd, const void *data, size_t size, off_t at)
 
 void paced_io_install(void)
 {
-    /* SQLite is built with one of them; setting the other one has no effect. */
+    /* SQLite is built to use one of these calls; overriding the other has no effect. */
     static const char *const names[] = {"pwrite", "pwrite64"};
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     for (size_t i = 0; vfs != NULL && vfs->iVersion >= 3 && i < sizeof names / sizeof *names; i++)
@@ -92,7 +93,8 @@ void paced_io_free(int fd)
 {
     struct stat stat;
     bool is_ours = fstat(fd, &stat) == 0 && stat.st_nlink == 0 &&
-                   fcntl(fd, F_SETLEASE, F_WRLCK) == 0; /* refused while others have it open */
+                   /* Fails if another process has the file open. */
+                   fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
     while (is_ours && stat.st_size > FREE_BYTES) {
         uint64_t begin_us = clock_now_us();
         stat.st_size -= FREE_BYTES;

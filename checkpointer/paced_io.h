@@ -1,8 +1,9 @@
-/* paced_io.h - large files in parts, with a rest after each as long as it took.
+/* paced_io.h - writes and frees large files in chunks, and pauses after each chunk for as long as
+ * the chunk took.
  *
- * The file system writes or frees a whole file in one go, and every other sync on that disk waits
- * for it: also those of a node. ext4 does so too with what was written and never synced, whenever
- * it commits its journal: so also drafts are put on the disk part by part. */
+ * Otherwise the file system writes or frees a whole file in one operation, which blocks every other
+ * sync on that disk, including the syncs of a node. ext4 also writes out unsynced data whenever it
+ * commits its journal, so drafts are flushed in chunks too. */
 #ifndef CHECKPOINTER_PACED_IO_H
 #define CHECKPOINTER_PACED_IO_H
 
@@ -11,16 +12,16 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* From now on, all that SQLite writes goes to the disk in parts. */
+/* Hooks SQLite's write calls, so that its output is flushed to disk in chunks. */
 void paced_io_install(void);
 
-/* Copies the next part, and returns its size. 0: the end. -1: errno says why. */
+/* Copies the next chunk. Returns its size, 0 at the end of the file, or -1 with errno set. */
 ssize_t paced_io_copy(int from, int to);
 
-/* Like fsync(). False: errno says why. */
+/* Like fsync(), but in chunks. Returns false with errno set on failure. */
 MUST_USE bool paced_io_sync(int fd);
 
-/* Frees the space of a file that was synced and has no name any more. Does nothing while another
+/* Frees the space of a file that was synced and has been unlinked. Does nothing while another
  * process has it open. */
 void paced_io_free(int fd);
 

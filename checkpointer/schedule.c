@@ -29,7 +29,8 @@ static uint64_t ms_until(uint64_t now, uint64_t time)
     return time > now ? (time - now + 999999) / 1000000 : 0;
 }
 
-/* Nothing was written since the newest checkpoint. */
+/* Handles the case that nothing was written since the newest checkpoint: renews its hold on the log
+ * once half of the hold time has passed. */
 static enum schedule_action keep_hold(const struct schedule_settings *settings,
                                       const struct schedule_scope *scope, uint64_t *wait_ms)
 {

@@ -17,31 +17,33 @@ struct schedule_settings {
 struct schedule_scope {
     uint64_t now;
     uint64_t head;        /* id of the newest change of the log */
-    uint64_t newest;      /* the newest checkpoint is as of this change; 0: there is none */
-    uint64_t listed;      /* when it was listed */
-    uint64_t renewed;     /* when this program last sent its end record; 0: it has not */
-    uint64_t other_until; /* somebody else builds, and may do so until then; 0: nobody does */
-    uint64_t retry_at;    /* after a failure: not before; 0: there was none */
+    uint64_t newest;      /* change id of the newest checkpoint; 0 if there is none */
+    uint64_t listed;      /* when the newest checkpoint was listed */
+    uint64_t renewed;     /* when this program last resent that checkpoint's end record, or 0 */
+    uint64_t other_until; /* deadline of another checkpointer's build; 0 if there is none */
+    uint64_t retry_at;    /* earliest time to retry after a failure, or 0 */
 };
 
 enum schedule_action {
     SCHEDULE_WAIT,
-    SCHEDULE_MAKE,  /* a checkpoint */
-    SCHEDULE_RENEW, /* the end record of the newest one is sent again, which prolongs its hold */
+    SCHEDULE_MAKE, /* create a checkpoint */
+    /* Resend the newest checkpoint's end record, which extends the retention of the log after
+     * it. */
+    SCHEDULE_RENEW,
 };
 
-/* Decides what to do now. *wait_ms: look again after this time at the latest. */
+/* Decides what to do now. Sets *wait_ms to the longest time to wait before calling again. */
 enum schedule_action schedule_next(const struct schedule_settings *settings,
                                    const struct schedule_scope *scope, uint64_t *wait_ms);
 
-/* How long to wait after so many failures in a row: 10 s, doubling up to every_s. */
+/* Returns the delay after `failures` consecutive failures: 10 s, doubling up to every_s. */
 uint64_t schedule_retry_ms(const struct schedule_settings *settings, uint32_t failures);
 
-/* How long to wait for what may change at any time: 10 s, but not longer than every_s. */
+/* Returns the polling interval: 10 s, or every_s if that is shorter. */
 uint64_t schedule_look_ms(const struct schedule_settings *settings);
 
-/* `hold_s` of a record: the log behind a checkpoint is kept until the next one is due, and then
- * for the time that the operator has set. */
+/* Returns `hold_s` for a record: the log after a checkpoint is kept until the next one is due, and
+ * then for the time that the operator has set. */
 uint64_t schedule_hold_s(const struct schedule_settings *settings);
 
 #endif

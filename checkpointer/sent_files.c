@@ -95,7 +95,8 @@ void sent_files_save(struct sent_files *files, struct bytes *out)
     files->changed = false;
 }
 
-/* One line without its end. Paths are made of a few characters, and never leave the store. */
+/* Parses one line, without its newline. Returns false if it is invalid, or if its path could lead
+ * outside the store. */
 static bool load_line(struct sent_files *files, struct span line)
 {
     char text[CHECKPOINT_PATH_MAX + 32], *path;

@@ -1,9 +1,9 @@
-/* sent_files.h - PURE: which files this program has put into the store, or has seen there, so that
- * none is left behind when it is no longer listed.
+/* sent_files.h - PURE: tracks the files that this program has put into the store or has seen there,
+ * so that they can be deleted when they are no longer listed.
  *
- * The table is kept as text, one file a line: since when it is not listed (log time; 0: it is), and
- * its path below the store. Paths begin with the id of their cluster; those of other clusters are
- * left alone. */
+ * The table is saved as text, with one line per file: the log time since which the file has been
+ * unlisted (0 if it is listed), and its path relative to the store. Paths begin with the cluster
+ * id; files of other clusters are left alone. */
 #ifndef CHECKPOINTER_SENT_FILES_H
 #define CHECKPOINTER_SENT_FILES_H
 
@@ -15,34 +15,37 @@ enum { SENT_FILES_MAX = 4096 };
 
 struct sent_file {
     char path[CHECKPOINT_PATH_MAX];
-    uint64_t unlisted_since; /* log time; 0: it is listed */
+    uint64_t unlisted_since; /* log time; 0 while the file is listed */
 };
 
 /* Zeroed is empty. */
 struct sent_files {
     struct sent_file *at;
     uint32_t count;
-    bool changed; /* since it was loaded or saved */
+    bool changed; /* the table was modified since it was last loaded or saved */
 };
 
 void sent_files_close(struct sent_files *files);
 
-/* Adds a file before it is sent, or when others have sent it; or notes that it is still needed.
- * ERR_LIMIT: there are too many.
- */
+/* Adds a file that is about to be uploaded, or that another checkpointer has uploaded. If the file
+ * is already known but unlisted, restarts its expiry time. Returns ERR_LIMIT if the table is
+ * full. */
 MUST_USE enum err sent_files_add(struct sent_files *files, const char *path, uint64_t now);
 void sent_files_remove(struct sent_files *files, const char *path);
 
-/* Notes which files the cluster `prefix` lists now, under whatever URL. */
+/* Marks each file whose path starts with the cluster's `prefix` as listed or unlisted. Only paths
+ * are compared, not the URLs of the stores. */
 void sent_files_update(struct sent_files *files, const char *prefix, const char *const *listed,
                        uint32_t count, uint64_t now);
 
-/* Lends the path of a file of this cluster that has not been listed for so long; NULL: none. */
+/* Returns the path of a file of this cluster that has been unlisted for at least `takeover_s`, or
+ * NULL if there is none. The path is borrowed from the table. */
 const char *sent_files_expired(const struct sent_files *files, const char *prefix, uint64_t now,
                                uint64_t takeover_s);
 
 void sent_files_save(struct sent_files *files, struct bytes *out);
-/* ERR_CORRUPT: the text is not such a table; the lines before the mistake are loaded. */
+/* Loads a saved table. Returns ERR_CORRUPT at the first invalid line; the lines before it stay
+ * loaded. */
 MUST_USE enum err sent_files_load(struct sent_files *files, struct span text);
 
 #endif

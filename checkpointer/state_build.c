@@ -60,7 +60,8 @@ static enum err finish(struct build *build)
     return rename(packed, place) == 0 ? ERR_NONE : local_file_failed(place);
 }
 
-/* Adds what the reader has found to this base; NULL: to nothing. */
+/* Builds the file from the checkpoint `base` plus the reader's changes. If `base` is NULL, starts
+ * from an empty state. */
 static enum err build_on(struct build *build, const char *base)
 {
     char draft[LOCAL_PATH_MAX];
@@ -77,7 +78,8 @@ static enum err build_on(struct build *build, const char *base)
 
 /* ---- from a listed checkpoint --------------------------------------------------------------- */
 
-/* Gives the path of an intact copy of a listed file. *was_read: consumers can read it, too. */
+/* Stores the path of an intact local copy of a listed file in `copy`. Sets *was_read if the file
+ * had to be downloaded; success then shows that consumers can read it too. */
 static enum err find_copy(struct build *build, const struct ca_checkpoint *listed,
                           char copy[LOCAL_PATH_MAX], bool *was_read)
 {
@@ -96,12 +98,13 @@ static enum err find_copy(struct build *build, const struct ca_checkpoint *liste
     snprintf(directory, sizeof directory, "%.*s", (int)(strrchr(copy, '/') - copy), copy);
     checkpointer_context_path(context, "base.sqlite", copy);
     TRY(file_store_fetch(&context->store, listed->url, listed->sha256, listed->bytes, copy));
-    local_file_remove_others(directory, NULL); /* older ones, whose space is needed */
+    local_file_remove_others(directory, NULL); /* remove older checkpoints to free their space */
     return ERR_NONE;
 }
 
-/* Nothing has changed in the scope: the new checkpoint is the listed file. If consumers cannot read
- * it there, it is sent to the store of this program. */
+/* Reuses the listed file for the new checkpoint, because nothing has changed in the scope. Unless
+ * `is_stored` says that consumers can read the file, it is later uploaded to this checkpointer's
+ * store. */
 static void use_again(struct build *build, const struct ca_checkpoint *listed, bool is_stored)
 {
     struct made_file *made = build->made, own;
@@ -118,7 +121,8 @@ static void use_again(struct build *build, const struct ca_checkpoint *listed, b
     }
 }
 
-/* ERR_NOT_FOUND, ERR_CORRUPT, ERR_TRUNCATED …: it cannot be used. */
+/* Builds the new checkpoint on top of `listed`. An error for which is_lost() is true means that
+ * `listed` cannot be used as a base. */
 static enum err build_from(struct build *build, const struct ca_checkpoint *listed)
 {
     char copy[LOCAL_PATH_MAX];
@@ -150,7 +154,8 @@ static enum err build_from_log(struct build *build)
     return build_on(build, NULL);
 }
 
-/* The head must not be older than what was read: another node may reply. */
+/* Reads the head until its id is at least `least`. The reply may come from a node that lags behind
+ * the node that served the earlier reads. */
 static enum err read_head(struct build *build, uint64_t least)
 {
     do {
@@ -162,7 +167,8 @@ static enum err read_head(struct build *build, uint64_t least)
     return ERR_NONE;
 }
 
-/* Exact for `*`. Of a tag, keys are missing whose newest change no longer has it. */
+/* Builds the file from a scan of the current keys. The result is exact for the scope `*`. For a
+ * tag, it lacks the keys whose newest change no longer has that tag. */
 static enum err build_from_keys(struct build *build)
 {
     char draft[LOCAL_PATH_MAX];

@@ -1,5 +1,5 @@
-/* state_build.h - builds the file of a checkpoint in `work`, from what costs least: the newest
- * checkpoint that can be read, the whole log, or the collection. */
+/* state_build.h - builds the file of a checkpoint in `work`, from the cheapest source: the newest
+ * checkpoint that can be read, the whole log, or a scan of the current keys. */
 #ifndef CHECKPOINTER_STATE_BUILD_H
 #define CHECKPOINTER_STATE_BUILD_H
 
@@ -7,21 +7,22 @@
 
 /* A finished file. */
 struct made_file {
-    uint64_t id, newest, bytes, rows; /* as in an end record; id 0: there is none */
+    uint64_t id, newest, bytes, rows; /* as in an end record; `id` is 0 if there is no file */
     uint8_t sha256[32], hash[HASH_SIZE];
     char history[20], by[40], url[CHECKPOINT_URL_MAX + 1];
-    char path[CHECKPOINT_PATH_MAX]; /* below the store, and below `work` */
-    bool is_stored;                 /* consumers can read it */
+    char path[CHECKPOINT_PATH_MAX]; /* relative to both the store and `work` */
+    bool is_stored;                 /* the file is in the store, and consumers can read it */
 };
 
-/* Describes a listed file, but not as of which change it is listed: id, hash, history. */
+/* Fills `made` from a listed checkpoint, except for its log position: `id`, `hash` and
+ * `history`. */
 void made_file_of(const struct checkpointer_context *context, const struct ca_checkpoint *listed,
                   struct made_file *made);
 
-/* Builds the state of a scope as of `head`, or a little later. If the scope has no new change,
- * `made` is the newest listed file, where it is stored. With `patient`, a base that cannot be
- * reached now is an error; else it is left out.
- * ERR_UNREACHABLE, ERR_NOSPACE, ERR_IO, or what a node replied: the log says why. */
+/* Builds the state of a scope as of `head` or a slightly later change. If the scope has no new
+ * change, `made` describes the newest listed file. If an earlier checkpoint is needed as the base
+ * but is unreachable, the build fails if `patient` is true, and skips that checkpoint otherwise.
+ * Can fail with ERR_UNREACHABLE, ERR_NOSPACE, ERR_IO or a node's error; the cause is logged. */
 MUST_USE enum err state_build(struct checkpointer_context *context, const char *scope,
                               const struct ca_checkpoints *listed, const struct ca_head *head,
                               bool patient, struct made_file *made);

@@ -32,7 +32,8 @@ static void note_newest(const struct state_reader *reader, const struct ca_row *
 
 /* ---- the log -------------------------------------------------------------------------------- */
 
-/* The node may have got the log of a restored cluster since the last page. */
+/* Returns true if the cursor `text` belongs to the history that is being read. The cluster may have
+ * been restored since the last page. */
 static bool is_same_log(const struct state_reader *reader, const char *text)
 {
     struct cursor cursor;
@@ -126,7 +127,8 @@ static enum err add_keys(const struct state_reader *reader, const struct ca_page
     return ERR_NONE;
 }
 
-/* Pages are of different moments: the log has what has changed since the earliest one. */
+/* Each page reflects a different moment. The caller reads from the log what has changed since the
+ * earliest page. */
 enum err state_reader_copy_keys(struct state_reader *reader, struct checkpoint_writer *file,
                                 uint64_t *since, uint64_t *until)
 {

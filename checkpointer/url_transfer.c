@@ -12,7 +12,7 @@ enum { CONNECT_S = 20, SILENT_S = 60, PROCESS_WAIT_MS = 100 };
 struct request {
     url_transfer_sink *call;
     void *owner;
-    bool full; /* no more bytes are wanted */
+    bool full; /* the sink has asked to stop */
     struct s3_settings settings;
     struct s3_profile profile;
     struct s3_curl curl;
@@ -35,7 +35,7 @@ void url_transfer_close(struct url_transfer *transfer)
     transfer->curl = NULL;
 }
 
-/* A file of this machine has the status 0. */
+/* Status 0 counts as success, because a local file has no HTTP status. */
 static bool is_success(const struct s3_reply *reply)
 {
     return reply->status == 0 || reply->status / 100 == 2;
@@ -52,7 +52,7 @@ static size_t on_body(char *data, size_t size, size_t count, void *owner)
     return request->full ? 0 : bytes.size;
 }
 
-/* What all requests have in common. */
+/* Resets the handle, and sets the options that all requests share. */
 static CURL *begin(struct url_transfer *transfer, struct request *request, const char *method)
 {
     CURL *curl = transfer->curl;
@@ -60,7 +60,7 @@ static CURL *begin(struct url_transfer *transfer, struct request *request, const
     request->curl = (struct s3_curl){
         .easy = curl, .setopt = curl_easy_setopt, .getinfo = curl_easy_getinfo, .method = method};
     request->reply = (struct s3_reply){0};
-    request->code = CURLE_URL_MALFORMAT; /* if it cannot be prepared */
+    request->code = CURLE_URL_MALFORMAT; /* the result if the request cannot be prepared */
     request->settings = s3_settings_from_environment();
     s3_profile_load(&request->profile, &request->settings);
     request->settings.store = transfer->store;
@@ -101,15 +101,17 @@ static void perform(struct url_transfer *transfer, struct request *request)
     s3_curl_inspect(&request->curl, &request->reply);
 }
 
-/* A server that rejects an upload may close the connection early, so its status comes first.
- * Only an unsigned request has `advice`. */
+/* Converts the result of a request into an error and a reason. An HTTP error status takes
+ * precedence over libcurl's error, because a server that rejects an upload may close the connection
+ * early. `advice` is set only for unsigned requests. */
 static enum err finish(struct url_transfer *transfer, const struct request *request,
                        const char *advice)
 {
     const struct s3_reply *reply = &request->reply;
     transfer->was_denied =
         advice != NULL ? s3_reply_may_need_signature(reply) : s3_reply_is_denial(reply);
-    if (advice == NULL && s3_reply_may_need_signature(reply)) /* they may have been revoked */
+    /* Discard the cached keys, which may have been revoked. */
+    if (advice == NULL && s3_reply_may_need_signature(reply))
         transfer->process.keys = (struct s3_process_keys){0};
     if (request->full || (request->code == CURLE_OK && is_success(reply))) {
         transfer->reason[0] = '\0';
@@ -196,7 +198,8 @@ enum err url_transfer_put(struct url_transfer *transfer, const char *url, const 
     curl_easy_setopt(curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)stat.st_size);
     enum err err = change_url(transfer, url, &request);
     fclose(file);
-    return err == ERR_NOT_FOUND ? ERR_UNREACHABLE : err; /* there is no such place */
+    /* For an upload, "not found" means that the destination does not exist. */
+    return err == ERR_NOT_FOUND ? ERR_UNREACHABLE : err;
 }
 
 enum err url_transfer_delete(struct url_transfer *transfer, const char *url)

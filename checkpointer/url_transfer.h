@@ -14,32 +14,34 @@
 
 struct url_transfer {
     void *curl;            /* handle of libcurl, which keeps connections open */
-    const char *store;     /* URL of the store, for whose server reads may be signed; or NULL */
-    const char *s3_region; /* PUT and DELETE are signed for it; NULL: they are not signed */
-    uint32_t silent_s;     /* a transfer ends after so long without a byte */
-    char reason[400];      /* why the last one failed, for the log */
-    bool was_denied;       /* the last one got status 401 or 403, or 400 without a signature */
+    const char *store;     /* URL of the store, or NULL; reads from its server may be signed */
+    const char *s3_region; /* region for signing PUT and DELETE; NULL if they are not signed */
+    uint32_t silent_s;     /* a transfer fails after this many seconds without data */
+    char reason[400];      /* why the last transfer failed, for the log */
+    bool was_denied;       /* the last transfer got status 401 or 403, or 400 without a signature */
     struct s3_process process;
 };
 
-/* ERR_NOMEM. */
+/* Initializes libcurl. Returns ERR_NOMEM if that fails. */
 MUST_USE enum err url_transfer_open(struct url_transfer *transfer, const char *s3_region);
 void url_transfer_close(struct url_transfer *transfer);
 
-/* Lends the next bytes of a file. False: no more are wanted. */
+/* Receives the next bytes of a file, which are valid only during the call. Returns false to stop
+ * the transfer. */
 typedef bool url_transfer_sink(void *owner, struct span bytes);
 
-/* All of them: ERR_NOT_FOUND: the server says that there is no such file. ERR_UNREACHABLE: anything
- * else went wrong; see `reason`. */
+/* Downloads a file into `sink`. Returns ERR_NOT_FOUND if the server reports that the file does not
+ * exist. Like the functions below, returns ERR_UNREACHABLE if the transfer fails in any other way,
+ * and describes the failure in `reason`. */
 MUST_USE enum err url_transfer_get(struct url_transfer *transfer, const char *url,
                                    url_transfer_sink *sink, void *owner);
-/* The size of a file, which is not read. */
+/* Gets the size of a file without downloading it. Returns ERR_NOT_FOUND if it does not exist. */
 MUST_USE enum err url_transfer_size(struct url_transfer *transfer, const char *url,
                                     uint64_t *bytes);
 /* Sends the file at `path`. */
 MUST_USE enum err url_transfer_put(struct url_transfer *transfer, const char *url,
                                    const char *path);
-/* A file that does not exist is no error. */
+/* Deletes a file. Succeeds if the file does not exist. */
 MUST_USE enum err url_transfer_delete(struct url_transfer *transfer, const char *url);
 
 #endif
