@@ -5,11 +5,11 @@
 #include "client/operate.h"
 #include "protocol/message.h"
 
-/* Gives the list, a struct ca_checkpoints. Close it also after an error.
- * ERR_BAD_MESSAGE, ERR_NOMEM. */
+/* Copies the list of checkpoints into `into`, a struct ca_checkpoints that the caller must close
+ * even after an error. Can fail with ERR_BAD_MESSAGE or ERR_NOMEM. */
 MUST_USE enum err checkpoint_reply_copy(void *into, const struct message *reply);
 
-/* Copies one checkpoint, a msgpack map. False: it is none. */
+/* Decodes one checkpoint from a msgpack map. Returns false if `map` is empty or malformed. */
 bool checkpoint_reply_copy_one(struct span map, struct ca_checkpoint *checkpoint);
 
 #endif

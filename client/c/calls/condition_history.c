@@ -23,7 +23,8 @@ uint64_t condition_history_of_read(const struct ca *ca)
     return ca->reply_history;
 }
 
-/* Only a restore can lower the level. */
+/* Only a restore can lower the feature level, so a sufficient level is read again only when the
+ * history changes. */
 uint64_t condition_history_if_supported(struct ca *ca, uint64_t history)
 {
     bool is_due =

@@ -63,7 +63,8 @@ static const struct reply_column columns[] = {
     {0},
 };
 
-/* A string with its NUL is no longer than its msgpack encoding. */
+/* Copies the rows and their strings into one allocation. `rest.size` bytes suffice for the strings,
+ * because a string with its NUL is no longer than its msgpack encoding. */
 static enum err copy_rows(struct ca_consumer_page *page, struct span rest)
 {
     const struct reply_rows rows = {.columns = columns, .copy = copy_field};
@@ -129,7 +130,8 @@ static void keep_requested(struct ca_consumer_page *page, const struct ca_consum
     page->count = page->at_end ? kept : query->limit;
 }
 
-/* All consumers of a cluster with an older node fit into one reply. */
+/* Fallback for nodes that do not support pages: reads the whole list and filters it locally. All
+ * consumers of a cluster with an older node fit into one reply. */
 static enum ca_code read_unpaged(struct ca *ca, const struct ca_consumer_query *query,
                                  struct ca_consumer_page *page)
 {

@@ -4,7 +4,8 @@
 
 #include "client/c/handle/client.h"
 
-/* `into` is a struct ca_consumer_page, which must be closed even after an error. */
+/* Copies the page from a reply. `into` is a struct ca_consumer_page, which must be closed even
+ * after an error. */
 enum err consumer_page_copy(void *into, const struct message *reply);
 
 #endif

@@ -82,7 +82,8 @@ static void await_replies(struct ca *ca, const struct probing *probing)
         client_poll(ca, 1000);
 }
 
-/* Repeated together, these requests would exceed the client's limit again. */
+/* Cancels the requests that got ERR_BUSY or ERR_QUOTA. If they were retried together, they would
+ * exceed the client's limit again. */
 static void cancel_limited(struct ca *ca, const struct probing *probing)
 {
     for (size_t i = 0; i < ca->table_size; i++) {

@@ -101,7 +101,7 @@ static enum ca_code discard_page(struct ca *ca, struct ca_page **page, enum ca_c
     return client_fail(ca, code, err, detail);
 }
 
-/* `keys` says what to read; this adds the point. */
+/* Reads the keys selected by `keys` as of the point `at`, and updates `at` from the reply. */
 static enum ca_code read_at(struct ca *ca, const struct message_scan_at *keys, struct ca_point *at,
                             struct ca_page **page)
 {

@@ -1,4 +1,5 @@
-/* put_encode.c - the body of a put: its changes, and the terms on which they take effect. */
+/* put_encode.c - the body of a put: its changes, and the conditions under which they take
+ * effect. */
 #include "client/c/handle/client.h"
 
 #include "common/text.h"
@@ -34,7 +35,8 @@ static bool has_tag(const struct texts *tags, struct span tag)
     return false;
 }
 
-/* Returns false if there are too many. A repeated tag counts once, as it does at the node. */
+/* Copies the tags of a change, and returns false if there are too many. A repeated tag counts once,
+ * as it does at the node. */
 static bool copy_tags(const struct ca_change *change, struct texts *tags)
 {
     if (change->tag_count > 4 * TEXTS_MAX)
@@ -73,7 +75,8 @@ static bool encode_change(const struct ca_change *change, uint64_t ttl_s, struct
     return true;
 }
 
-/* What else is wrong with a condition is found when the whole body is checked. */
+/* Encodes a condition. Only its cursor is validated here; other errors are found when the whole
+ * body is checked. */
 static enum ca_code encode_condition(struct ca *ca, struct condition *condition, const char *cursor,
                                      struct bytes *out)
 {
@@ -141,7 +144,8 @@ static const char *check_ttl(uint64_t ttl_s, const struct ca_change *changes, si
     return writes_key ? NULL : "a TTL needs a change that writes a key; this put only deletes";
 }
 
-/* Behind the head of the map, the first key, and the type of a number with 8 bytes. */
+/* Offset of the deadline's value in a body: after the map header, the first key, and the type byte
+ * of a 64-bit integer. */
 enum { DEADLINE_OFFSET = 1 + 1 + 8 + 1 };
 
 void put_set_deadline(struct bytes *body, uint64_t deadline)
@@ -158,7 +162,7 @@ static enum ca_code encode_terms(struct ca *ca, const struct ca_put_options *opt
     uint64_t conditions = (uint64_t)options->expect_count + key_options->expect_count;
     *terms = (struct change_terms){0};
     if (options->deadline_ms > 0)
-        terms->deadline = UINT64_MAX; /* put_set_deadline */
+        terms->deadline = UINT64_MAX; /* placeholder that put_set_deadline overwrites */
     if (key_options->ttl_s > 0)
         terms->feature_level = CHANGE_LEVEL_KEYS;
     if (conditions == 0)
@@ -206,7 +210,8 @@ enum ca_code put_check(struct ca *ca, struct span body, enum change_form form)
     char text[LIMIT_TEXT_MAX];
     uint32_t count;
     struct change_limits limits = change_limits_default;
-    limits.conditional = limits.data_apart = true; /* the server says what its cluster can do */
+    /* Allow these features here; the server decides whether its cluster supports them. */
+    limits.conditional = limits.data_apart = true;
     limits.feature_level = form == CHANGE_IMPORT ? UINT64_MAX : CONDITIONS_LEVEL_CURSORS;
     enum err err = change_body_check(body, form, &limits, &count, &detail);
     if (err == ERR_LIMIT && limit_text(body, &limits, text))

@@ -20,7 +20,8 @@ static enum err fail(struct checkpoint_fetch *fetch, enum err err, const char *r
     return err;
 }
 
-/* Appends to the copy. What the file has too much is left out; its hash will tell. */
+/* Appends data to the copy. Bytes beyond the listed size are dropped; the hash check detects a
+ * wrong file. */
 static enum err append(void *owner, struct span data)
 {
     struct checkpoint_fetch *fetch = owner;
@@ -42,7 +43,7 @@ static enum err append(void *owner, struct span data)
 
 /* ---- from a file of this machine ------------------------------------------------------------- */
 
-/* The path of a file URL, in which a byte may be written as % and two digits. */
+/* Extracts the path from a file:// URL, and decodes its percent escapes. */
 static void decode_path(const char *url, char *path, size_t capacity)
 {
     size_t size = 0;
@@ -88,7 +89,7 @@ static enum err copy_slice(struct checkpoint_fetch *fetch)
 
 /* ---- from a web server ----------------------------------------------------------------------- */
 
-/* The copy begins anew. */
+/* Discards the copy and restarts the download from the beginning. */
 static enum err begin_again(struct checkpoint_fetch *fetch)
 {
     if (++fetch->restarts > RESTARTS_MAX)
@@ -101,7 +102,8 @@ static enum err begin_again(struct checkpoint_fetch *fetch)
     return ftruncate(fetch->fd, 0) == 0 ? ERR_BUSY : fail(fetch, ERR_IO, strerror(errno));
 }
 
-/* The connection has ended. While each brings some bytes, another one is opened at once. */
+/* Handles a transfer that ended before the file was complete. As long as each connection delivers
+ * some data, the next connection is opened immediately. */
 static enum err on_end(struct checkpoint_fetch *fetch, enum err err)
 {
     bool may_help = err == ERR_NONE || err == ERR_UNREACHABLE;
@@ -121,7 +123,8 @@ static enum err on_end(struct checkpoint_fetch *fetch, enum err err)
     return ERR_BUSY;
 }
 
-/* It is called again only if it has sent something. */
+/* Handles a server that has stopped sending. The request is retried only if it delivered some
+ * data. */
 static enum err on_silence(struct checkpoint_fetch *fetch)
 {
     checkpoint_http_close(fetch->http);

@@ -12,7 +12,7 @@
 
 enum {
     APPLICATION_ID = 0x63614350,
-    STEP_ROWS = 1000, /* read by a call, if none of them is asked for: about a millisecond */
+    STEP_ROWS = 1000, /* maximum number of rows scanned per call; about a millisecond of work */
 };
 
 #define POINTER_TO(name) __typeof__(&sqlite3_##name)
@@ -39,11 +39,11 @@ struct checkpoint_file {
     struct sqlite sqlite;
     sqlite3 *db;
     sqlite3_stmt *rows, *backwards;
-    const struct texts *tags; /* asked for */
+    const struct texts *tags; /* the requested tags */
     uint64_t last_id;
     struct ca_row row;
     struct ca_bytes row_tags[TEXTS_MAX];
-    struct texts texts;         /* the same tags */
+    struct texts texts;         /* the same tags as `row_tags`, as spans */
     struct bytes text, headers; /* decoded from JSON */
     char reason[100];
 };
@@ -62,8 +62,9 @@ static struct ca_bytes bytes_of(struct span span)
     return (struct ca_bytes){span.data, span.size};
 }
 
-/* Lends a column with JSON, which begins with this bracket. Makes room for its texts in `out`, so
- * that those do not move. ERR_CORRUPT, ERR_NOMEM. */
+/* Points `*json` at a column, which must be JSON that begins with `bracket`. Reserves room in `out`
+ * for all its decoded strings, so that they are not moved by a reallocation. Can fail with
+ * ERR_CORRUPT or ERR_NOMEM. */
 static enum err read_json(struct checkpoint_file *file, sqlite3_stmt *statement, int number,
                           uint8_t bracket, struct span *json, struct bytes *out)
 {
@@ -78,7 +79,7 @@ static enum err read_json(struct checkpoint_file *file, sqlite3_stmt *statement,
     return bytes_reserve(out, text.size) != NULL ? ERR_NONE : ERR_NOMEM;
 }
 
-/* Decodes a text behind those that `out` has, and lends it. */
+/* Decodes a JSON string, appends it to `out`, and points `*text` at the result. */
 static enum err decode_text(struct span quoted, struct bytes *out, struct span *text)
 {
     size_t before = out->size;
@@ -88,7 +89,7 @@ static enum err decode_text(struct span quoted, struct bytes *out, struct span *
     return ERR_NONE;
 }
 
-/* The tags are lent until the next call. */
+/* Decodes the tags of the current row. They are valid until the next call. */
 static enum err read_tags(struct checkpoint_file *file, sqlite3_stmt *statement, int number)
 {
     struct span json, item;
@@ -102,7 +103,8 @@ static enum err read_tags(struct checkpoint_file *file, sqlite3_stmt *statement,
     return ERR_NONE;
 }
 
-/* Headers are JSON, or already msgpack as in a change. */
+/* Sets the row's headers as msgpack. The column holds either JSON, which is converted, or
+ * msgpack. */
 static enum err read_headers(struct checkpoint_file *file, int number)
 {
     SCOPED(bytes) pairs = {.soft = true};
@@ -174,7 +176,8 @@ enum err checkpoint_file_next(struct checkpoint_file *file, const struct ca_row 
     return ERR_BUSY;
 }
 
-/* From the end: whoever gets the last change learns that it is. */
+/* Scans backwards. Knowing the last id in advance lets the caller recognize the last change when it
+ * receives it. */
 enum err checkpoint_file_find_last(struct checkpoint_file *file)
 {
     for (int i = 0; i < STEP_ROWS; i++) {
@@ -234,7 +237,7 @@ static enum err check_format(struct checkpoint_file *file)
     return ERR_VERSION;
 }
 
-/* As a URI, in which % ? and # have a meaning. */
+/* Opens the file read-only through a URI, in which the characters %, ? and # must be escaped. */
 static enum err open_database(struct checkpoint_file *file, const char *path)
 {
     SCOPED(bytes) uri = {.soft = true};
@@ -273,7 +276,8 @@ enum err checkpoint_file_open(struct checkpoint_file **gives, const char *path,
                    &file->rows);
 }
 
-/* The name of a header has the same bytes in JSON and in msgpack. */
+/* One substring search covers both encodings, because a header name has the same bytes in JSON and
+ * in msgpack. */
 bool checkpoint_file_may_be_private(const char *path)
 {
     static const char sql[] =

@@ -12,30 +12,31 @@ enum { CHECKPOINT_FILE_VERSION = 1 };
 
 struct checkpoint_file;
 
-/* Opens the file to read the changes with any of these tags, which are lent; none: all of them.
- * ERR_VERSION: it has another format.  ERR_CORRUPT: it is no checkpoint.
- * ERR_UNSUPPORTED: no SQLite.  ERR_NOMEM. */
+/* Opens the file to read the changes that have any of `tags`, or all changes if the list is empty.
+ * `tags` is borrowed. Fails with ERR_VERSION if the file has another format version, ERR_CORRUPT if
+ * it is not a checkpoint, ERR_UNSUPPORTED if SQLite is unavailable, or ERR_NOMEM. */
 MUST_USE enum err checkpoint_file_open(struct checkpoint_file **gives, const char *path,
                                        const struct texts *tags);
 
-/* Lends a sentence about ERR_VERSION and ERR_CORRUPT. */
+/* Returns the explanation for ERR_VERSION or ERR_CORRUPT. The string is borrowed from `file`. */
 const char *checkpoint_file_reason(const struct checkpoint_file *file);
 
-/* Searches for the last change that was asked for, before the first call of checkpoint_file_next.
- * ERR_BUSY: go on with another call; each reads a part of the file.  ERR_IO, ERR_CORRUPT,
- * ERR_NOMEM. */
+/* Finds the last change that matches the tags. This must finish before checkpoint_file_next is
+ * called. Each call reads a part of the file, and returns ERR_BUSY if another call is needed. Can
+ * fail with ERR_IO, ERR_CORRUPT or ERR_NOMEM. */
 MUST_USE enum err checkpoint_file_find_last(struct checkpoint_file *file);
 
-/* Lends the next change until the next call; `*row` is NULL: there are no more.
- * ERR_BUSY: as above.  ERR_IO, ERR_CORRUPT, ERR_NOMEM. */
+/* Sets `*row` to the next matching change, which is valid until the next call, or to NULL at the
+ * end. Returns ERR_BUSY if another call is needed to find a match. Can fail with ERR_IO,
+ * ERR_CORRUPT or ERR_NOMEM. */
 MUST_USE enum err checkpoint_file_next(struct checkpoint_file *file, const struct ca_row **row);
 
-/* What was found: the last change that checkpoint_file_next gives; 0: there is none. */
+/* Returns the id that checkpoint_file_find_last has found, or 0 if no change matches. */
 uint64_t checkpoint_file_last_id(const struct checkpoint_file *file);
 
 /* Reads the whole file. Returns false only if it is certain that no change has the private mark. */
 bool checkpoint_file_may_be_private(const char *path);
 
-void checkpoint_file_close(struct checkpoint_file *file); /* NULL is fine */
+void checkpoint_file_close(struct checkpoint_file *file); /* `file` may be NULL */
 
 #endif

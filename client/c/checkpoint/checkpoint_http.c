@@ -51,12 +51,13 @@ struct checkpoint_http {
     uint64_t offset;
     uint64_t reply_offset; /* from Content-Range */
     checkpoint_http_sink *sink;
-    void *owner;      /* of the sink */
-    enum err failure; /* of the sink, or ERR_GAP */
+    void *owner;      /* passed to the sink */
+    enum err failure; /* the sink's error, or ERR_GAP */
     char reason[CURL_ERROR_SIZE];
 };
 
-/* Called by libcurl for each line, also of a redirect. The line is not terminated. */
+/* Called by libcurl for each header line, including those of redirects. The line is not
+ * NUL-terminated. */
 static size_t on_header(char *data, size_t one, size_t size, void *owner)
 {
     struct checkpoint_http *http = owner;
@@ -69,7 +70,7 @@ static size_t on_header(char *data, size_t one, size_t size, void *owner)
     return size;
 }
 
-/* Called by libcurl. To return another size ends the transfer. */
+/* Called by libcurl with body data. Returning anything other than `size` aborts the transfer. */
 static size_t on_data(char *data, size_t one, size_t size, void *owner)
 {
     struct checkpoint_http *http = owner;
@@ -82,7 +83,8 @@ static size_t on_data(char *data, size_t one, size_t size, void *owner)
     return http->failure == ERR_NONE ? size : size + 1;
 }
 
-/* With CURLOPT_RESUME_FROM or CURLOPT_FAILONERROR, libcurl would drop the body of an error. */
+/* Sets the options of a request. Avoids CURLOPT_RESUME_FROM and CURLOPT_FAILONERROR, with which
+ * libcurl would drop the body of an error response. */
 static bool set_options(struct checkpoint_http *http)
 {
     __typeof__(http->curl.easy_setopt) set = http->curl.easy_setopt;

@@ -10,29 +10,29 @@
 
 struct checkpoint_http;
 
-/* Takes the next bytes. An error ends the transfer. */
+/* Receives the next bytes of the file. Returning an error aborts the transfer. */
 typedef enum err checkpoint_http_sink(void *owner, struct span data);
 
-/* Begins to read what the file at `url` has from `offset` on. ERR_UNSUPPORTED: no libcurl.
- * ERR_NOMEM. */
+/* Starts to download the file at `url` from `offset`. Fails with ERR_UNSUPPORTED if libcurl is
+ * unavailable, or with ERR_NOMEM. */
 MUST_USE enum err checkpoint_http_open(struct checkpoint_http **gives, const char *url,
                                        uint64_t offset, checkpoint_http_sink *sink, void *owner);
 
-/* Goes on, and first waits up to wait_ms for more. ERR_BUSY: it is not done yet. Otherwise it has
- * ended:
- * ERR_NONE: all that the server has was read.
- * ERR_NOT_FOUND: there is no such file.
- * ERR_DENIED: the server rejects the request or its credentials, or credential_process failed.
- * ERR_GAP: the server can only send it from the start.
- * ERR_UNREACHABLE: anything else; to read on later may help. Or an error of the sink. */
+/* Continues the transfer, and waits up to wait_ms for data. Returns ERR_BUSY while it is in
+ * progress, and ERR_NONE once the whole response was read.
+ *
+ * Fails with ERR_NOT_FOUND if the file does not exist, ERR_DENIED if the server rejects the request
+ * or its credentials or if credential_process failed, ERR_GAP if the server cannot resume at the
+ * offset, or with the sink's error. Other transfer failures return ERR_UNREACHABLE; resuming later
+ * may help. */
 MUST_USE enum err checkpoint_http_step(struct checkpoint_http *http, uint32_t wait_ms);
 
-/* Returns true while it waits for credential_process, which has its own time limit. */
+/* Returns true while the transfer waits for credential_process, which has its own time limit. */
 bool checkpoint_http_awaits_keys(const struct checkpoint_http *http);
 
-/* Lends a sentence about the failure, until the close. */
+/* Returns a description of the failure, which is valid until checkpoint_http_close. */
 const char *checkpoint_http_reason(const struct checkpoint_http *http);
 
-void checkpoint_http_close(struct checkpoint_http *http); /* NULL is fine */
+void checkpoint_http_close(struct checkpoint_http *http); /* `http` may be NULL */
 
 #endif

@@ -68,7 +68,8 @@ static size_t host_size(const char *host)
     return host[size] == ']' ? size + 1 : 0;
 }
 
-/* Accepts only the plain form, in which every URL parser finds the same host. */
+/* Parses the scheme, host and port of a URL. Accepts only the plain form, in which every URL parser
+ * finds the same host. */
 static bool parse_origin(const char *url, struct origin *origin)
 {
     if (url == NULL || strpbrk(url, "?#") != NULL)
@@ -128,7 +129,8 @@ bool s3_encode_url(const char *url, char *encoded, size_t capacity)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-/* The region is the last label before the domain, as in s3.eu-north-1 and s3-eu-west-1. */
+/* Returns the region in an AWS host name, or NULL. The region is the last label before the domain,
+ * as in s3.eu-north-1 and s3-eu-west-1. */
 static const char *region_in_host(struct origin *origin)
 {
     if (!is_aws(origin))

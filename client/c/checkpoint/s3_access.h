@@ -22,24 +22,24 @@ struct s3_settings {
 /* Reads the AWS_* variables. An empty one counts as not set. */
 struct s3_settings s3_settings_from_environment(void);
 
-/* Returns NULL if the credentials can be used or a command provides them, and otherwise what to do
- * about them. */
+/* Returns NULL if the credentials can be used or a command provides them, and otherwise advice on
+ * how to fix them. */
 const char *s3_check_credentials(const struct s3_settings *settings);
 
 /* Returns true if the URL has the scheme, host and port of the store or an endpoint, or matches
  * https://NAME.amazonaws.com. A URL with a user, a query or a fragment is never trusted. */
 bool s3_is_trusted(const struct s3_settings *settings, const char *url);
 
-/* Copies a URL with its path in the spelling for which S3 computes the signature. Returns false if
- * it does not fit. */
+/* Copies a URL with its path in the canonical encoding over which S3 computes the signature.
+ * Returns false if it does not fit. */
 bool s3_encode_url(const char *url, char *encoded, size_t capacity);
 
 /* The next request of a read. */
 struct s3_read {
     char url[S3_URL_MAX];
-    char region[S3_REGION_MAX]; /* to sign for; empty: the request is not signed */
+    char region[S3_REGION_MAX]; /* the signing region; empty if the request is not signed */
     uint32_t signed_count;
-    const char *advice; /* why a read that was denied is not signed, or NULL */
+    const char *advice; /* why a denied read is not retried with a signature, or NULL */
 };
 
 void s3_read_begin(struct s3_read *read, const char *url);

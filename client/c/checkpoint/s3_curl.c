@@ -7,7 +7,8 @@
 
 enum { REDIRECTS_MAX = 5 };
 
-/* libcurl ignores SSL_CERT_FILE, which the curl command and Python respect. */
+/* Uses the CA file named by an environment variable, if it is readable. libcurl ignores
+ * SSL_CERT_FILE, which the curl command and Python respect. */
 static bool set_authorities(const struct s3_curl *curl, const char *variable)
 {
     const char *file = secure_getenv(variable);

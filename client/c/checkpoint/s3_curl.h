@@ -8,12 +8,14 @@
 #include "client/c/checkpoint/s3_signature.h"
 #include "common/curl_protocols.h"
 
-/* It must stay in place until the request has finished, because libcurl borrows the headers. */
+/* This struct must not be moved or freed until the request has finished, because libcurl borrows
+ * the headers. */
 struct s3_curl {
     CURL *easy;
     CURLcode (*setopt)(CURL *easy, CURLoption option, ...);
     CURLcode (*getinfo)(CURL *easy, CURLINFO info, ...);
-    const char *method; /* to sign for; the caller sets the options that select it */
+    /* The HTTP method for the signature; the caller sets the libcurl options that select it. */
+    const char *method;
     struct s3_signature signature;
     struct curl_slist headers[S3_HEADERS_MAX];
 };
@@ -24,7 +26,7 @@ struct s3_curl {
 bool s3_curl_prepare(struct s3_curl *curl, const struct s3_settings *settings, const char *url,
                      const char *region);
 
-/* Prepares the next request of a read. Only an unsigned one follows redirects. */
+/* Prepares the next request of a read. Only an unsigned request follows redirects. */
 bool s3_curl_prepare_read(struct s3_curl *curl, const struct s3_settings *settings,
                           const struct s3_read *read);
 

@@ -52,8 +52,8 @@ static void continue_command(struct s3_profile *profile, const char *line)
              (int)strcspn(line, "\r\n"), line);
 }
 
-/* `title` follows the bracket. The config file has [default] and [profile NAME], where the name may
- * be quoted. */
+/* Returns true if a section belongs to the profile `name`. `title` is the text after the opening
+ * bracket. The config file has [default] and [profile NAME], where the name may be quoted. */
 static bool is_section_of(const char *title, const char *name, bool is_config)
 {
     if (!is_config || string_starts_with(title, "default]"))

@@ -1,20 +1,21 @@
 /* s3_profile.h - the credentials of a profile in the files of the AWS tools.
  *
- * Keys are read from the credentials file, and credential_process from that or the config file.
- * No other setting is used, and no program is run here. */
+ * Keys are read from the credentials file, and credential_process from either the credentials file
+ * or the config file. No other setting is used, and no program is run here. */
 #ifndef CLIENT_C_CHECKPOINT_S3_PROFILE_H
 #define CLIENT_C_CHECKPOINT_S3_PROFILE_H
 
 #include "client/c/checkpoint/s3_access.h"
 
-/* A value that was truncated is still too long to be accepted. */
+/* Each buffer holds one character more than its limit, so that a truncated value is still too long
+ * to be accepted. */
 struct s3_profile {
     char key_id[S3_TOKEN_MAX + 2], secret[S3_TOKEN_MAX + 2], token[S3_TOKEN_MAX + 2];
     char command[S3_COMMAND_MAX + 2];
 };
 
 /* Does nothing if `settings` has a key id. Otherwise it replaces all credentials in `settings` with
- * those of the profile, which it borrows from `profile`. A file that cannot be read has none. */
+ * those of the profile, as pointers into `profile`. An unreadable file is treated as empty. */
 void s3_profile_load(struct s3_profile *profile, struct s3_settings *settings);
 
 #endif

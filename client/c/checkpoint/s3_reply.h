@@ -1,4 +1,4 @@
-/* s3_reply.h - a reply of a store that is not a success, and the error that S3 reports in it.
+/* s3_reply.h - an unsuccessful HTTP reply from a store, and the error that S3 reports in it.
  *
  * Only Code, Message and Region are read from the body. The rest can repeat the request, including
  * its session token. */
@@ -10,9 +10,9 @@
 enum { S3_BODY_MAX = 4096, S3_REGION_MAX = 64 };
 
 struct s3_reply {
-    long status;          /* 0: none was received */
-    bool was_redirected;  /* it comes from the target of a redirect */
-    const char *location; /* of a redirect that was not followed, or NULL; borrowed */
+    long status;          /* the HTTP status, or 0 if none was received */
+    bool was_redirected;  /* the reply comes from the target of a redirect */
+    const char *location; /* target of a redirect that was not followed, or NULL; borrowed */
     char body[S3_BODY_MAX + 1];
     size_t size;
 };

@@ -13,7 +13,8 @@
 
 enum { HEX_SIZE = 2 * HASH_SIZE + 1 };
 
-/* A server ignores spaces around the value, so they are not signed. */
+/* Adds a header, and returns false if it does not fit. Spaces around the value are trimmed before
+ * signing, because the server ignores them. */
 static bool add_header(struct s3_signature *signature, const char *name, struct span value)
 {
     char *last = signature->count > 0 ? signature->headers[signature->count - 1] : NULL;
@@ -28,7 +29,8 @@ static bool add_header(struct s3_signature *signature, const char *name, struct 
            capacity;
 }
 
-/* The Host header has no user, and no port that is the default. */
+/* Returns the value of the Host header: the URL's authority without the user and without a default
+ * port. */
 static struct span host_of(const char *url, const char *authority, const char *path)
 {
     const char *port = strncasecmp(url, "https:", strlen("https:")) == 0 ? ":443" : ":80";
@@ -53,7 +55,7 @@ static void hash_request(const struct s3_signature *signature, const char *metho
     sha256_begin(&state);
     add_line(&state, method);
     add_line(&state, *path != '\0' ? path : "/");
-    add_line(&state, ""); /* the query */
+    add_line(&state, ""); /* the query string is empty */
     for (uint32_t i = 0; i < signature->count; i++) {
         const char *header = signature->headers[i], *space = strchr(header, ' ');
         sha256_add(&state, SPAN(header, (size_t)(space - header)));

@@ -25,8 +25,8 @@ struct s3_signature {
     char text[2 * S3_TOKEN_MAX + 1024];
 };
 
-/* The settings must have valid keys. Returns false if the URL has no scheme, or the
- * headers are too long. */
+/* Creates the headers for a request. The settings must have valid keys. Returns false if the URL
+ * has no scheme, or the headers are too long. */
 bool s3_signature_create(const struct s3_settings *settings, const struct s3_request *request,
                          struct s3_signature *signature);
 

@@ -24,8 +24,9 @@ struct shared_function {
     void (*linked)(void); /* LINKED(the function), or NULL if a static program lacks it */
 };
 
-/* Fills `pointers`. The library stays loaded, since others may use it, too.
- * ERR_UNSUPPORTED: it is not installed, or too old. */
+/* Loads the library and stores the addresses of its functions in `pointers`. The library is never
+ * unloaded, because other code may use it too. Returns ERR_UNSUPPORTED if it is not installed, or
+ * is too old. */
 MUST_USE enum err shared_library_load(const char *file, const struct shared_function *functions,
                                       size_t count, void *pointers);
 

@@ -27,7 +27,7 @@ enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *opti
                            "a follower that starts from a checkpoint accepts a cursor and tags, "
                            "but not since, now, all_tags or no_tags");
     if (own.cursor != NULL && own.cursor[0] == '\0')
-        own.cursor = NULL; /* saved before the state was complete */
+        own.cursor = NULL; /* an empty cursor was saved before the state was complete */
     enum ca_code code = ca_follow_open(ca, &own, follow);
     if (code == CA_OK)
         code = stream_state_open(*follow, own.cursor != NULL);
@@ -40,8 +40,9 @@ enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *opti
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
-/* The file gets its name when it is complete. Until then it is PATH.part, which the next call
- * continues. Only its owner can read it until it is known to contain no private value. */
+/* The destination of a download. The file is named PATH.part until it is complete, and a later call
+ * resumes a partial file. Only the owner can read the file until it is known to contain no private
+ * value. */
 struct target {
     const char *path;
     char *part;
@@ -67,11 +68,15 @@ static enum ca_code target_open(struct target *target, struct ca *ca, const char
         return fail_about(ca, target->part, ERR_IO, strerror(errno));
     if (flock(target->fd, LOCK_EX | LOCK_NB) != 0)
         return client_fail(ca, CA_REFUSED, ERR_LOCKED, "another process is loading this file");
-    (void)fchmod(target->fd, 0600); /* it may have existed; some file systems have no modes */
+    /* The file may have existed with another mode; errors are ignored because some file systems
+     * have no modes. */
+    (void)fchmod(target->fd, 0600);
     return CA_OK;
 }
 
-/* Only a new file shows the effect of a default ACL, and a library must not touch the umask. */
+/* Gives the file the mode that a new file would get. The mode is found by creating a probe file,
+ * because only a new file shows the effect of a default ACL, and a library must not touch the
+ * umask. */
 static void target_widen_mode(const struct target *target)
 {
     char probe[PATH_MAX];
@@ -108,7 +113,7 @@ static void target_close(struct target *target)
     free(target->part);
 }
 
-/* What was loaded so far is kept where the rest may still come. */
+/* Fails the download. The partial file is kept if a later call may be able to complete it. */
 static enum ca_code give_up(struct target *target, struct ca *ca, enum err err, const char *reason)
 {
     if (err == ERR_CORRUPT || err == ERR_VERSION || lseek(target->fd, 0, SEEK_END) == 0)
@@ -118,7 +123,8 @@ static enum ca_code give_up(struct target *target, struct ca *ca, enum err err, 
     return client_fail(ca, checkpoint_loader_code(err), err, reason);
 }
 
-/* Rejects a file of a later format. That is no matter for who has no SQLite to read it with. */
+/* Rejects a file that is corrupt or has a later format, and then returns ERR_BUSY so that another
+ * checkpoint is tried. If SQLite is not available, the file is accepted without this check. */
 static enum err check_format(struct checkpoint_loader *loader, const char *path)
 {
     static const struct texts all;

@@ -53,7 +53,8 @@ static bool covers(const char *scope, const struct texts *terms)
     return has_all || strcmp(scope, "*") == 0;
 }
 
-/* A node lists only the scopes that the client may read. */
+/* Returns true if a checkpoint of this scope can serve the request. A node lists only the scopes
+ * that the client may read. */
 static bool is_wanted(const struct checkpoint_loader *loader, const char *scope)
 {
     if (loader->scope != NULL)
@@ -67,14 +68,16 @@ static bool is_wanted(const struct checkpoint_loader *loader, const char *scope)
     return covers(scope, uses_permissions ? &own.read.list : loader->tags);
 }
 
-/* Scopes that cover the same tag are nested: the tag itself, and then ever shorter paths. */
+/* Returns a rank that is higher for narrower scopes. Scopes that cover the same tag are nested: the
+ * tag itself is the narrowest, followed by ever shorter paths. */
 static size_t narrowness(const char *scope)
 {
     size_t size = strlen(scope);
     return size > 0 && scope[size - 1] == '*' ? size : SIZE_MAX;
 }
 
-/* The list has the newest checkpoint of each scope first. */
+/* Returns the newest usable checkpoint of the narrowest suitable scope, or NULL. The list has the
+ * newest checkpoint of each scope first. */
 static struct ca_checkpoint *choose_next(struct checkpoint_loader *loader)
 {
     struct ca_checkpoint *best = NULL;
@@ -97,13 +100,14 @@ static enum err begin_next(struct checkpoint_loader *loader)
     return ERR_BUSY;
 }
 
-/* True: it does not matter which file it is. */
+/* Returns true if the error is local, so that trying another checkpoint would not help. */
 static bool is_about_copy(enum err err)
 {
     return err != ERR_CORRUPT && err != ERR_NOT_FOUND && err != ERR_UNREACHABLE;
 }
 
-/* False: it is better to wait for the rest of this one. */
+/* Returns true if the next checkpoint should be tried. If the server became unreachable after
+ * sending some data, it is better to wait and resume the same file. */
 static bool is_next_better(const struct checkpoint_fetch *fetch, enum err err)
 {
     return err != ERR_UNREACHABLE || !fetch->has_new;

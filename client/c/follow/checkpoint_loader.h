@@ -7,37 +7,37 @@
 
 struct checkpoint_loader {
     struct ca *ca;
-    const char *scope;        /* lent; NULL: any scope that covers `tags` */
-    const struct texts *tags; /* lent */
-    int fd;                   /* of the copy, lent */
-    uint32_t node;            /* to be asked for the list */
+    const char *scope;        /* borrowed; NULL selects any scope that covers `tags` */
+    const struct texts *tags; /* borrowed */
+    int fd;                   /* descriptor of the local copy; borrowed */
+    uint32_t node;            /* the node to ask for the list of checkpoints */
     struct client_request *request;
     bool is_listed;
-    struct ca_checkpoints list;       /* those that were rejected are no longer `usable` */
-    struct ca_checkpoint *checkpoint; /* that is being loaded, or is loaded; NULL: none */
+    struct ca_checkpoints list;       /* rejected checkpoints have `usable` cleared */
+    struct ca_checkpoint *checkpoint; /* the checkpoint being loaded or already loaded, or NULL */
     struct checkpoint_fetch fetch;
-    enum err failure; /* of the last one, or of the list */
+    enum err failure; /* why the last checkpoint or the list request failed */
     char reason[512];
 };
 
-/* Give either a scope, or the tags of a follower. For tags, the scopes that cover all of them are
- * tried, the narrowest first. An empty list stands for all that the client may read.
- * `node` is the endpoint to ask first, or CLIENT_ANY. */
+/* Prepares to load a checkpoint into `fd`. Pass either a scope, or the tags of a follower. For
+ * tags, the scopes that cover all of them are tried, the narrowest first. An empty list stands for
+ * all that the client may read. `node` is the endpoint to ask first, or CLIENT_ANY. */
 void checkpoint_loader_open(struct checkpoint_loader *loader, struct ca *ca, const char *scope,
                             const struct texts *tags, int fd, uint32_t node);
 
-/* Goes on, and waits up to wait_ms for replies and data. ERR_BUSY: it is not done yet.
- * ERR_NONE: `checkpoint` is loaded.  ERR_NOT_FOUND: none is listed that the log continues.
- * Otherwise none could be loaded, and `reason` says why: as checkpoint_fetch_step, or an error of
- * the request for the list. */
+/* Continues loading, and waits up to wait_ms for replies and data. Returns ERR_BUSY while in
+ * progress, ERR_NONE once `checkpoint` is loaded, or ERR_NOT_FOUND if no usable checkpoint is
+ * listed. Any other error comes from checkpoint_fetch_step or from the request for the list, and
+ * `reason` describes it. */
 MUST_USE enum err checkpoint_loader_step(struct checkpoint_loader *loader, uint32_t wait_ms);
 
-/* The checkpoint that is loaded cannot be used: the next step goes on with another one. */
+/* Marks the current checkpoint as unusable, so that the next step tries another checkpoint. */
 void checkpoint_loader_reject(struct checkpoint_loader *loader, enum err err, const char *reason);
 
-/* What the library returns for such an error. */
+/* Converts an error of checkpoint_loader_step into the library's result code. */
 enum ca_code checkpoint_loader_code(enum err err);
 
-void checkpoint_loader_close(struct checkpoint_loader *loader); /* a zeroed one is fine */
+void checkpoint_loader_close(struct checkpoint_loader *loader); /* accepts a zeroed loader */
 
 #endif

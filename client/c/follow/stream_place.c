@@ -12,25 +12,29 @@ enum { SEND_MS = 1000, RETRY_MS = 200, POLL_MS = 10, CHECK_MS = 10000, END_MS = 
 
 enum place_phase {
     PLACE_READING,     /* the stored position is not known yet */
-    PLACE_REGISTERING, /* there is none, and the start is being stored */
+    PLACE_REGISTERING, /* no position was stored, so the start position is being stored */
     PLACE_RUNNING,
-    PLACE_REMOVING,  /* before a reset */
-    PLACE_SUSPENDED, /* during a reset */
+    PLACE_REMOVING,  /* the stored position is being removed before a reset */
+    PLACE_SUSPENDED, /* no position is stored during a reset */
 };
 
 struct stream_place {
     char name[CONSUMER_LONG_NAME_MAX + 1];
-    uint64_t hold_s; /* CONSUMER_UNCHANGED: none is set */
+    uint64_t hold_s; /* CONSUMER_UNCHANGED if no hold is set */
     enum place_phase phase;
-    bool was_denied;         /* the last request */
-    bool has_done, has_sent; /* 0 is a position like any other */
+    bool was_denied;         /* the last request was denied */
+    bool has_done, has_sent; /* whether `done` and `sent` are set; 0 is a valid position */
     struct client_request *request;
-    uint64_t done, sending, sent; /* change ids: all up to here */
-    uint64_t due_ms, renew_ms;    /* no message before; one at the latest, for the hold */
-    uint64_t acked;               /* log time of our last message; 0: not known */
-    uint64_t check_ms;            /* when to look for other users of the name */
-    uint64_t left_ms, poll_ms;    /* when the program got control; when to receive next */
-    uint64_t wait_until_ms;       /* the next change waits for the position until then */
+    /* The highest change id that is processed, being stored, and stored. */
+    uint64_t done, sending, sent;
+    /* The earliest time for the next request, and when the hold must be renewed. */
+    uint64_t due_ms, renew_ms;
+    uint64_t acked;    /* log time of our last message; 0: not known */
+    uint64_t check_ms; /* when to look for other users of the name */
+    /* When control last returned to the program, and when to poll for replies next. */
+    uint64_t left_ms, poll_ms;
+    /* Until this time, the next change is held back while the position is being stored. */
+    uint64_t wait_until_ms;
 };
 
 static bool has_news(const struct stream_place *place)
@@ -42,7 +46,7 @@ static bool has_news(const struct stream_place *place)
 /* ---- reading --------------------------------------------------------------------------------- */
 
 struct row {
-    struct span name; /* lent by the reply */
+    struct span name; /* borrowed from the reply */
     uint64_t position, acked;
 };
 
@@ -57,7 +61,7 @@ static void copy_field(void *into, struct span key, const struct wire_value *val
         row->acked = value->number;
 }
 
-/* True: the consumer has a place already. */
+/* Finds the row of the consumer `name` in a reply. Returns false if it has no stored position. */
 static bool find(struct span rest, const char *name, struct row *row)
 {
     const struct reply_rows rows = {.copy = copy_field};
@@ -86,7 +90,8 @@ static void start_at(struct ca_follow *follow, const struct row *row, uint64_t n
     place->done = place->sent = row->position;
 }
 
-/* A new consumer begins where the options say. */
+/* Handles the reply with the stored position. If there is none, the consumer is new and starts
+ * where its options say. */
 static void on_read(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct ca_follow *follow = request->owner;
@@ -106,7 +111,8 @@ static void on_read(struct ca *ca, struct client_request *request, const struct 
     }
 }
 
-/* Each message sets `acked` of the row, so another value than ours shows another writer. */
+/* Logs a warning if another process has changed the consumer's row. Each report sets the row's
+ * `acked`, so a value that differs from ours reveals another writer. */
 static void on_checked(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct stream_place *place = ((struct ca_follow *)request->owner)->place;
@@ -139,7 +145,8 @@ static void request_row(struct ca_follow *follow, const char *consistency,
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* The program counts on its place: it must know if that is never stored. */
+/* Returns true if the error is permanent. The program relies on its stored position, so it must be
+ * told if the position can never be stored. */
 static bool is_for_ever(const struct ca_error *error)
 {
     static const enum err errs[] = {ERR_UNSUPPORTED, ERR_DENIED, ERR_LIMIT, ERR_BAD_REQUEST};
@@ -149,7 +156,8 @@ static bool is_for_ever(const struct ca_error *error)
     return false;
 }
 
-/* A start that the cluster rejects is left to the first read, which reports what is wrong. */
+/* Handles the reply to a position report. If the cluster rejects the start position, the follower
+ * continues to its first read, which reports what is wrong. */
 static void on_sent(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct ca_follow *follow = request->owner;
@@ -238,7 +246,8 @@ static void step(struct ca_follow *follow, uint64_t now)
     if (place == NULL || place->request != NULL || now < place->due_ms)
         return;
     if (place->phase == PLACE_READING) {
-        /* A node that lags may not have the last place yet, and some changes would come again. */
+        /* Read linearizably: a lagging node may not have the latest position, and changes would be
+         * delivered again. */
         request_row(follow, "linearizable", on_read);
     } else if (place->phase == PLACE_REGISTERING && stream_has_start(follow)) {
         send_place(follow, follow->position.id, now);
@@ -296,9 +305,10 @@ bool stream_place_holds_back(struct ca_follow *follow, uint64_t now)
     return now < place->wait_until_ms;
 }
 
-/* After a long absence the node may have closed the connection, and the next absence may begin
- * before another one is open. The position would then never arrive. A change that has waited
- * already does not wait again. */
+/* If the program spent a long time outside the library, the next change is held back briefly so
+ * that the position can be stored. The node may have closed the connection meanwhile, and the
+ * program could leave again before a new connection is open, so the position would never arrive. A
+ * change that was already held back does not wait again. */
 void stream_place_enter(struct ca_follow *follow, uint64_t now)
 {
     struct stream_place *place = follow->place;
@@ -355,7 +365,8 @@ void stream_place_close(struct ca_follow *follow)
         bool is_in_flight = place->request != NULL && place->sending == place->done &&
                             place->request->message.type == MESSAGE_PUT;
         if (!is_in_flight && place->request != NULL)
-            requests_cancel(follow->ca, place->request); /* a late one moves nothing back */
+            /* The cancelled request cannot move the position back if it arrives late. */
+            requests_cancel(follow->ca, place->request);
         if (!is_in_flight)
             send_place(follow, place->done, now);
         wait_for_reply(follow, now + END_MS);

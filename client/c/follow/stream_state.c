@@ -15,24 +15,25 @@ enum { PAUSE_MS = 1000, PAUSE_MS_MAX = 30000, BUSY_MS = 1, IDLE_MS = 100 };
 enum phase {
     PHASE_LOG,        /* the log is read; errors may lead to a reset */
     PHASE_LOAD,       /* finds and copies a checkpoint; the caller still has its old rows */
-    PHASE_FIRST_PAGE, /* there is no checkpoint; the log is read, and its first page resets */
+    PHASE_FIRST_PAGE, /* there is no checkpoint; the first page of the log triggers the reset */
     PHASE_ROWS,       /* returns the rows of the checkpoint */
-    PHASE_END,        /* of the follower: follow->error says why */
+    PHASE_END,        /* the follower has stopped; follow->error says why */
 };
 
 struct stream_state {
     enum phase phase;
-    struct texts tags;     /* asked for; lent by follow->topics */
-    struct ca_error cause; /* of the reset; zero: there was no cursor */
-    bool forgets_position; /* of a named consumer, once there is a checkpoint to reset it to */
+    struct texts tags;     /* the requested tags, borrowed from follow->topics */
+    struct ca_error cause; /* the error that caused the reset; zeroed if there was no cursor */
+    /* Remove the named consumer's stored position once a checkpoint is available for the reset. */
+    bool forgets_position;
     struct temporary_file copy;
     struct checkpoint_loader loader;
     struct checkpoint_file *file;
-    char cursor[sizeof((struct ca_checkpoint *)0)->cursor]; /* where the log goes on */
-    uint64_t due_ms;                                        /* no attempt before this */
-    uint32_t pause_ms;                                      /* after the next failure */
-    uint64_t reset_ms;                                      /* when the caller was last told */
-    uint64_t loaded_id; /* the last checkpoint was as of this change */
+    char cursor[sizeof((struct ca_checkpoint *)0)->cursor]; /* where to resume reading the log */
+    uint64_t due_ms;                                        /* earliest time for the next attempt */
+    uint32_t pause_ms;  /* the current retry delay, which doubles with each failure */
+    uint64_t reset_ms;  /* when CA_RESET was last returned */
+    uint64_t loaded_id; /* change id of the last loaded checkpoint */
 };
 
 /* ---- to a reset ------------------------------------------------------------------------------ */
@@ -43,7 +44,8 @@ static bool needs_reset(const struct ca_error *error)
            strcmp(error->name, err_name(ERR_AHEAD)) == 0;
 }
 
-/* Ends all that is under way; the position stays. */
+/* Stops reading the log: cancels the request and closes the page and the socket. Keeps the
+ * position. */
 static void leave_log(struct ca_follow *follow)
 {
     if (follow->request != NULL)
@@ -73,10 +75,10 @@ static void open_loader(struct ca_follow *follow, uint32_t node)
 {
     struct stream_state *state = follow->state;
     checkpoint_loader_open(&state->loader, follow->ca, NULL, &state->tags, state->copy.fd, node);
-    follow->busy_ms = BUSY_MS; /* until the log is read again */
+    follow->busy_ms = BUSY_MS; /* poll frequently until the follower returns to the log */
 }
 
-/* The copy cannot be written. */
+/* Stops the follower because the local copy of the checkpoint cannot be written. */
 static enum ca_code end_with_copy(struct ca_follow *follow, enum err err, const char *reason)
 {
     char detail[200];
@@ -97,7 +99,8 @@ static enum ca_code begin_load(struct ca_follow *follow)
     if (state->cause.code == CA_REFUSED) /* other reads must not wait for ids of a lost history */
         follow->ca->seen = 0;
     stream_place_suspend(follow, state->cause.code == CA_REFUSED);
-    /* Another node may prove the trim harmless, and let a half loaded consumer resume. */
+    /* With a filter, the stored position must be removed. Another node might find that the trim
+     * lost no matching change, and let a half-loaded consumer resume at that position. */
     state->forgets_position = follow->place != NULL && state->cause.code == CA_TRUNCATED &&
                               (state->tags.count > 0 || follow->ca->reads_some);
     leave_log(follow);
@@ -147,7 +150,8 @@ static enum ca_code reset_to_start(struct ca_follow *follow)
     return CA_RESET;
 }
 
-/* The cursor stays empty until the last row. */
+/* Moves the follower's position to the checkpoint's cursor. This happens only at the last row;
+ * until then, the follower's cursor stays empty. */
 static void go_on_behind(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;
@@ -165,7 +169,8 @@ static enum err open_file(struct stream_state *state)
     return checkpoint_file_open(&state->file, state->copy.path, &state->tags);
 }
 
-/* Once the copy is complete. A large file is searched in several calls. */
+/* Opens the downloaded checkpoint, and returns CA_RESET when its rows can be read. Finding the last
+ * row of a large file takes several calls. */
 static enum ca_code start_with(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;
@@ -205,14 +210,15 @@ static enum ca_code start_with(struct ca_follow *follow)
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
-/* Damage is repaired by the checkpointer, and servers return. */
+/* Returns true if the error may be temporary: the checkpointer repairs corrupt files, and
+ * unreachable servers come back. */
 static bool may_pass(enum err err)
 {
     return err == ERR_CORRUPT ||
            (err_retryable(err) && err != ERR_NOSPACE && err != ERR_NOMEM && err != ERR_SYSTEM);
 }
 
-/* Another node may know a newer list. */
+/* Schedules a retry with backoff at the next node, which may have a newer list of checkpoints. */
 static enum ca_code pause(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;
@@ -256,7 +262,8 @@ static enum ca_code load(struct ca_follow *follow, uint32_t wait_ms)
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-/* The last row stays lent until the next call, which then closes the file. */
+/* Returns the next row of the checkpoint. The last row must stay valid until the next call, so only
+ * that call closes the file. */
 static enum ca_code next_row(struct ca_follow *follow, const struct ca_row **row)
 {
     struct stream_state *state = follow->state;

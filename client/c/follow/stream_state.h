@@ -5,15 +5,17 @@
 
 #include "client/c/follow/stream.h"
 
-/* Makes an open follower one of the state. It begins with a reset unless it `has_cursor`, or is a
- * consumer with a stored position. CA_NOMEM, CA_REFUSED: there is no room for a checkpoint. */
+/* Makes an open follower load its state from checkpoints. It begins with a reset unless
+ * `has_cursor` is true, or it is a consumer with a stored position. Fails with CA_NOMEM, or with
+ * CA_REFUSED if the temporary file for a checkpoint cannot be created. */
 enum ca_code stream_state_open(struct ca_follow *follow, bool has_cursor);
 
-/* True: stream_state_next has something to do before the log is read. */
+/* Returns true if stream_state_next has something to do before the log is read. */
 bool stream_state_is_due(const struct ca_follow *follow);
 
-/* CA_OK: lends a row of the checkpoint.  CA_RESET.  CA_AGAIN: nothing to return now; it has waited
- * up to wait_ms. Otherwise the follower has ended. */
+/* Advances the reset. Returns CA_OK with a borrowed row of the checkpoint, CA_RESET if the caller
+ * must discard its state, or CA_AGAIN if there is nothing to return after waiting up to wait_ms.
+ * Any other code means that the follower has stopped. */
 enum ca_code stream_state_next(struct ca_follow *follow, uint32_t wait_ms,
                                const struct ca_row **row);
 

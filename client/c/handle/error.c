@@ -1,5 +1,5 @@
-/* error.c - what a program learns about failures: the error of the last call, and lines for its
- * log. */
+/* error.c - reports failures to the program, through the error of the last call and through its log
+ * callback. */
 #include "client/c/handle/client.h"
 
 #include "common/clock.h"

@@ -1,7 +1,7 @@
-/* log_limit.c - a ring of the lines logged last; see log_limit.h. */
+/* log_limit.c - a ring buffer of recently logged lines; see log_limit.h. */
 #include "client/c/handle/log_limit.h"
 
-/* FNV-1a. Two lines with one hash would only cost a line of the log. */
+/* FNV-1a. A collision would only suppress a log line. */
 static uint64_t hash_of(const char *line)
 {
     uint64_t hash = 0xcbf29ce484222325;

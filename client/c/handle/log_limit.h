@@ -1,5 +1,5 @@
-/* log_limit.h - lets each line into the log of a program once, and then once a minute, however
- * often its reason occurs. Pure: time is an argument. */
+/* log_limit.h - limits identical lines in the program's log to one per minute. Pure: the time is
+ * passed as an argument. */
 #ifndef CLIENT_C_HANDLE_LOG_LIMIT_H
 #define CLIENT_C_HANDLE_LOG_LIMIT_H
 
@@ -8,7 +8,7 @@
 
 enum { LOG_LIMIT_LINES = 64, LOG_LIMIT_MS = 60000 };
 
-/* The lines logged last, by their hashes. Zeroed, it has none. */
+/* The hashes of the most recently logged lines. A zeroed struct is empty. */
 struct log_limit {
     struct {
         uint64_t hash, until_ms;

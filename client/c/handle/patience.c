@@ -1,6 +1,6 @@
 #include "client/c/handle/patience.h"
 
-enum { PROMPT_MS = 250 }; /* a PONG that takes longer has waited behind something */
+enum { PROMPT_MS = 250 }; /* a PONG that takes longer than this was delayed by other traffic */
 
 enum patience_verdict patience_check(struct patience *patience, const struct patience_link *link,
                                      uint64_t now_ms)

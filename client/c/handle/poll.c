@@ -9,13 +9,14 @@
 
 enum {
     TICK_MS = 10,
-    SLOW_TICK_MS = 50,       /* while the next step depends on a reply, but has timers too */
-    WAITING_MS = 250,        /* the longest wait while a request is in flight */
+    SLOW_TICK_MS = 50, /* the longest wait while the next step depends on both a reply and timers */
+    WAITING_MS = 250,  /* the longest wait while a request is in flight */
     BORN_ELSEWHERE_MS = 200, /* after this, all nodes are asked for the log time */
     QUIET_MS = 1000,         /* the longest wait when nothing is in progress */
-    BORN_MS = 50,            /* between hellos while a put needs the log time */
+    BORN_MS = 50,            /* interval between hellos while a put needs the log time */
     DENIED_COUNT = 7,
-    HELLO_DENIED_COUNT = 2, /* the second one with the file read anew */
+    /* Denied hellos before giving up; the second is sent after rereading the credentials file. */
+    HELLO_DENIED_COUNT = 2,
 };
 
 /* ---- timeouts -------------------------------------------------------------------------------- */
@@ -48,7 +49,8 @@ static void send_hellos(struct ca *ca, uint64_t now)
         ca->born_due_ms = now + BORN_MS;
 }
 
-/* Members and their addresses change. Nodes name them only to clients with keys. */
+/* Periodically sends a hello to learn the current members and their addresses. Nodes report them
+ * only to clients with keys. */
 static void refresh_members(struct ca *ca, uint64_t now)
 {
     uint32_t slot;
@@ -83,8 +85,9 @@ static void on_lost(const struct ca *ca, struct client_request *request)
     requests_set_page_size(request);
 }
 
-/* A request that waits for a handshake or a hello is sent as soon as that arrives. */
-/* The reply to a hello wakes the handle. A fleet that waits for busy nodes must not spin. */
+/* Returns how long to sleep while a request is still unsent. A request that waits for a handshake
+ * or a hello is sent as soon as the reply arrives. That reply wakes the handle, so the sleep can be
+ * long. A fleet that waits for busy nodes must not spin. */
 static uint64_t unsent_wait_ms(const struct ca *ca, uint64_t now)
 {
     uint32_t slot;
@@ -135,9 +138,10 @@ static void tick_request(struct ca *ca, struct client_request *request, const bo
     ca->requests_due_ms = min_u64(ca->requests_due_ms, due_ms_of(ca, request, now));
 }
 
-/* True if every node has refused so many handshakes in a row that it is no passing problem, such as
- * a starting node that does not know its clients yet: either key must be wrong. What one node says
- * of a certificate, the others say as well, so those that cannot be reached do not count then. */
+/* Returns true if every node has rejected this client too often in a row for the cause to be
+ * temporary, such as a starting node that does not know its clients yet. Repeatedly rejected
+ * handshakes mean that the client key or the server key is wrong. All nodes judge a certificate
+ * alike, so once one node has rejected the certificate, unreachable nodes are ignored. */
 static bool is_denied(const struct ca *ca)
 {
     uint32_t denying = 0, unreachable = 0;
@@ -145,7 +149,7 @@ static bool is_denied(const struct ca *ca)
         const struct node *node = &ca->nodes[slot];
         const struct conn *conn = fallback_most_rejected(node);
         if (ca->endpoints.at[slot].sources == 0 && !conn->up)
-            continue; /* it is no longer a member */
+            continue; /* the node is no longer a member */
         if (node->denials >= HELLO_DENIED_COUNT)
             denying++;
         else if (conn->failure != NULL)
@@ -168,7 +172,8 @@ static void deny(struct ca *ca, struct client_request *request)
     requests_finish(ca, request, NULL);
 }
 
-/* The table is mostly empty, so this begins where the first one was last time. */
+/* Ticks every request. The table is mostly empty, so the scan starts where it found the first
+ * request last time. */
 static void tick_requests(struct ca *ca, const bool *disconnected, uint64_t now)
 {
     uint64_t count = ca->request_count, seen = 0, end = ca->first_place + ca->table_size;
@@ -195,7 +200,8 @@ static void tick(struct ca *ca)
     if (now < ca->tick_due_ms)
         return;
     ca->tick_due_ms = now + TICK_MS;
-    bool only_watches = ca->watches != NULL && ca->request_count <= 2; /* and a report */
+    /* The two requests allow for a watch and a report. */
+    bool only_watches = ca->watches != NULL && ca->request_count <= 2;
     ca->requests_due_ms = now + (only_watches ? QUIET_MS : WAITING_MS);
     ca->has_changed = false;
     credentials_renewal_tick(ca, now);
@@ -274,7 +280,8 @@ uint32_t ca_poll(struct ca *ca, uint32_t wait_ms)
     return client_poll(ca, wait_ms) + ready_readers(ca);
 }
 
-/* A follower that loads a checkpoint also waits for what is not in ca_fd. */
+/* Caps the wait for followers that are loading a checkpoint, because ca_fd does not signal the
+ * progress of that work. */
 static uint32_t shortest_wait_of_followers(const struct ca *ca, uint32_t wait_ms)
 {
     for (const struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next)
@@ -283,8 +290,8 @@ static uint32_t shortest_wait_of_followers(const struct ca *ca, uint32_t wait_ms
     return wait_ms;
 }
 
-/* Its node replies when there is a change. Until then, or until that reply is overdue, there is
- * nothing to do. */
+/* Returns true if the request is a long poll that needs no attention. The node replies when there
+ * is a change, and there is nothing to do until that reply arrives or is overdue. */
 static bool is_long_polling(const struct ca *ca, const struct client_request *request, uint64_t now)
 {
     return request != NULL && client_is_long_poll(&request->message) &&
@@ -292,7 +299,8 @@ static bool is_long_polling(const struct ca *ca, const struct client_request *re
            ca->nodes[request->slot].conn.up && now + QUIET_MS <= request->attempt.due_ms;
 }
 
-/* A connection that is not up has its own timers, and wakes the handle when it is. */
+/* Caps the wait for pending fallback endpoints and due hellos. A connection that is not up has its
+ * own timers, and wakes the handle when it comes up. */
 static uint32_t shortest_wait_of_nodes(const struct ca *ca, uint64_t wait_ms, uint64_t now)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {

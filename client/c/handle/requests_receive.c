@@ -1,5 +1,4 @@
-/* requests_receive.c - replies: finds the request that each one belongs to, and finishes it or has
- * it sent again. */
+/* requests_receive.c - matches each reply to its request, and finishes or retries that request. */
 #include "client/c/calls/checkpoint_reply.h"
 #include "client/c/handle/client.h"
 #include "client/c/nodes/older_nodes.h"
@@ -21,7 +20,8 @@ static void note_born(struct ca *ca, uint64_t born)
         ca->born_ms = ca->received_ms;
 }
 
-/* That of an older server, which has none, counts only if no other has replied lately. */
+/* Records the log time from a hello. An older server reports 0, which is ignored if another server
+ * has recently reported a time. */
 static void note_log_now(struct ca *ca, uint64_t log_now)
 {
     enum { RECENT_MS = 10000 };
@@ -33,8 +33,9 @@ static void note_log_now(struct ca *ca, uint64_t log_now)
     ca->needs_log_now = false;
 }
 
-/* A stream at "tcp://0.0.0.0:7601" is on all addresses of its host: takes the one that we are
- * connected to, and not its name, which may have others. */
+/* Stores the node's stream endpoint. A wildcard host, as in "tcp://0.0.0.0:7601", is replaced with
+ * the address that we are connected to. The host name is not used, because it may resolve to other
+ * addresses too. */
 static void resolve_stream(struct node *node, struct span stream)
 {
     char text[CLIENT_TEXT_MAX + 1], peer[ADDRESS_TEXT_MAX];
@@ -73,7 +74,8 @@ static uint64_t *min_id_of(struct message *request)
     }
 }
 
-/* Reads must not wait for ids of another history. */
+/* Clears the highest seen id, including in pending requests, so that reads do not wait for ids of
+ * another history. */
 static void forget_seen(struct ca *ca)
 {
     ca->seen = 0;
@@ -91,7 +93,8 @@ static void note_history(struct ca *ca, struct span history)
     span_to_string(ca->history, sizeof ca->history, history);
 }
 
-/* With nodes of two histories, the last hello does not tell which of them the handle is using. */
+/* Records the history of the node that served a request. If the nodes have different histories, the
+ * last hello does not show which history the handle is using. */
 static void note_served(struct ca *ca, uint32_t slot, const struct message *reply)
 {
     const struct node *node = &ca->nodes[slot];
@@ -145,14 +148,17 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
     note_born(ca, hello->born);
     note_log_now(ca, hello->now);
     if (cluster[0] == 0 && ca->cluster[0] != 0)
-        return; /* it may yet bootstrap another cluster, so it gets another hello first */
+        /* The node may still bootstrap another cluster, so it needs another hello before it is
+         * used. */
+        return;
     uint32_t current = ca->endpoints.current;
     endpoints_ready(&ca->endpoints, slot);
     if (ca->home.is_on) /* home_tick decides whether to move */
         ca->endpoints.current = current;
 }
 
-/* The file may have a new certificate by now, which the next hello shows. */
+/* After a denied hello, requests a reload of the credentials file. It may have a new certificate by
+ * now, which the next hello presents. */
 static void on_hello_failed(struct ca *ca, uint32_t slot, const struct message_failed *failed)
 {
     if (!span_is(failed->error, err_name(ERR_DENIED)))
@@ -197,16 +203,18 @@ static bool is_lag(const struct ca *ca, const struct message *request, enum err 
     return err == ERR_AHEAD && request->type != MESSAGE_PUT && !may_not_exist(ca, request);
 }
 
-/* Another node may be able to read what is damaged on the disk of this one. Each node is asked
- * once: waiting does not help if all are damaged. */
+/* Returns true if a read that failed with a disk error or corruption should be retried, because
+ * another node may have intact data. Each node is asked once: waiting does not help if all are
+ * corrupt. */
 static bool is_damage(const struct ca *ca, const struct client_request *request, enum err err)
 {
     return (err == ERR_CORRUPT || err == ERR_IO) && request->message.type != MESSAGE_PUT &&
            !request->pinned && request->attempt.count < ca->endpoints.count;
 }
 
-/* Asked for an outcome, an open write is not waited for, unless it is to be aborted. Of servers
- * that may be too old for a request, each is asked once. */
+/* Returns true if a failed request should be retried. An outcome request that gets E_OPEN is
+ * retried only if it aborts the write. If a server is too old to know the request type, each server
+ * is tried once. */
 static bool is_worth_retry(const struct ca *ca, const struct client_request *request,
                            const struct message_failed *failed, enum err err)
 {
@@ -219,7 +227,9 @@ static bool is_worth_retry(const struct ca *ca, const struct client_request *req
     return failed->retryable || is_lag(ca, message, err) || is_damage(ca, request, err);
 }
 
-/* The node was restarted, or the certificate was renewed: shows it again, once. */
+/* After E_DENIED, arranges to reload and present the certificate again, because the node may have
+ * restarted or the certificate may have been renewed. Returns true if the request should be
+ * retried, which happens only once. */
 static bool can_renew(struct ca *ca, struct client_request *request, enum err err)
 {
     if (err != ERR_DENIED || ca->renewal == NULL || request->renewed ||
@@ -231,9 +241,10 @@ static bool can_renew(struct ca *ca, struct client_request *request, enum err er
     return true;
 }
 
-/* The key was revoked while a node that did not know it yet let the write in. So the log refuses
- * this identity for good, although the file may have another key by now: the write gets a new
- * identity, once. One that its caller named keeps its name. */
+/* Returns true if a denied put should be retried with a new txid. This happens if a node accepted
+ * the write before it learned that the key was revoked. The log then rejects the txid permanently,
+ * although the credentials file may have another key by now. The txid is replaced only once, and
+ * never if the caller chose it. */
 static bool can_rename(const struct ca *ca, const struct client_request *request, enum err err,
                        enum err_outcome outcome)
 {
@@ -251,8 +262,9 @@ static void rename_write(struct ca *ca, struct client_request *request)
     pipeline_refused(ca, request);
 }
 
-/* The only send of an identity that nobody else has was rejected for its age, so the write was not
- * done. The reply has brought a newer `born`. */
+/* Returns true if the only attempt of a put was rejected as too old, and the library chose its
+ * txid. No other copy can exist, so the write has not taken effect. The reply has provided a newer
+ * `born`. */
 static bool was_born_too_early(const struct client_request *request, enum err err)
 {
     return err == ERR_OUTCOME_EXPIRED && request->message.type == MESSAGE_PUT && !request->named &&
@@ -268,8 +280,8 @@ static void renew_born(struct ca *ca, struct client_request *request)
     pipeline_refused(ca, request);
 }
 
-/* The write was rejected before this call began, so this call is a new attempt. Replies to its
- * earlier sends no longer count: they say nothing about sends with the newer `born`. */
+/* Retries a write whose rejection predates this call, because this call is a new attempt. Replies
+ * to its earlier sends no longer count: they say nothing about sends with the newer `born`. */
 static void pass_rejection(struct ca *ca, struct client_request *request, uint64_t rejected_at)
 {
     if (request->message.put.born < rejected_at)
@@ -364,8 +376,8 @@ static void note_progress(struct ca *ca, const struct message *reply)
     }
 }
 
-/* Returns true if the request continues. Once a node has pushed a page, replies to earlier sends
- * are behind the position of the watch. */
+/* Delivers a pushed page, and returns true if the request stays open for more. Replies to earlier
+ * sends are ignored from then on, because they are older than the position of the watch. */
 static bool accept_push(struct ca *ca, struct client_request *request, uint32_t send,
                         const struct message *reply)
 {
@@ -373,8 +385,8 @@ static bool accept_push(struct ca *ca, struct client_request *request, uint32_t 
         !request->push(ca, request, &reply->watch_page))
         return false;
     request->attempt.former = send - 1;
-    request->patience.probe_ms =
-        0; /* the node owes another reply, which an earlier PONG predates */
+    /* Discard the probe: an earlier PONG says nothing about the next reply that the node owes. */
+    request->patience.probe_ms = 0;
     return true;
 }
 
@@ -399,8 +411,9 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
         on_hello_failed(ca, slot, &reply.failed);
     struct client_request *request = requests_find(ca, reply.request >> 8);
     if (request == NULL)
-        return; /* it has finished; this reply was late */
-    /* The number of the send is the last one that ends with this byte. */
+        return; /* the request has finished; this reply was late */
+    /* The reply carries only the low byte of the send number. Find the latest send with that low
+     * byte. */
     uint32_t send = (request->attempt.count & ~0xffu) | (reply.request & 0xff);
     if (send > request->attempt.count)
         send -= 256;
@@ -419,7 +432,8 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
     }
 }
 
-/* A watch is idle after a large page, and the next handle of this process can use the memory. */
+/* Frees large receive buffers. A watch is idle after a large page, and the next handle of this
+ * process can use the memory. */
 static void free_large_buffers(struct ca *ca)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)

@@ -3,10 +3,11 @@
 #include "common/clock.h"
 
 enum {
-    HOLD_MS = 50,              /* between two looks at a request whose time is over */
-    LONG_HOLD_MS = 1000,       /* the same if the caller has set no timeout */
-    CONNECTING_MAX_MS = 20000, /* by which handshakes can extend a timeout */
-    STALL_MS = 4500,           /* for which retransmissions can hold up a long message */
+    HOLD_MS = 50, /* interval between checks of a request that has reached its time limit */
+    /* Replaces HOLD_MS for an unsent request if the caller has set no timeout. */
+    LONG_HOLD_MS = 1000,
+    CONNECTING_MAX_MS = 20000, /* the most that handshakes can add to a timeout */
+    STALL_MS = 4500,           /* how long retransmissions may stall a long message */
     WORKING_MAX_MS = 60000,
 };
 
@@ -36,7 +37,9 @@ static void tick_sent(struct ca *ca, struct client_request *request, uint64_t no
         attempt_hold(&request->attempt, now_ms + HOLD_MS + client_allowance_ms(node) / 8);
 }
 
-/* The kernel of a frozen node still accepts connections, so only its greeting earns it time. */
+/* Returns true if the handshake or hello with a node is making progress. The kernel of a frozen
+ * node still accepts connections, so the node gets extra time only after it has sent its
+ * greeting. */
 static bool is_connecting(const struct ca *ca, const struct node *node, uint64_t now_ms)
 {
     const struct conn *conn = &node->conn;
@@ -47,7 +50,8 @@ static bool is_connecting(const struct ca *ca, const struct node *node, uint64_t
     return now_ms < (conn->up ? node->hello_ms : conn->heard_ms) + silence_ms(ca, node);
 }
 
-/* A put waits for the log time from a hello, or for earlier puts, and those wait for the link. */
+/* Returns true if the request is waiting for a hello (which provides the log time) or for earlier
+ * puts, while the connection is still transferring data. */
 static bool is_in_line(const struct ca *ca, const struct client_request *request,
                        const struct node *node, uint64_t now_ms)
 {
@@ -71,7 +75,8 @@ static void tick_unsent(struct ca *ca, struct client_request *request, uint64_t 
             (may_connect && is_connecting(ca, node, now_ms)))
             request->is_held = true;
     }
-    if (request->is_held || was_held) /* what it has waited for is there, and it is sent next */
+    /* If the wait has just ended, extend the limit once more so that the request can be sent. */
+    if (request->is_held || was_held)
         attempt_hold(&request->attempt,
                      now_ms + (request->attempt.counts_silence ? LONG_HOLD_MS : HOLD_MS));
 }

@@ -1,16 +1,18 @@
-/* time_limits.h - extends the patience and the timeout of a request while it makes progress. */
+/* time_limits.h - extends the per-attempt time limit (patience) and the overall timeout of a
+ * request while it makes progress. */
 #ifndef CLIENT_C_HANDLE_TIME_LIMITS_H
 #define CLIENT_C_HANDLE_TIME_LIMITS_H
 
 #include "client/c/handle/client.h"
 
-/* Call this before attempt_tick. */
+/* Extends a time limit that has been reached if the request is making progress. Call this before
+ * attempt_tick. */
 void time_limits_tick(struct ca *ca, struct client_request *request, uint64_t now_ms);
 
 /* Marks the request as sent to request->slot. */
 void time_limits_on_sent(struct ca *ca, struct client_request *request, uint64_t now_ms);
 
-/* Handles a `working` from the node in that slot. */
+/* Handles a `working` notice from the node in `slot`. */
 void time_limits_on_working(struct ca *ca, uint32_t slot, struct client_request *request,
                             const struct message *working);
 

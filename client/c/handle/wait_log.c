@@ -32,7 +32,8 @@ static void log_reason(struct ca *ca, enum err error)
     client_log(ca, "waits:", text);
 }
 
-/* A request that a node has, for the first time or with bytes in motion, is merely on its way. */
+/* A request in flight does not count as stuck during its first attempt, or while its connection is
+ * transferring data. */
 void wait_log_note(struct ca *ca, const struct client_request *request)
 {
     const struct attempt *attempt = &request->attempt;
@@ -48,7 +49,8 @@ void wait_log_note(struct ca *ca, const struct client_request *request)
                    SPAN_TEXT(has_detail ? said->detail : ""));
 }
 
-/* Followers read a stream, and need no request while all is well. */
+/* Returns true if there are followers but no node is ready. Followers need this separate check,
+ * because they read a stream and normally have no request in flight. */
 static bool has_lost_followers(const struct ca *ca)
 {
     uint32_t slot;

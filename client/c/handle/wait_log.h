@@ -1,5 +1,5 @@
-/* wait_log.h - tells the log of the program for which nodes it waits, and why: one line when that
- * has lasted a while, one when it is over. */
+/* wait_log.h - logs which nodes the handle is waiting for, and why. One line is logged when the
+ * wait has lasted a while, and another when it ends. */
 #ifndef CLIENT_C_HANDLE_WAIT_LOG_H
 #define CLIENT_C_HANDLE_WAIT_LOG_H
 
@@ -9,22 +9,23 @@
 struct client_request;
 
 struct wait_log {
-    uint64_t since_ms; /* since when nothing succeeds; 0: it does */
+    uint64_t since_ms; /* when the wait began; 0 if the handle is not waiting */
     bool logged;
-    bool has_news;      /* an endpoint has turned out to belong to another cluster */
-    bool has_timed_out; /* the last request; so having none is no progress */
-    bool is_stuck;      /* since the last tick, a request was, */
-    enum err error;     /* because of this */
-    char detail[256];   /* what its node has said, or empty */
+    bool has_news; /* an endpoint has turned out to belong to another cluster */
+    /* The last request timed out, so the absence of requests does not mean progress. */
+    bool has_timed_out;
+    bool is_stuck;    /* a request was found stuck since the last tick */
+    enum err error;   /* the stuck request's last error */
+    char detail[256]; /* the node's detail for that error, or empty */
 };
 
-/* A request is not done yet. */
+/* Records whether an unfinished request is stuck. Call this for each request in a tick. */
 void wait_log_note(struct ca *ca, const struct client_request *request);
 
-/* After these notes: logs what is due. */
+/* Logs a line if one is due. Call this after the tick's calls to wait_log_note. */
 void wait_log_tick(struct ca *ca, uint64_t now_ms);
 
-/* A request got its reply. */
+/* Ends the wait. Call this when a request gets its reply. */
 void wait_log_end(struct ca *ca);
 
 #endif

@@ -72,7 +72,8 @@ static void renew(const char *path, struct credentials *last, char wrong[CREDENT
 
 /* ---- KEYFILE.cred ---------------------------------------------------------------------------- */
 
-/* Several processes may share the key. If one of them holds the lock, it writes the same file. */
+/* Saves the credentials in KEYFILE.cred. Several processes may share the key. If another process
+ * holds the lock, the write is skipped, because that process is writing the same file. */
 static void save(const struct credentials *credentials, const char *key_file, const char *path,
                  char wrong[CREDENTIALS_WRONG_MAX])
 {

@@ -1,8 +1,9 @@
 /* credentials_load.h - finds the credentials that a client uses.
  *
- * Without a key file, they are those in the credentials file. With one, that file has no secret and
- * may come from the cluster itself, so it is not trusted: it must be a renewal of the last good
- * one. KEYFILE.cred, if it exists, keeps the last good one across restarts. */
+ * Without a key file, the credentials file is used as it is. With a key file, the credentials file
+ * has no secret and may come from the cluster itself, so it is not trusted: it must be a renewal of
+ * the last good credentials. KEYFILE.cred, if it exists, keeps the last good credentials across
+ * restarts. */
 #ifndef CLIENT_C_NODES_CREDENTIALS_LOAD_H
 #define CLIENT_C_NODES_CREDENTIALS_LOAD_H
 

@@ -88,8 +88,8 @@ void credentials_read_again(struct ca *ca)
     credentials_renewal_tick(ca, clock_now_ms());
 }
 
-/* A warning begins with the path of its file, cut to 200 bytes. One about KEYFILE.cred is no
- * rejection. */
+/* A warning begins with the path of the file that it concerns, truncated to 200 bytes. A warning
+ * about KEYFILE.cred does not count as a rejection. */
 bool credentials_rejection(const struct ca *ca, char text[CREDENTIALS_REJECTION_MAX])
 {
     const struct credentials_renewal *renewal = ca->renewal;
@@ -110,7 +110,7 @@ void credentials_renewal_request(struct ca *ca)
         ca->renewal->wanted = true;
 }
 
-/* The file is read at a tick, so the first one that may do it can still be ahead. */
+/* TICK_MS is added because the file is read only at the first tick after the reload is due. */
 uint64_t credentials_renewal_wait_ms(const struct ca *ca, uint64_t now_ms)
 {
     const struct credentials_renewal *renewal = ca->renewal;
@@ -133,7 +133,7 @@ void credentials_renewal_close(struct ca *ca)
     ca->renewal = NULL;
 }
 
-/* The socket and the followers use these. */
+/* Updates the handle's copies of the key pair, which the socket and the followers use. */
 static void set_keys(struct ca *ca, const struct credentials *from)
 {
     memcpy(ca->own_keys.public_key, from->public_key, KEY_SIZE);
@@ -161,11 +161,12 @@ static void connect_again(struct ca *ca, uint64_t now_ms)
     }
 }
 
-/* Each connection keeps the certificate that it showed. */
+/* Schedules a new hello on every connection, because a connection keeps the certificate that it
+ * last presented. */
 static void greet_again(struct ca *ca, uint64_t now_ms)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
-        ca->nodes[slot].denials = 0; /* they were about the earlier certificate */
+        ca->nodes[slot].denials = 0; /* the denials concerned the previous certificate */
         ca->nodes[slot].hello_ms = 0;
         endpoints_silent(&ca->endpoints, slot, now_ms);
     }

@@ -1,7 +1,7 @@
 /* credentials_renewal.h - the credentials file of a handle: its keys and its certificate.
  *
- * The file is read again when a node refuses what this client asked for: then its certificate was
- * renewed, or it got another key. With a key file it is also read every few seconds, so that a good
+ * The file is read again when a node denies a request, because the certificate may have been
+ * renewed or the key replaced. With a key file it is also read every few seconds, so that a good
  * renewal is not missed. */
 #ifndef CLIENT_C_NODES_CREDENTIALS_RENEWAL_H
 #define CLIENT_C_NODES_CREDENTIALS_RENEWAL_H
@@ -15,30 +15,31 @@ struct ca;
 
 struct credentials_renewal {
     char path[CREDENTIALS_PATH_MAX];
-    char key_file[CREDENTIALS_PATH_MAX]; /* or empty */
-    char warning[CREDENTIALS_WRONG_MAX]; /* the last one that was logged */
-    struct credentials credentials;      /* as read last */
+    char key_file[CREDENTIALS_PATH_MAX]; /* empty if there is no key file */
+    char warning[CREDENTIALS_WRONG_MAX]; /* the last warning that was logged */
+    struct credentials credentials;      /* the most recently loaded credentials */
     bool wanted;
-    uint64_t due_ms; /* not before */
+    uint64_t due_ms; /* earliest time for reading the file again */
 };
 
-/* Lends the certificate to show; NULL: this handle has none. */
+/* Returns the certificate to present, or NULL if the handle has none. The string is borrowed. */
 const char *credentials_renewal_certificate(const struct ca *ca);
 
 /* Logs a warning of credentials_load, unless it is empty or the same as the last one. */
 void credentials_renewal_warn(struct ca *ca, const char warning[CREDENTIALS_WRONG_MAX]);
 
-/* A node has refused something. */
+/* Requests a reload of the file. Call this when a node denies access. */
 void credentials_renewal_request(struct ca *ca);
 
-/* In how many ms it will have been read, if that was requested. */
+/* Returns the milliseconds until a requested reload will have happened, or 0 if none is
+ * requested. */
 uint64_t credentials_renewal_wait_ms(const struct ca *ca, uint64_t now_ms);
 
-/* Reads the file if that was requested. With another key, all connections are opened anew. */
+/* Reloads the file if that is due. If the client's key has changed, reopens all connections. */
 void credentials_renewal_tick(struct ca *ca, uint64_t now_ms);
 
-/* A server does not have the key that we expect: while the cluster replaces its key, the other one
- * in the file may be right. */
+/* Switches `server_key` to the other server key in the file. Call this when a server does not have
+ * the expected key, which can happen while the cluster rotates its key. */
 void credentials_renewal_switch_server_key(struct ca *ca, uint8_t server_key[KEY_SIZE]);
 
 void credentials_renewal_close(struct ca *ca);

@@ -9,7 +9,8 @@
 
 enum { HEAD_START_MS = 250 };
 
-/* A connection cannot be moved in memory, so the node opens a new one. */
+/* Makes the fallback endpoint the node's endpoint. A connection cannot be moved in memory, so the
+ * node opens a new one. */
 static void adopt(struct ca *ca, struct node *node)
 {
     const struct fallback *fallback = node->fallback;
@@ -18,7 +19,8 @@ static void adopt(struct ca *ca, struct node *node)
     if (conn_connect(&ca->socket, &node->conn, node->endpoint, fallback->conn.server_key) !=
         ERR_NONE)
         client_log(ca, "cannot connect to", node->endpoint);
-    zmtp_socket_tick(&ca->socket); /* or home.c would take it for a connection that has ended */
+    /* Start connecting now, or home.c would treat the new connection as closed. */
+    zmtp_socket_tick(&ca->socket);
 }
 
 static void tick_node(struct ca *ca, struct node *node, uint64_t now_ms)

@@ -1,7 +1,7 @@
 /* fallback.h - a second endpoint for a node whose port is not known (fallback_add in private.h).
  *
- * It is tried when the first one fails or is slow. The endpoint that first completes a handshake
- * remains the endpoint of the node. */
+ * The second endpoint is tried when the first fails or is slow. The endpoint that first completes a
+ * handshake remains the endpoint of the node. */
 #ifndef CLIENT_C_NODES_FALLBACK_H
 #define CLIENT_C_NODES_FALLBACK_H
 
@@ -11,7 +11,7 @@
 struct node;
 
 struct fallback {
-    struct conn conn; /* nothing is sent on it */
+    struct conn conn; /* used only for the handshake; it carries no requests */
     char endpoint[ADDRESS_TEXT_MAX];
     uint64_t due_ms; /* when to connect at the latest */
 };
@@ -25,7 +25,8 @@ void fallback_restart(struct node *node, uint64_t now_ms);
 /* Returns true while a node with a second endpoint is connecting. */
 bool fallback_is_pending(const struct node *node);
 
-/* Returns the connection of the node whose handshakes were rejected more often in a row. */
+/* Returns the node's main or fallback connection, whichever has had more consecutive handshakes
+ * rejected. */
 const struct conn *fallback_most_rejected(const struct node *node);
 
 #endif

@@ -14,7 +14,7 @@ enum {
     PAUSE_MAX_MS = 500,
 };
 
-/* Returns 0 if there is no position. */
+/* Returns the history id in a cursor or resume token, or 0 if neither is valid. */
 static uint64_t history_of(struct span cursor_text, struct span resume)
 {
     struct cursor cursor;
@@ -38,7 +38,8 @@ static uint64_t allowance_ms(const struct ca *ca)
     return client_allowance_ms(&ca->nodes[ca->endpoints.current]);
 }
 
-/* Returns false if the handle has too many requests to ask any endpoint. */
+/* Starts a survey of the endpoints other than `except`. Returns false if the handle has too many
+ * requests to ask any endpoint. */
 static bool begin(struct ca *ca, uint32_t except, uint64_t now_ms)
 {
     ca->survey = (struct history_survey){.began_ms = now_ms};
@@ -99,7 +100,7 @@ bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint
     uint32_t other = find_slot(ca, present);
     if (other != CLIENT_ANY) {
         client_log(ca, "watch ignores a node with another history:", ca->nodes[slot].endpoint);
-        ca->endpoints.current = other; /* for the reports of the watch */
+        ca->endpoints.current = other; /* the watch's reports must go to that node too */
         repeat_at(request, send, other, 0);
         return true;
     }
@@ -121,7 +122,8 @@ static void log_histories(struct ca *ca, const struct node *a, const struct node
     client_log(ca, "warning: the cluster has two histories:", text);
 }
 
-/* One line is enough, however many nodes each site has. */
+/* The warning is skipped if another ready node has the same history as this node, so that it is not
+ * repeated for each node of a site. */
 void history_survey_on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello)
 {
     struct node *node = &ca->nodes[slot];

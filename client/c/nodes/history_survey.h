@@ -15,8 +15,9 @@ struct message;
 struct message_hello_is;
 
 struct history_survey {
-    uint64_t histories[ENDPOINTS_MAX]; /* that each endpoint serves with a leader; 0: none */
-    uint32_t pending;                  /* requests in flight */
+    /* The history that each endpoint serves with a leader, or 0. */
+    uint64_t histories[ENDPOINTS_MAX];
+    uint32_t pending; /* requests in flight */
     uint64_t began_ms;
     uint64_t expires_ms; /* the result applies to requests that were sent before this time */
 };
@@ -26,8 +27,7 @@ struct history_survey {
 bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint32_t slot,
                              uint32_t send, const struct message *reply);
 
-/* Notes the history of a node, and tells the log of the program if another node has a different
- * one. */
+/* Records the history of a node, and logs a warning if another node has a different history. */
 void history_survey_on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello);
 
 #endif

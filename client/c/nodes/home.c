@@ -4,16 +4,22 @@
 #include "common/clock.h"
 
 enum {
-    BUSY_MS = 10000, /* for a node that has greeted; more handshakes would only add to its work */
-    NEXT_MS = 100,   /* between attempts that get no reply, not even from the kernel */
-    STALE_FIRST_MS = 1000,  /* between stale nodes; 16 must take less than the silence of a trial */
-    STALE_AGAIN_MS = 10000, /* once all have been tried */
+    /* How long to wait for a node that has sent its greeting; more handshakes would only add to its
+     * work. */
+    BUSY_MS = 10000,
+    /* Delay between connection attempts that get no reply, not even from the kernel. */
+    NEXT_MS = 100,
+    /* Delay before moving from one stale node to the next; 16 moves must take less time than a
+     * release trial may go without contact. */
+    STALE_FIRST_MS = 1000,
+    STALE_AGAIN_MS = 10000, /* the same delay once all nodes have been tried */
     STALE_UNUSED_MS = 2000,
     UNUSED_MS = 10000,
     AVOID_MS = 10000,
     PROBES = 5,
     PROBE_MS = 200,
-    RETURN_MS = 300000, /* plus a random part of the same length */
+    /* Interval between visits to preferred nodes, plus a random delay of up to the same length. */
+    RETURN_MS = 300000,
 };
 
 static uint64_t bit_of(uint32_t slot)
@@ -28,7 +34,8 @@ static void wake_at(struct ca *ca, uint64_t due_ms)
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
-/* What earlier attempts have shown decides about the address, the server key and E_DENIED. */
+/* Reopens the connection of a slot. The state of earlier attempts is carried over, because it
+ * determines which address and server key are tried, and when to fail with E_DENIED. */
 static void open_node(struct ca *ca, uint32_t slot, uint64_t now_ms)
 {
     struct node *node = &ca->nodes[slot];
@@ -52,7 +59,7 @@ static void open_node(struct ca *ca, uint32_t slot, uint64_t now_ms)
     ca->endpoints.at[slot].is_closed = false;
     fallback_restart(node, now_ms);
     zmtp_socket_tick(&ca->socket);
-    wake_at(ca, now_ms); /* it may have failed already */
+    wake_at(ca, now_ms); /* the connection may have failed already */
 }
 
 void home_close(struct ca *ca, uint32_t slot)
@@ -60,7 +67,7 @@ void home_close(struct ca *ca, uint32_t slot)
     struct node *node = &ca->nodes[slot];
     struct endpoint *endpoint = &ca->endpoints.at[slot];
     if (node->conn.up) {
-        node->conn.tries--; /* this address of its name works */
+        node->conn.tries--; /* this address of the host name works, so use it again next time */
         endpoint->state = ENDPOINT_UNKNOWN;
     }
     conn_close(&node->conn);
@@ -83,8 +90,9 @@ static uint64_t busy_ms(const struct ca *ca)
     return max_u64(min_u64(BUSY_MS, ca->options.timeout_ms / 3), ca->options.patience_ms);
 }
 
-/* An attempt that has not reached a node costs it nothing, and a firewall may hide most of them. So
- * only the first attempt of a handle, which knows no round trip yet, gets the full time. */
+/* Returns how long to wait for a connection before trying another node. An attempt that has not
+ * reached a node puts no load on it, and a firewall may hide most nodes. So a search waits the full
+ * time for a TCP connection only on the handle's first attempt, when no round trip is known yet. */
 static uint64_t patience_ms(const struct ca *ca, const struct conn *conn)
 {
     if (conn->state == CONN_OPEN && conn->zmtp.step != ZMTP_GREETING)
@@ -95,7 +103,7 @@ static uint64_t patience_ms(const struct ca *ca, const struct conn *conn)
     return min_u64(ca->options.patience_ms, ca->options.timeout_ms / 3);
 }
 
-/* Returns until when a node that is not ready is waited for. */
+/* Returns the deadline for a node to become ready. */
 static uint64_t patience_end_ms(const struct ca *ca, uint32_t slot)
 {
     const struct node *node = &ca->nodes[slot];
@@ -111,7 +119,7 @@ static uint64_t patience_end_ms(const struct ca *ca, uint32_t slot)
 static void begin_search(struct ca *ca)
 {
     ca->home.is_searching = true;
-    if (ca->home.moves == 0) /* otherwise those that were tried have been stale */
+    if (ca->home.moves == 0) /* after a move, keep `tried`, because those nodes were stale */
         ca->home.tried = 0;
     ca->home.unvisited = 0;
     ca->home.visited = CLIENT_ANY;
@@ -131,7 +139,8 @@ static void search(struct ca *ca, uint64_t now_ms)
 {
     uint64_t closed = 0, due = 0;
     uint32_t ready;
-    bool has_ready = endpoints_next(&ca->endpoints, 0, &ready); /* but it is avoided */
+    /* During a search, a ready node is one that is being avoided. */
+    bool has_ready = endpoints_next(&ca->endpoints, 0, &ready);
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         const struct endpoint *endpoint = &ca->endpoints.at[slot];
         const struct node *node = &ca->nodes[slot];
@@ -184,7 +193,7 @@ static void plan_return(struct ca *ca, uint64_t now_ms)
 }
 
 /* A slow reply may only mean that either end was busy, so a few more round trips are measured.
- * Returns false after the last one. */
+ * Returns false after the last probe. */
 static bool measure_again(struct ca *ca, struct conn *conn, uint64_t now_ms)
 {
     if (now_ms >= conn->probed_ms + PROBE_MS) {
@@ -196,7 +205,8 @@ static bool measure_again(struct ca *ca, struct conn *conn, uint64_t now_ms)
     return true;
 }
 
-/* Returns true if the visit is over. The round trip of TCP can end it before the handshake. */
+/* Returns true if the visit is over. A long TCP round trip can end the visit before the handshake
+ * completes. */
 static bool advance_visit(struct ca *ca, uint32_t slot, uint64_t now_ms)
 {
     struct node *node = &ca->nodes[slot];
@@ -236,7 +246,8 @@ static void visit(struct ca *ca, uint64_t now_ms)
     }
 }
 
-/* Only the round trip of TCP counts here, because every node is slow while a fleet connects. */
+/* Ends the search, and plans visits to other nodes if the chosen node is far away. Only the TCP
+ * round trip is used for this, because every node replies slowly while a fleet connects. */
 static void end_search(struct ca *ca, uint64_t now_ms)
 {
     ca->home.is_searching = false;
@@ -280,7 +291,7 @@ static void close_unused(struct ca *ca, uint64_t now_ms)
             continue;
         if (!ca->endpoints.at[slot].is_closed)
             home_close(ca, slot);
-        node->conn.failure = NULL; /* it may be back when it is needed */
+        node->conn.failure = NULL; /* forget the failure: the node may be back when it is needed */
         node->conn.refusals = 0;
     }
 }
@@ -345,8 +356,9 @@ void home_on_fresh_page(struct ca *ca)
     ca->home.pause_ms = 0;
 }
 
-/* Without a leader all nodes are stale, and a fleet that connected to each of them would hinder the
- * recovery. Only a handle that has no current data yet tries them all without a pause. */
+/* Counts a move to another node, and sets the pause before the next move. Without a leader all
+ * nodes are stale, and a fleet that connected to each of them would hinder the recovery. Only a
+ * handle that has no current data yet tries them all without a pause. */
 static void note_move(struct ca *ca)
 {
     struct home *home = &ca->home;
@@ -356,8 +368,8 @@ static void note_move(struct ca *ca)
         home->pause_ms = clock_now_ms() + STALE_FIRST_MS;
 }
 
-/* A report that meets an election, or a request that a busy node is late with, must not make a
- * whole fleet move. */
+/* Background requests get a grace period before their node is avoided. A report that fails during
+ * an election, or a late reply from a busy node, must not make a whole fleet move. */
 void home_on_retry(struct ca *ca, struct client_request *request, uint64_t now_ms)
 {
     struct attempt *attempt = &request->attempt;
@@ -385,7 +397,8 @@ bool home_delays(const struct ca *ca, const struct client_request *request)
     return false;
 }
 
-/* The page shows immediately whether the node is stale, and tells a trial that it has contact. */
+/* A page that is requested without blocking shows immediately whether the node is stale, and tells
+ * a running release trial that it has contact with the cluster. */
 void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
 {
     struct node *node = &ca->nodes[slot];

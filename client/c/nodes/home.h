@@ -1,10 +1,11 @@
-/* home.h - a handle whose first use is a watch connects to one node at a time, until the
- * program writes or follows with it.
+/* home.h - chooses the single node that a watching handle connects to.
  *
- * It tries the endpoints in an order of its own (endpoints.h), so that a fleet spreads over the
- * members. While no node serves it, it searches: it opens one connection after the other, and
- * keeps the slow ones open, so a distant node is still reached. Every few minutes it visits the
- * nodes that it would prefer, and moves only after one of them has answered. */
+ * A handle whose first use is a watch connects to one node at a time, until the program writes or
+ * follows with it. Each handle tries the endpoints in its own order (endpoints.h), so that a fleet
+ * spreads over the members. While the handle has no usable node, it "searches": it opens one
+ * connection after another, and keeps slow connections open, so that a distant node is still
+ * reached. Every few minutes it "visits" (probes) the nodes that it would prefer, and moves only
+ * after such a node has answered. */
 #ifndef CLIENT_C_NODES_HOME_H
 #define CLIENT_C_NODES_HOME_H
 
@@ -13,23 +14,26 @@
 struct ca;
 struct client_request;
 
-/* The sets have a bit for each slot. */
+/* `tried` and `unvisited` are bit sets with one bit per endpoint slot. */
 struct home {
     bool is_on;
     bool is_searching;
-    bool is_returning;  /* otherwise the visits only look for a nearer node */
-    uint64_t tried;     /* in this round of the search */
+    /* Visits may return to a preferred node; if false, they only look for a nearer node. */
+    bool is_returning;
+    uint64_t tried;     /* nodes tried in this round of the search */
     uint64_t unvisited; /* nodes that may be better than the current one */
     uint32_t visited;   /* the slot that is being visited, or CLIENT_ANY */
-    uint32_t probes;    /* sent during that visit */
-    bool was_served;    /* it has had a page that was not stale */
-    uint32_t moves;     /* connections that it has begun to use since the last such page */
-    uint64_t pause_ms;  /* until then, a stale node is no reason to open another one */
+    uint32_t probes;    /* number of probes sent during the current visit */
+    bool was_served;    /* the handle has received a page that was not stale */
+    uint32_t moves;     /* connections that the handle has begun to use since its last fresh page */
+    /* Until this time, a stale node does not cause a connection to another node. */
+    uint64_t pause_ms;
     uint64_t return_ms;
-    uint64_t due_ms; /* of the next call of home_tick */
+    uint64_t due_ms; /* when home_tick must be called next */
 };
 
-/* Does nothing if the handle has been used for something else. */
+/* Switches the handle to using one node at a time. Does nothing if the handle has been used for
+ * something else. */
 void home_begin(struct ca *ca);
 
 /* Connects to all nodes, as other handles do. */
@@ -45,7 +49,7 @@ void home_close(struct ca *ca, uint32_t slot);
 /* Opens the connection for a pinned request, and keeps it open for a while. */
 void home_need(struct ca *ca, uint32_t slot, uint64_t now_ms);
 
-/* Looks for another node, because this one cannot serve the handle at present. */
+/* Looks for another node, because the node in `slot` cannot serve the handle at present. */
 void home_avoid(struct ca *ca, uint32_t slot, uint64_t now_ms);
 
 /* Call this for each page of a watch that is not stale. */

@@ -10,7 +10,8 @@
 
 /* ---- adding nodes ---------------------------------------------------------------------------- */
 
-/* `slot` is the first unused one, or that of an obsolete node. The endpoint is valid. */
+/* Sets up a node in `slot`, which must be the first unused slot or the slot of an obsolete node,
+ * and starts to connect to `endpoint`. */
 static enum err connect_node(struct ca *ca, uint32_t slot, const char *endpoint)
 {
     struct node *node = &ca->nodes[slot];
@@ -27,7 +28,7 @@ static enum err connect_node(struct ca *ca, uint32_t slot, const char *endpoint)
     return ERR_NONE;
 }
 
-/* Returns the count of slots if the endpoint has none. */
+/* Returns the slot of an endpoint, or the number of slots if the endpoint is not in the list. */
 static uint32_t find_slot(const struct ca *ca, struct span endpoint)
 {
     uint32_t slot = 0;
@@ -159,7 +160,8 @@ static enum ca_code add_given(struct ca *ca, const char *endpoint)
 
 enum ca_code node_list_open(struct ca *ca, const char *const *endpoints, size_t count)
 {
-    ca->nodes = calloc(ENDPOINTS_MAX, sizeof *ca->nodes); /* connections must stay where they are */
+    /* Allocate all slots now, because connections cannot be moved in memory. */
+    ca->nodes = calloc(ENDPOINTS_MAX, sizeof *ca->nodes);
     if (ca->nodes == NULL)
         return CA_NOMEM;
     random_fill(ca->seed, sizeof ca->seed);

@@ -10,8 +10,8 @@
 #include "client/changeagent.h"
 #include "common/bytes.h"
 
-/* Adds all endpoints of the program. The next tick of the socket connects to them. CA_USAGE: one of
- * them is wrong.  CA_NOMEM. */
+/* Adds all endpoints of the program. The next tick of the socket connects to them. Fails with
+ * CA_USAGE if an endpoint is invalid, or with CA_NOMEM. */
 enum ca_code node_list_open(struct ca *ca, const char *const *endpoints, size_t count);
 void node_list_close(struct ca *ca);
 

@@ -82,5 +82,6 @@ void older_nodes_on_reply(struct ca *ca, struct client_request *request, uint32_
     if (request->attempt.state == ATTEMPT_FAILED)
         requests_finish(ca, request, NULL);
     else if (request->was_supported)
-        request->attempt.has_error = false; /* if that node stays away, this is a timeout */
+        /* Report a timeout if the node that supported the request stays unreachable. */
+        request->attempt.has_error = false;
 }

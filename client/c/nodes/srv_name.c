@@ -22,7 +22,8 @@ static void begin_lookup(struct srv_name *srv)
     srv->lookup = srv_lookup_open(srv->endpoint + strlen("srv://"), NULL, srv->fallback_port);
 }
 
-/* Takes the results of srv_lookup_result. Returns why there is no server, or NULL. */
+/* Interprets the results of srv_lookup_result. Returns the reason why no server was found, or NULL
+ * on success. */
 static const char *find_failure(enum err err, const struct srv_answer *answer, const char *reason)
 {
     if (err != ERR_NONE)
@@ -65,7 +66,7 @@ static bool is_due(const struct ca *ca, uint64_t now_ms)
 bool srv_name_open(struct srv_name *srv, const char *endpoint, bool has_keys)
 {
     if (srv->endpoint[0] != '\0')
-        return false; /* one name stands for all servers */
+        return false; /* only one srv:// name is allowed, as it stands for all servers */
     span_to_string(srv->endpoint, sizeof srv->endpoint, SPAN_TEXT(endpoint));
     srv->failure = no_reply_yet;
     srv->fallback_port = default_port(has_keys);
