@@ -1,8 +1,8 @@
 /* plan_run.h - builds plans against the cluster and sends their puts.
  *
  * A plan that takes effect has seen every write that was acknowledged before it began. After a
- * conflict it is built again, for up to 9 s. A plan without changes sends nothing, and has seen one
- * state of the log. */
+ * conflict the plan is built again, for up to 9 s. A plan without changes sends nothing, and is
+ * based on a single state of the log. */
 #ifndef GATEWAY_CONSUL_PLAN_RUN_H
 #define GATEWAY_CONSUL_PLAN_RUN_H
 
@@ -14,25 +14,29 @@
  * 400, ERR_DENIED 403, ERR_NOT_FOUND 404, ERR_LIMIT 413, and any other error 500. */
 typedef enum err plan_build(struct plan *plan, void *owner);
 
-/* The functions are called in any thread, one at a time. */
+/* Describes a job. Its callbacks may run in any thread, but never concurrently. */
 struct plan_job {
     plan_build *build;
-    /* Optional: a plan with `has_more` has taken effect, and the next one follows. */
+    /* Optional. Called after a plan with `has_more` has taken effect, before the next plan is
+     * built. */
     void (*advance)(const struct plan *plan, void *owner);
-    /* Called once, at the end: writes the reply and frees the owner. `plan` is the last one, which
-     * has taken effect. It is NULL after a failure, for which the reply is already written. */
+    /* Called once, at the end: writes the reply and frees the owner. `plan` is the last plan, which
+     * has taken effect. `plan` is NULL after a failure, for which the reply is already written. */
     void (*finish)(struct http_request *request, const struct plan *plan, void *owner);
     void *owner;
-    struct span turn; /* borrowed: jobs with the same key run in order; empty: none */
-    /* It only gives the key `turn` a small value. Such jobs of one client that wait for their turn
-     * share a plan and its put, in which each has a change of its own. The first attempt is a
-     * guess (plan_guess.h), for which the keys of one client are read together. */
+    /* Jobs with the same key in `turn` run in order. The key is borrowed; if it is empty, the job
+     * does not wait for other jobs. */
+    struct span turn;
+    /* Set if the job only writes a small value to the key `turn`. When several such jobs of one
+     * client are queued for that key, they share one plan and one put, with one change per job. The
+     * first attempt uses a value that may be out of date (plan_guess.h); the reads for these
+     * attempts are batched per client. */
     bool may_share;
     bool is_read_only; /* the plan never has changes */
-    bool is_stale;     /* only if it is read-only: any state of a node will do */
+    bool is_stale;     /* a read-only job may read from a node that lags */
 };
 
-/* Returns the status for one of those errors, other than ERR_NOT_FOUND. */
+/* Returns the HTTP status for an error of plan_build. The caller must handle ERR_NOT_FOUND. */
 enum http_status plan_run_status(enum err err);
 
 /* Suspends the request, and resumes it after `finish`. The job is copied. */

@@ -18,9 +18,9 @@ enum { PAGE_KEYS = 10000 };
 /* A request that writes a session. */
 struct call {
     char id[CONSUL_ID_SIZE + 1], alive[CONSUL_NAME_MAX];
-    struct bytes record;            /* create */
-    const struct plan_key *renewed; /* renew: the record, in the last plan */
-    bool has_ended;                 /* destroy: only the cleaning is left */
+    struct bytes record;            /* for create: the record to store */
+    const struct plan_key *renewed; /* for renew: the record that the last plan read */
+    bool has_ended; /* for destroy: the session has ended, and only its cleanup remains */
 };
 
 static void call_free(struct call *call)
@@ -29,7 +29,8 @@ static void call_free(struct call *call)
     bytes_free(call);
 }
 
-/* Returns the ID of the path, which is valid, in lowercase. */
+/* Copies the session ID from the path into `id` in lowercase, and returns `id`. The ID must have
+ * been validated. */
 static const char *path_id(const struct http_request *request, char id[CONSUL_ID_SIZE + 1])
 {
     for (size_t at = 0; at <= CONSUL_ID_SIZE; at++)
@@ -37,7 +38,7 @@ static const char *path_id(const struct http_request *request, char id[CONSUL_ID
     return id;
 }
 
-/* Returns false if the reply says what is wrong. */
+/* Sets an error reply and returns false if the session ID is missing or invalid. */
 static bool check_id(struct http_request *request)
 {
     if (request->consul.key.size == 0)
@@ -59,7 +60,7 @@ static bool check_writer(struct http_request *request)
     return false;
 }
 
-/* Starts a job for the session in the path. Those of one session take turns. */
+/* Starts a job for the session in the path. Jobs for the same session run in order. */
 static enum http_next start_job(struct http_request *request, struct plan_job job)
 {
     if (!check_id(request) || !check_writer(request))
@@ -72,7 +73,7 @@ static enum http_next start_job(struct http_request *request, struct plan_job jo
 
 /* ---- create ---------------------------------------------------------------------------------- */
 
-/* Version 4 of RFC 9562. */
+/* Generates a random UUID (version 4 of RFC 9562). */
 static void draw_id(char id[CONSUL_ID_SIZE + 1])
 {
     uint8_t random[16];
@@ -189,12 +190,13 @@ enum http_next consul_session_destroy_start(struct http_request *request)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-/* A session that has ended is not shown, because some of its keys may already be free. */
+/* The state of a request that lists sessions. A session that has ended is not shown, because some
+ * of its keys may already be free. */
 struct listing {
     struct http_request *request;
     struct json_out json;
     struct string_table alive;
-    const char *only_id; /* empty: all sessions */
+    const char *only_id; /* the session to show, or empty to show all sessions */
 };
 
 typedef void listing_visit(struct listing *listing, struct span id, const struct ca_row *row);

@@ -78,7 +78,8 @@ static void note_change(struct session_cleaner *cleaner, const struct ca_row *ro
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
-/* Returns after an error of the watch, or with CA_OK if the handle must be replaced. */
+/* Applies watch events to the table of sessions. Returns the error if the watch fails, or CA_OK if
+ * the cleaner is stopping or the cluster handle must be replaced. */
 static enum ca_code follow(struct session_cleaner *cleaner, struct ca_watch *watch)
 {
     uint64_t checked_ms = clock_now_ms();
@@ -101,7 +102,7 @@ static enum ca_code follow(struct session_cleaner *cleaner, struct ca_watch *wat
     return CA_OK;
 }
 
-/* Returns how long to pause before the next attempt. */
+/* Opens a watch and follows it until it ends. Returns how long to pause before the next attempt. */
 static uint64_t watch_once(struct session_cleaner *cleaner)
 {
     const struct ca_watch_options options = {.prefix = CONSUL_ROOT};

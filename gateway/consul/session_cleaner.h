@@ -1,8 +1,9 @@
 /* session_cleaner.h - the thread that finds the sessions that have ended.
  *
  * It watches `_consul/` for records without their `alive` key, and hands them to cleanup_pool.h.
- * Every gateway runs one; the conditions of session_plan.h let them repeat and interrupt each
- * other. With credentials that may not read `_consul/`, it does nothing and logs nothing. */
+ * Every gateway runs a cleaner. The puts of session_plan.h are conditional, so cleaners can safely
+ * repeat or interrupt each other's work. With credentials that may not read `_consul/`, the cleaner
+ * does nothing and logs nothing. */
 #ifndef GATEWAY_CONSUL_SESSION_CLEANER_H
 #define GATEWAY_CONSUL_SESSION_CLEANER_H
 
@@ -11,12 +12,12 @@
 struct session_cleaner {
     struct worker worker;
     struct cluster_handle handle;
-    struct hash_table sessions; /* by ID */
+    struct hash_table sessions; /* the watched sessions, keyed by ID */
     struct cleanup_pool pool;
-    bool stops; /* atomic */
+    bool stops; /* accessed atomically */
 };
 
-/* Starts the threads. ERR_SYSTEM: no thread is left. */
+/* Starts the threads. Returns ERR_SYSTEM if a thread cannot be created. */
 MUST_USE enum err session_cleaner_open(struct session_cleaner *cleaner,
                                        const struct cluster_access *access);
 

@@ -6,7 +6,8 @@
 #include "gateway/consul/session_record.h"
 
 enum {
-    /* Each key needs a condition, and so do the session's own keys. */
+    /* A put has a limited number of conditions. It needs one for each key that it frees, and more
+     * for the session's own keys. */
     KEYS_PER_PLAN = 60,
     /* A released key is written again with its value, so a plan stops early if values are large. */
     BYTES_PER_PLAN = 256 << 10,
@@ -16,7 +17,8 @@ struct session_keys {
     struct plan_key *alive, *record;
 };
 
-/* A session never comes back to life, and its record never changes while it lives. */
+/* Reads the `alive` key and the record of a session. An ended session never becomes alive again,
+ * and the record of a live session never changes. */
 static enum err read_session(struct plan *plan, struct span id, struct session_keys *keys)
 {
     char name[CONSUL_NAME_MAX];
@@ -30,7 +32,8 @@ static void write_empty(struct plan *plan, struct plan_key *key, uint64_t ttl_s)
     key->ttl_s = ttl_s;
 }
 
-/* A native write or deletion breaks a lock, and leaves its `held` key behind. */
+/* Returns true if session `id` still holds the lock on `key`. A write or deletion through the
+ * native API breaks a lock without removing the session's `held` key. */
 static bool is_held(const struct plan_key *key, struct span id)
 {
     return key->exists && span_is(id, key->value.session);
@@ -120,8 +123,8 @@ static void free_key(struct plan *plan, struct plan_key *key, const struct sessi
                     terms->delay_s);
 }
 
-/* Frees the keys of a list, which is yet to be read. With `deletes_record`,
- * the last plan deletes the record. */
+/* Reads the list `held` and frees the keys that it names, unless the session is alive. With
+ * `deletes_record`, also deletes the session record once no keys remain. */
 static enum err clean(struct plan *plan, struct span id, struct plan_list *held,
                       bool deletes_record)
 {

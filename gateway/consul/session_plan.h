@@ -1,7 +1,7 @@
 /* session_plan.h - PURE: the puts that create, renew and end a session.
  *
- * The token is that of the plan. Each function also returns the errors of plan_read. Locking and
- * unlocking are in kv_ops.h. */
+ * Permissions are checked against the token in `plan->rights`. Each function also returns the
+ * errors of plan_read. Locking and unlocking are in kv_ops.h. */
 #ifndef GATEWAY_CONSUL_SESSION_PLAN_H
 #define GATEWAY_CONSUL_SESSION_PLAN_H
 
@@ -10,8 +10,8 @@
 /* Creates a session with an ID that was never used. The record must outlive the plan. */
 void session_plan_create(struct plan *plan, struct span id, struct span record);
 
-/* Starts the TTL again, and finds the record. *record is NULL if the session has ended. Returns
- * ERR_DENIED if the token may not use it. */
+/* Restarts the TTL of a session, and looks up its record. *record is NULL if the session has ended.
+ * Returns ERR_DENIED if the token may not use the session. */
 MUST_USE enum err session_plan_renew(struct plan *plan, struct span id,
                                      const struct plan_key **record);
 
@@ -26,7 +26,8 @@ MUST_USE enum err session_plan_clean(struct plan *plan, struct span id);
 
 /* Frees only one key of a session that has ended, so that a key that cannot be written does not
  * keep the others locked. It takes the first `held` key after `after`, which may be empty, and
- * copies its name into `last`. That is empty if there is none. The record is not deleted. */
+ * copies its name into `last`. `last` is set to an empty string if there is no such key. The record
+ * is not deleted. */
 MUST_USE enum err session_plan_clean_one(struct plan *plan, struct span id, const char *after,
                                          char last[CONSUL_NAME_MAX]);
 

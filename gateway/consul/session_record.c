@@ -11,11 +11,13 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define SECOND_NS      INT64_C(1000000000)
-#define TTL_MAX_NS     (86400 * SECOND_NS)
-#define DELAY_NS       (15 * SECOND_NS)
-#define DELAY_MAX_NS   (60 * SECOND_NS)
-#define DELAY_SHORT_NS (SECOND_NS / 100) /* clients ask for such a delay when they want none */
+#define SECOND_NS    INT64_C(1000000000)
+#define TTL_MAX_NS   (86400 * SECOND_NS)
+#define DELAY_NS     (15 * SECOND_NS)
+#define DELAY_MAX_NS (60 * SECOND_NS)
+/* Delays up to this length count as no delay, because clients request a very short delay when they
+ * want none. */
+#define DELAY_SHORT_NS (SECOND_NS / 100)
 #define NODE_CHECK     "serfHealth"
 
 enum { DELAY_SECONDS_BELOW = 1000, QUOTED_MAX = 64, NODE_NAME_MAX = 255 };
@@ -45,7 +47,7 @@ __attribute__((format(printf, 3, 4))) static enum err fail(char wrong[SESSION_WR
     return err;
 }
 
-/* Returns the object in a text, or an empty span. */
+/* Returns `text` without surrounding whitespace if it is a JSON object, or else an empty span. */
 static struct span object_of(struct span text)
 {
     struct json_fault fault;
@@ -67,7 +69,8 @@ static bool read_number(struct span value, int64_t *number)
     return true;
 }
 
-/* The delay is a duration or a number of nanoseconds, but a small one counts as seconds. */
+/* Reads LockDelay, which is a duration string or a number of nanoseconds. A value below
+ * DELAY_SECONDS_BELOW is interpreted as seconds. Returns false if the field is invalid. */
 static bool read_delay(struct span object, int64_t *delay_ns)
 {
     SCOPED(bytes) text = {0};
@@ -83,7 +86,8 @@ static bool read_delay(struct span object, int64_t *delay_ns)
     return true;
 }
 
-/* An empty list in either field removes the default check. */
+/* Reads the field Checks or NodeChecks, and returns false if it is malformed. An empty list in
+ * either field removes the default check. */
 static bool read_node_checks(struct span list, struct settings *settings)
 {
     struct span item;
@@ -220,7 +224,7 @@ static uint64_t seconds_rounded_up(int64_t ns)
     return (uint64_t)((ns + SECOND_NS - 1) / SECOND_NS);
 }
 
-/* Consul ends a session after twice its TTL, and clients rely on that. */
+/* The lifetime is twice the TTL, because Consul behaves this way and clients rely on it. */
 struct session_terms session_record_terms(struct span record)
 {
     SCOPED(bytes) ttl = {0};

@@ -10,16 +10,17 @@
 
 enum { SESSION_WRONG_MAX = 256, SESSION_NAME_MAX = 4096 };
 
-/* Appends the record for the body of a request, which may be empty. The session belongs to `node`
- * unless the body names another. After an error, `wrong` has the text of the reply: ERR_BAD_REQUEST
- * for a malformed body, ERR_CONFIG for an invalid setting, ERR_LIMIT for a long name, or
- * ERR_UNSUPPORTED for a health check. */
+/* Builds a session record from a request body, which may be empty, and appends it to `record`. The
+ * session belongs to `node` unless the body names another. After an error, `wrong` has the text of
+ * the reply: ERR_BAD_REQUEST for a malformed body, ERR_CONFIG for an invalid setting, ERR_LIMIT for
+ * a long name, or ERR_UNSUPPORTED for a health check. */
 MUST_USE enum err session_record_encode(struct span body, const char *node,
                                         const struct rights *rights, struct bytes *record,
                                         char wrong[SESSION_WRONG_MAX]);
 
-/* True if a token may see, renew and use the session: it has the name of the token that created it,
- * or may write everything. `rights` is NULL if there are no tokens. */
+/* Returns true if a token may see, renew and use the session. The token must either have the same
+ * name as the token that created the session, or have permission to write everything. `rights` is
+ * NULL if the gateway does not use tokens. */
 bool session_record_allows(struct span record, const struct rights *rights);
 
 struct session_terms {
@@ -30,14 +31,15 @@ struct session_terms {
 
 struct session_terms session_record_terms(struct span record);
 
-/* Writes the session as an item of an array. `change_id` is that of the record. */
+/* Writes the session as an item of an array. `change_id` is the id of the change that wrote the
+ * record. */
 void session_record_write(struct json_out *json, struct span id, struct span record,
                           uint64_t change_id);
 
-/* True if a session may have a node with this name. */
+/* Returns true if `name` is a valid node name for a session. */
 bool session_record_is_node_name(struct span name);
 
-/* True if the session belongs to this node, whose name may be in any case. */
+/* Returns true if the session belongs to the node `name`. The comparison ignores case. */
 bool session_record_has_node(struct span record, struct span name);
 
 #endif

@@ -36,7 +36,7 @@ static enum http_next run(struct http_request *request)
     return plan_run_start(request, &job);
 }
 
-/* Returns false if the reply says what is wrong. */
+/* Parses the transaction. Sets an error reply and returns false if it is rejected. */
 static bool parse(struct http_request *request)
 {
     char wrong[PLAN_WRONG_MAX];

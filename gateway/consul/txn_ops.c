@@ -102,7 +102,9 @@ enum err txn_ops_read(struct txn_ops *ops, struct span body, const struct rights
         return ERR_NONE;
     if (body.data[0] != '[')
         return reject(wrong, "it must be an array of operations");
-    bytes_reserve(&ops->texts, body.size); /* no text is longer than its JSON, so none moves */
+    /* Decoded strings are never longer than their JSON, so `texts` is not reallocated and spans
+     * into it stay valid. */
+    bytes_reserve(&ops->texts, body.size);
     TRY(read_list(ops, body, wrong));
     for (const struct kv_op *op = ops->at; op < ops->at + ops->count; op++) {
         TRY(kv_op_allow(op, rights, wrong));

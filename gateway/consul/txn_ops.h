@@ -6,28 +6,29 @@
 
 enum { TXN_OPS_MAX = 128 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct txn_ops {
     struct kv_op at[TXN_OPS_MAX];
     uint32_t count;
-    struct span written_key; /* the first one, which may be empty */
+    struct span written_key; /* the key of the first write operation; may be empty */
     bool writes;
-    struct bytes texts; /* of the operations */
+    struct bytes texts; /* storage for the strings and values of the operations */
 
-    /* Of the last evaluation. */
+    /* `results` and `errors` hold the outcome of the last evaluation. */
     struct kv_results results;
-    struct bytes errors; /* the items of a JSON array; empty: it succeeded */
+    struct bytes errors; /* the items of a JSON array; empty if the evaluation succeeded */
 };
 
 void txn_ops_close(struct txn_ops *ops);
 
 /* Reads the body of a request, and checks it with kv_op_allow. `wrong` gets the reason for
- * ERR_BAD_REQUEST, ERR_LIMIT and ERR_DENIED. ERR_UNSUPPORTED: an operation is not about a key. */
+ * ERR_BAD_REQUEST, ERR_LIMIT and ERR_DENIED. Returns ERR_UNSUPPORTED for operations other than
+ * KV. */
 MUST_USE enum err txn_ops_read(struct txn_ops *ops, struct span body, const struct rights *rights,
                                char wrong[PLAN_WRONG_MAX]);
 
-/* Evaluates the operations in order. If any fails, `errors` lists all that do, and the plan has no
- * changes. Returns the errors that end a plan. */
+/* Evaluates the operations in order. If any operation fails, `errors` lists the failures and the
+ * plan has no changes. Only errors that abort the whole plan are returned. */
 MUST_USE enum err txn_ops_apply(struct txn_ops *ops, struct plan *plan);
 
 /* Appends the body of the reply, once the plan has taken effect. */
