@@ -15,7 +15,7 @@ bool change_data_allow(struct http_request *request, const struct change *change
     return false;
 }
 
-/* A content type that HTTP cannot carry is left out. */
+/* Returns true if the content type `text` can be sent as the value of an HTTP header. */
 static bool is_header(struct ca_bytes text)
 {
     const uint8_t *data = text.data;

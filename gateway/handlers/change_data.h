@@ -4,12 +4,13 @@
 
 #include "gateway/http/http_request.h"
 
-/* True if the token may read the change; else the reply is as if there were none. */
+/* Returns true if the token may read the change. Otherwise replies with 404, as if the change did
+ * not exist. */
 bool change_data_allow(struct http_request *request, const struct change *change);
 
 void change_data_write(struct http_request *request, const struct ca_row *row);
 
-/* Gives the reply the cursor of the key that was read, if the page has one. */
+/* Copies the cursor of `page`, if it has one, into the reply to a key read. */
 void change_data_set_cursor(struct http_request *request, const struct ca_page *page);
 
 #endif

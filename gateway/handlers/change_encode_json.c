@@ -10,7 +10,8 @@
 
 #include <stdio.h>
 
-/* The start of a body depends on its changes, so they are collected first. */
+/* Collects the encoded changes before the put body is written, because the start of the body
+ * depends on them. */
 struct encoder {
     const struct encode_options *options;
     struct bytes changes;
@@ -99,7 +100,8 @@ static enum err add_change(struct encoder *encoder, const struct change *change,
     return ERR_NONE;
 }
 
-/* With the feature level, a cluster that would ignore a TTL rejects the put. */
+/* Writes the put body. If a change has a TTL, the body requires CHANGE_LEVEL_KEYS, so that an older
+ * cluster rejects the put instead of ignoring the TTL. */
 static void write_body(const struct encoder *encoder, struct bytes *body)
 {
     const struct change_terms terms = {.expect = encoder->options->expect,
@@ -117,7 +119,8 @@ static bool is_ignored(struct span name, struct span value)
     return span_is(value, "null");
 }
 
-/* An object of which change_json_read uses no field was meant as data, which would be lost. */
+/* Rejects an object that has only fields that change_json_read ignores. The client meant such an
+ * object as data, and the data would be lost. */
 static enum err check_used(struct span object, char wrong[ENCODE_WRONG_MAX])
 {
     struct span name, value, ignored = {0};
@@ -142,7 +145,7 @@ static enum err encode_one(struct encoder *encoder, struct span value, char wron
     return add_change(encoder, &json.change, wrong);
 }
 
-/* Finds the array of {"changes":[…]}. An empty span: it is a single change. */
+/* Sets `list` to the array in {"changes":[…]}, or to an empty span if `text` is a single change. */
 static enum err find_list(struct span text, struct span *list, char wrong[ENCODE_WRONG_MAX])
 {
     struct span rest = text, name, value;

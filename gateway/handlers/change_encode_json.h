@@ -1,4 +1,4 @@
-/* change_encode_json.h - PURE: the body of POST /changes as the body of a put. */
+/* change_encode_json.h - PURE: converts the JSON body of POST /changes into the body of a put. */
 #ifndef GATEWAY_HANDLERS_CHANGE_ENCODE_JSON_H
 #define GATEWAY_HANDLERS_CHANGE_ENCODE_JSON_H
 
@@ -6,31 +6,31 @@
 
 enum { ENCODE_WRONG_MAX = 512 };
 
-/* What a request adds to its changes. Zeroed adds nothing. */
+/* The options that a request applies to its changes. A zeroed struct applies none. */
 struct encode_options {
-    const struct rights *rights; /* NULL: there are no tokens */
-    struct span expect;          /* as in struct change_terms */
-    uint64_t ttl_s;              /* for the changes that are not deletions; 0: none */
-    /* Of an edit, else NULL. It replaces the message in the headers, or removes it if it is empty.
-     * The mark of a rollback is removed. */
+    const struct rights *rights; /* NULL if the gateway does not use tokens */
+    struct span expect;          /* the encoded conditions, as in struct change_terms */
+    uint64_t ttl_s;              /* the TTL for all changes except deletions, or 0 to set no TTL */
+    /* The message of an edit, or NULL for other requests. It replaces the message header; an empty
+     * message removes that header. An edit also removes the headers that mark a rollback. */
     const struct span *message;
     const char *mark; /* replaces the value of the header of private_mark.h, unless it is NULL */
 };
 
-/* Appends the body for one change, or for those of {"changes":[…]}. The header http-client of each
- * change names the token; nobody else can set it.
- * ERR_BAD_REQUEST, ERR_LIMIT, ERR_DENIED: `wrong` gets a sentence that names the place. */
+/* Appends the put body for `text`, which is a single change or {"changes":[…]}. The http-client
+ * header of each change is set to the name of the token; a value from the client is dropped. On
+ * ERR_BAD_REQUEST, ERR_LIMIT or ERR_DENIED, `wrong` describes the error and its location. */
 MUST_USE enum err change_encode_json(struct span text, const struct encode_options *options,
                                      struct bytes *body, char wrong[ENCODE_WRONG_MAX]);
 
-/* The same for a change that is not JSON. */
+/* Like change_encode_json, but takes a single change as a struct instead of JSON. */
 MUST_USE enum err change_encode_one(const struct change *change,
                                     const struct encode_options *options, struct bytes *body,
                                     char wrong[ENCODE_WRONG_MAX]);
 
-/* Two steps of the above, for a caller that builds the body itself. The first returns ERR_DENIED if
- * the token may not write the change. The second appends the headers with which it is written, or
- * nothing if there are none. */
+/* These functions are for callers that build the put body themselves. change_encode_allow returns
+ * ERR_DENIED if the token may not write the change. change_encode_headers appends the encoded
+ * headers of the change with `options` applied, or nothing if no headers result. */
 MUST_USE enum err change_encode_allow(const struct change *change, const struct rights *rights,
                                       char wrong[ENCODE_WRONG_MAX]);
 void change_encode_headers(const struct change *change, const struct encode_options *options,

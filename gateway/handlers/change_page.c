@@ -81,7 +81,8 @@ static void suspend(void *owner)
 
 static http_step poll_again;
 
-/* Nothing is there yet: waits behind the empty page. False: there is news already. */
+/* Makes a long poll wait for changes after the end of an empty page. Returns false if the poll must
+ * continue immediately, for example because new changes have arrived. */
 static bool wait_after(struct http_request *request, const struct ca_page_info *info)
 {
     struct ring *ring = &request->gateway->ring;
@@ -96,7 +97,7 @@ static bool wait_after(struct http_request *request, const struct ca_page_info *
     bool has_moved = position->cursor[0] == '\0' || position->id != cursor.id;
     position->id = cursor.id;
     ring_copy_cursor(position->cursor, info->next);
-    poll->consumer.suspend = NULL; /* it is suspended already */
+    poll->consumer.suspend = NULL; /* the request is already suspended */
     request->step = poll_again;
     return (!has_moved && ring_pause(ring, &poll->consumer, clock_now_ms())) ||
            ring_wait(ring, &poll->consumer, poll->due_ms);
@@ -151,7 +152,7 @@ static void write_poll(struct http_request *request, bool at_end)
     add_end(request, &info);
 }
 
-/* The consumer was woken: by a change, by the time, or because the ring has begun anew. */
+/* Continues a long poll that was woken by a change, a timeout or a reset of the ring. */
 static enum http_next poll_again(struct http_request *request)
 {
     struct long_poll *poll = request->poll;
@@ -175,7 +176,8 @@ static enum http_next poll_again(struct http_request *request)
     return HTTP_REPLY;
 }
 
-/* The client has gone, or has only closed its sending side. An empty page is right for both. */
+/* Ends a long poll after a hangup. The client has either disconnected or only closed its sending
+ * side; an empty page is a correct reply in both cases. */
 static void end_poll(struct http_request *request)
 {
     ring_interrupt(&request->gateway->ring, &request->poll->consumer, true);

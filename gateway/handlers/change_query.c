@@ -75,7 +75,7 @@ void change_query_resume(struct params *params, struct span cursor)
 /* The query points to its own lists, so it must not be copied. */
 struct change_query {
     struct ca_query query;
-    const char *tags[3][TEXTS_MAX]; /* any, all, none */
+    const char *tags[3][TEXTS_MAX]; /* the tag filters: any of, all of, and none of */
     struct cursor cursor;
     bool is_by_id; /* the node gets only the id of `cursor`, and cannot check its history */
 };
@@ -112,16 +112,18 @@ static enum ca_code refuse(struct ca_error *error, enum err err, const char *det
     return CA_REFUSED;
 }
 
-/* A page that ends before this id: the last one up to the id before. */
+/* Rewrites the query to select the last page of the changes with ids below `id`. */
 static void set_before(struct ca_query *query, uint64_t id)
 {
     query->before = NULL;
     query->last = true;
     query->until = id > 1 ? id - 1 : 0;
-    query->until_time = id > 1 ? query->until_time : 1; /* nothing is older than that */
+    /* If id <= 1, no change may match. A time limit of 1 ns excludes all changes. */
+    query->until_time = id > 1 ? query->until_time : 1;
 }
 
-/* `text` is a cursor that a node has returned. */
+/* Fails with E_HISTORY unless `cursor` has the same cluster and history as `text`, which is a
+ * cursor that a node has returned. */
 static enum ca_code check_same_log(const struct cursor *cursor, const char *text,
                                    struct ca_error *error)
 {
@@ -142,9 +144,10 @@ static enum ca_code check_head(const struct cursor *cursor, struct ca *ca, struc
     return error->code;
 }
 
-/* Replaces a cursor without a hash, which tokens with terms get, by its id. The cluster and history
- * in it must be those of the log: E_HISTORY. A hash that such a token sends is ignored, because
- * the reply would confirm a guess of the changes that it covers. */
+/* Rewrites the query to use only the id of its cursor if the cursor has no hash, as is the case for
+ * tokens that may not read everything. Fails with E_HISTORY if the cursor belongs to another
+ * cluster or history. If such a token sends a hash, the hash is ignored, because the reply would
+ * let the client verify a guess about the changes that the hash covers. */
 static enum ca_code resolve(struct change_query *query, const struct rights *rights, struct ca *ca,
                             struct ca_error *error)
 {
@@ -171,7 +174,8 @@ static enum ca_code resolve(struct change_query *query, const struct rights *rig
     return CA_OK;
 }
 
-/* The cluster may have been restored since `resolve`, so the reply may be about another log. */
+/* Reads a page. For a query by id, checks the cluster and history again, because the cluster may
+ * have been restored since `resolve` checked them. */
 static enum ca_code read_page(const struct change_query *query, const struct ca_key_filter *keys,
                               struct ca *ca, struct ca_page **page, struct ca_error *error)
 {
@@ -208,8 +212,9 @@ static bool avoid_trimmed(struct ca_query *query, const struct params *params, u
     return false;
 }
 
-/* Reading backward fails with E_TRUNCATED when only trimmed matches are left. After set_before the
- * node cannot tell that the client reads backward, and returns the same empty page every time. */
+/* Turns an empty page that makes no backward progress into E_TRUNCATED. A node normally returns
+ * that error when only trimmed matches are left. After set_before, however, the node cannot tell
+ * that the client reads backward, and would return the same empty page every time. */
 static enum ca_code check_progress(const struct ca_query *query, struct ca_page **page,
                                    struct ca_error *error)
 {

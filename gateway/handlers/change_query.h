@@ -1,4 +1,4 @@
-/* change_query.h - a request for a page of changes, as a query of the client library. */
+/* change_query.h - translates a request for a page of changes into a client library query. */
 #ifndef GATEWAY_HANDLERS_CHANGE_QUERY_H
 #define GATEWAY_HANDLERS_CHANGE_QUERY_H
 
@@ -7,22 +7,23 @@
 
 enum { QUERY_BYTES = 1 << 20 };
 
-/* The most that a page may contain. */
+/* The size limits of a page. */
 struct change_query_size {
     uint32_t changes, bytes;
 };
 
-/* Limits the lists of tags to what the token may read, unless its permissions by key cover the
- * request. False: it may not; the reply says so. */
+/* Restricts the request to the tags that the token may read, unless the token's key permissions
+ * cover the request. Replies with 403 and returns false if the token lacks permission. */
 bool change_query_allow(struct http_request *request);
 
 /* Makes a consumer of the ring select by the parameter `key` or `prefix`, if there is one. */
 void change_query_select_keys(const struct params *params, struct ring_consumer *consumer);
 
-/* For a client that resumes: evaluated again, a relative `since-time` would skip changes. */
+/* Removes a relative `since-time` from the request of a client that resumes. Evaluating the time
+ * again would skip changes. */
 void change_query_drop_relative_time(struct params *params);
 
-/* Returns false if parameters exclude each other; the reply says so. */
+/* Sets an error reply and returns false if mutually exclusive parameters are given. */
 bool change_query_check_start(struct http_request *request);
 
 /* Makes the request continue at a cursor, which is borrowed, instead of its original start. */

@@ -26,8 +26,9 @@ static bool has_cursor(const struct params *params)
            (key != NULL && strchr(key, '.') != NULL);
 }
 
-/* An older node only says that the body has a field that it does not know. A POST has no fields
- * that it could mean other than these two. */
+/* Replaces the detail of E_UNSUPPORTED with upgrade advice, because an older node reports only that
+ * the body has an unknown field. In a POST without a cursor, only a TTL or if-prefix can be the
+ * cause. */
 static void explain_unsupported(const struct http_request *request, struct ca_error *error)
 {
     const struct params *params = &request->params;
@@ -45,7 +46,8 @@ static void explain_unsupported(const struct http_request *request, struct ca_er
                  "or later");
 }
 
-/* A node does not say which of the causes it was. */
+/* Lists the possible causes of a conflict with if-prefix, because the node does not report which
+ * cause applied. */
 static void explain_conflict(const struct http_request *request, struct ca_error *error)
 {
     if (error->code == CA_CONFLICT && params_has(&request->params, PARAM_IF_PREFIX))
@@ -101,7 +103,9 @@ static void on_done(struct put *put)
 /* ---- the put ----------------------------------------------------------------------------------
  */
 
-/* The hash of token and key: with the name in its place, others could guess it. */
+/* Derives the transaction id from the Idempotency-Key header, if present, and the hash of the
+ * token. If the token's name were used instead, other clients could guess the id. Sets an error
+ * reply and returns false if the header is invalid. */
 static bool set_txid(struct http_request *request, struct put *put)
 {
     const char *key = http_request_header(request, "Idempotency-Key");
@@ -137,7 +141,8 @@ static struct put *open_put(struct http_request *request)
     return put;
 }
 
-/* False: the reply says why. */
+/* Prepares an encoded put for submission. If `err` is set or the Idempotency-Key is invalid, sets
+ * an error reply, frees the put and returns false. */
 static bool check_put(struct http_request *request, struct put *put, enum err err,
                       const char *wrong)
 {
@@ -167,7 +172,7 @@ static enum err read_ttl(struct span text, uint64_t *ttl_s, char wrong[ENCODE_WR
     return ERR_BAD_REQUEST;
 }
 
-/* The prefix may itself contain an equals sign. */
+/* Parses `if-prefix`. It is split at the last equals sign, because the prefix may contain one. */
 static enum err read_if_prefix(const struct http_request *request, struct condition *condition,
                                char wrong[ENCODE_WRONG_MAX])
 {
@@ -222,7 +227,7 @@ static enum err read_options(const struct http_request *request, const struct co
     return ERR_NONE;
 }
 
-/* NULL: the reply says what is wrong. */
+/* Encodes the JSON body as a put. On failure, sets an error reply and returns NULL. */
 static struct put *encode_body(struct http_request *request)
 {
     char wrong[ENCODE_WRONG_MAX];
@@ -292,7 +297,8 @@ static bool is_conditional(const struct preconditions *conditions)
     return conditions->match != NULL || conditions->none_match != NULL;
 }
 
-/* Finds an id for which the conditions hold. Returns false if the reply says what is wrong. */
+/* Chooses a change id that satisfies If-Match and If-None-Match. Sets an error reply and returns
+ * false if the headers are invalid or cannot be satisfied. */
 static bool choose_expected(struct http_request *request, uint64_t *id)
 {
     const struct preconditions conditions = conditions_of(request);
@@ -312,7 +318,8 @@ static bool choose_expected(struct http_request *request, uint64_t *id)
         http_reply_error(&request->reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
                          "If-Match: no ETag of this gateway can satisfy the conditions; send the "
                          "ETag that GET returns");
-    /* A repeated request would be tried with other ids, so the log would not recognize it. */
+    /* If several ids satisfy the conditions, a repeated request could expect a different id, and
+     * the log would not recognize it as a duplicate. */
     else if (count > 1 && is_conditional(&conditions) &&
              http_request_header(request, "Idempotency-Key") != NULL)
         http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
@@ -352,8 +359,8 @@ static enum err encode_key(const struct http_request *request, struct put *put,
     return change_encode_one(&change, &options, &put->body, wrong);
 }
 
-/* The log compares with one id only. If it found another one for which the conditions of the
- * request also hold, the put is tried again with that. */
+/* Handles the result of a key write. A put can expect only one id for the key. If the key has a
+ * different id that also satisfies the request's conditions, the put is retried with that id. */
 static void on_key_done(struct put *put)
 {
     static const struct ca_error contended = {

@@ -1,4 +1,4 @@
-/* change_write.h - steps that write: changes as JSON, and the data of a key as it is. */
+/* change_write.h - handlers that write changes given as JSON, or the raw value of a key. */
 #ifndef GATEWAY_HANDLERS_CHANGE_WRITE_H
 #define GATEWAY_HANDLERS_CHANGE_WRITE_H
 
@@ -7,16 +7,17 @@
 http_step changes_write_start; /* POST /changes */
 http_step key_write_start;     /* PUT and DELETE /keys/KEY */
 
-/* For a job of read_job.h that has encoded a put. Takes the body and writes it, or replies with
- * `err` and `wrong` of change_encode_json.h. The job must return the result, and no longer use the
- * request. */
+/* Submits a put that a job (read_job.h) has encoded, and takes ownership of `body`. If encoding
+ * failed, replies with `err` and `wrong` (see change_encode_json.h) instead. The job must return
+ * this function's result, and must not use the request afterwards. */
 bool change_write_from_job(struct http_request *request, struct bytes *body, enum err err,
                            const char *wrong);
 
-/* Returns `mark` of encode_options, from the parameter `private` or else from `was_private`. */
+/* Returns the value for `mark` in struct encode_options. The request parameter `private` takes
+ * precedence over `was_private`. */
 const char *change_write_mark(const struct params *params, bool was_private);
 
-/* Replies to a request whose put has `missed_turn`. */
+/* Replies with 429 to a request whose put was never sent (`missed_turn` in struct put). */
 void change_write_missed_turn(struct http_request *request);
 
 #endif

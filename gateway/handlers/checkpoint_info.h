@@ -1,4 +1,4 @@
-/* checkpoint_info.h - GET /checkpoints: those whose scope the token may read. */
+/* checkpoint_info.h - GET /checkpoints: lists the checkpoints whose scope the token may read. */
 #ifndef GATEWAY_HANDLERS_CHECKPOINT_INFO_H
 #define GATEWAY_HANDLERS_CHECKPOINT_INFO_H
 

@@ -147,7 +147,8 @@ enum http_next members_start(struct http_request *request)
 /* ---- diagnostics
  * --------------------------------------------------------------------------------- */
 
-/* The node that ?node= names, or the first one that replied. NULL: there is none. */
+/* Returns the status of the node that ?node= names or, without that parameter, of the first node
+ * that replied. Returns NULL if no such node replied. */
 static const struct ca_status *find_node(const struct http_request *request)
 {
     const struct node_watch *watch = &request->gateway->watch;
@@ -161,8 +162,8 @@ static const struct ca_status *find_node(const struct http_request *request)
     return NULL;
 }
 
-/* In the earlier Go program an index was the id of a change, so these indexes are ids too. The
- * object is closed by add_node_config. */
+/* Writes the Raft state of a node. The index fields hold change ids, for compatibility with the
+ * earlier Go program. add_node_config closes the JSON object. */
 static void add_raft(struct http_reply *reply, const struct ca_status *state)
 {
     struct json_out json = {.to = &reply->body};
@@ -177,7 +178,8 @@ static void add_raft(struct http_reply *reply, const struct ca_status *state)
     json_out_number(&json, "committedIndex", state->last_id);
 }
 
-/* If the members cannot be read, the state of the node is still returned. */
+/* Adds the members to the object that add_raft began, and closes it. If the members cannot be read,
+ * the state of the node is still returned. */
 static bool add_node_config(struct http_request *request, struct reader *reader)
 {
     struct json_out json = {.to = &request->reply.body, .has_items = true};

@@ -1,5 +1,4 @@
-/* cluster_info.h - steps that tell of the cluster: health, members, diagnostics and status.
- */
+/* cluster_info.h - handlers that report on the cluster: health, members, diagnostics and status. */
 #ifndef GATEWAY_HANDLERS_CLUSTER_INFO_H
 #define GATEWAY_HANDLERS_CLUSTER_INFO_H
 

@@ -6,8 +6,8 @@
 #include "delivery/machines/gone_machines.h"
 #include "delivery/rollout/consumer_states.h"
 
-/* The gateway does not know what a follower reads, so only a watcher can belong to a limited token.
- */
+/* A token with limited permissions sees only the watchers of prefixes that it may read. Log
+ * followers are hidden from it, because the gateway does not know what they read. */
 bool consumer_info_is_visible(const void *rights, const struct ca_consumer_info *info)
 {
     return rights_read_all(rights) ||
@@ -20,8 +20,8 @@ static bool is_wanted(const struct params *params, enum rollout_state state)
            span_is(params->text[PARAM_STATE], rollout_state_name(state));
 }
 
-/* The position of a watcher moves only with the changes of its prefix, so it can have a change that
- * lies far after its position. */
+/* Writes one consumer. A consumer that has the change gets a lag of 0 regardless of its position,
+ * because the position of a watcher advances only with changes under its prefix. */
 static void write_consumer(struct json_out *json, const struct consumer_states *states,
                            const struct ca_consumer_info *info, enum rollout_state state)
 {

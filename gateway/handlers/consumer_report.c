@@ -42,7 +42,7 @@ static bool reject_over_limit(struct http_request *request, enum http_limit limi
     return false;
 }
 
-/* Adds the number of consumers that match `name` followed by `suffix`. */
+/* Adds to `*count` the number of consumers that match `name` followed by `suffix`. */
 static enum ca_code count_names(struct ca *ca, struct span name, const char *suffix,
                                 uint64_t *count)
 {
@@ -51,12 +51,14 @@ static enum ca_code count_names(struct ca *ca, struct span name, const char *suf
     snprintf(pattern, sizeof pattern, "%.*s%s", (int)name.size, name.data, suffix);
     enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
     for (uint32_t i = 0; i < list.all.count; i++)
-        *count += !list.all.at[i].is_rejected; /* other clients cause those */
+        /* Rejected consumers are not counted, because other clients cause those entries. */
+        *count += !list.all.at[i].is_rejected;
     return code;
 }
 
-/* Counting lists all names, so a large result is kept. Until it expires, it misses the names that
- * are removed, and those that other gateways add. */
+/* Counts the consumers that the token may report as. This requires listing all their names, so a
+ * large count is cached. Until it expires, the cached count does not reflect removed names or names
+ * added through other gateways. */
 static enum ca_code count_owned(struct rights *rights, struct ca *ca, uint64_t *count)
 {
     enum ca_code code = CA_OK;
@@ -76,7 +78,9 @@ static enum ca_code count_owned(struct rights *rights, struct ca *ca, uint64_t *
     return code;
 }
 
-/* The nodes limit the names of the gateway's key, which all tokens share. */
+/* Sets `*has_room` if the consumer already exists or the token is below its consumer limit. The
+ * gateway enforces this limit, because the nodes limit consumers only per client key, and all
+ * tokens share the gateway's key. */
 static enum ca_code check_room(const struct http_request *request, struct ca *ca, bool *has_room)
 {
     uint64_t known = 0, count = 0;
@@ -123,7 +127,8 @@ static enum ca_code send_start(const struct params *params, struct ca *ca)
     return consumer_put_report(ca, &report, &result);
 }
 
-/* The position may go back, because a watcher can restart with an older copy. */
+/* Sends the watcher's position or failure to the cluster. The position may go back, because a
+ * watcher can restart with an older copy. */
 static enum ca_code send_report(const struct http_request *request, struct ca *ca,
                                 const struct cursor *cursor)
 {
@@ -180,7 +185,7 @@ static bool store(struct http_request *request, struct reader *reader)
     return true;
 }
 
-/* An absent name is not an error, so that the request can be repeated. */
+/* Removes the consumer. An absent name is not an error, so that the request can be repeated. */
 static bool sign_off(struct http_request *request, struct reader *reader)
 {
     struct ca *ca = reader_handle(reader);

@@ -1,4 +1,5 @@
-/* consumer_report.h - PUT and DELETE /consumers/NAME: a watcher reports its state, or signs off. */
+/* consumer_report.h - PUT and DELETE /consumers/NAME: a watcher reports its state, or
+ * unregisters. */
 #ifndef GATEWAY_HANDLERS_CONSUMER_REPORT_H
 #define GATEWAY_HANDLERS_CONSUMER_REPORT_H
 

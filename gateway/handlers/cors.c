@@ -22,7 +22,8 @@ bool cors_is_preflight(const struct http_request *request, const char *method)
            http_request_header(request, "Access-Control-Request-Method") != NULL;
 }
 
-/* By default, nginx adds no header, but it forwards with HTTP/1.0, which no browser uses. */
+/* Returns true if the request appears to come through a proxy. By default, nginx adds no forwarding
+ * header, but it uses HTTP/1.0, which no browser does. */
 static bool is_proxied(const struct http_request *request)
 {
     return request->gateway->is_behind_proxy || request->is_http_1_0 ||
@@ -30,8 +31,9 @@ static bool is_proxied(const struct http_request *request)
            http_request_header(request, "Forwarded") != NULL;
 }
 
-/* A proxy may have replaced Host, or may allow other origins itself. A browser sends such a request
- * to another origin only after a preflight, which fails unless the proxy allows it. */
+/* Returns true for a proxied write that a browser would send across origins only after a preflight.
+ * The gateway cannot check the origin of such a write, because the proxy may have replaced Host or
+ * may allow other origins itself. The preflight fails unless the proxy allows the origin. */
 static bool is_safe_behind_proxy(const struct http_request *request)
 {
     return is_proxied(request) &&
@@ -39,8 +41,8 @@ static bool is_safe_behind_proxy(const struct http_request *request)
             http_headers_is_json(http_request_header(request, "Content-Type")));
 }
 
-/* Browsers send Sec-Fetch-Site only over HTTPS and to loopback, but Origin with every write. Other
- * programs send neither. */
+/* Returns true unless a browser sent the request from another origin. Browsers send Sec-Fetch-Site
+ * only over HTTPS and to loopback, but Origin with every write. Other programs send neither. */
 static bool is_same_origin(const struct http_request *request)
 {
     const char *site = http_request_header(request, "Sec-Fetch-Site");

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum {
-    ALIVE_MS = 15000, /* proxies close what is silent for longer */
+    ALIVE_MS = 15000, /* keep-alive interval; proxies close connections that stay silent */
     PAGE_CHANGES = 1000,
     OUT_KEPT = 16 << 10,
 };
@@ -124,7 +124,7 @@ static enum ca_code read_page(struct http_request *request, struct reader *reade
     return CA_OK;
 }
 
-/* The ring cannot serve the stream. */
+/* Reads the next page from the cluster when the ring cannot serve the stream. */
 static bool catch_up(struct http_request *request, struct reader *reader)
 {
     struct event_stream *stream = request->stream;
@@ -175,7 +175,8 @@ void event_stream_fail_start(struct http_request *request, struct reader *reader
     reader_reset(reader);
 }
 
-/* Even a stream that starts at the end reads a page, for which a node checks its tags. */
+/* Reads the first page. Even a stream that starts at the end of the log does this, so that a node
+ * checks the requested tags. */
 static bool begin(struct http_request *request, struct reader *reader)
 {
     struct ca_error error;
@@ -190,7 +191,7 @@ static bool begin(struct http_request *request, struct reader *reader)
     return true;
 }
 
-/* An id that stands for a time, for a client that has no cursor yet: @SECONDS.NANOSECONDS */
+/* Adds an event id of the form @SECONDS.NANOSECONDS, at which a client without a cursor resumes. */
 static void add_time(struct event_stream *stream, uint64_t ns)
 {
     char text[48];
@@ -199,8 +200,9 @@ static void add_time(struct event_stream *stream, uint64_t ns)
     event_stream_add(stream, text);
 }
 
-/* The id is repeated, because some clients forget it when they reconnect. A wrong one is rejected
- * as a cursor. */
+/* Resumes the stream at the Last-Event-ID `id`, and sends that id again, because some clients
+ * forget it when they reconnect. An id that is not a valid time is treated as a cursor, and is
+ * rejected later if it is malformed. */
 static void resume_at(struct http_request *request, const char *id)
 {
     struct params *params = &request->params;
@@ -215,8 +217,8 @@ static void resume_at(struct http_request *request, const char *id)
     add_position(request, id);
 }
 
-/* The end of the log and a relative time will be elsewhere when the client comes back. So it gets
- * an id for its start before anything else. */
+/* Determines where the stream starts. The end of the log and a relative time will both have moved
+ * when the client reconnects, so the client first receives an event id for its start. */
 static void set_start(struct http_request *request)
 {
     const char *last = http_request_header(request, "Last-Event-ID");
@@ -243,7 +245,8 @@ static void suspend(void *owner)
     http_request_suspend(owner);
 }
 
-/* The client may only have closed its sending side. Writing to it shows whether it has gone. */
+/* Forces a write after a hangup. The client may only have closed its sending side, and a write
+ * shows whether it has disconnected. */
 static void probe(struct http_request *request)
 {
     request->stream->due_ms = 0;
@@ -300,8 +303,8 @@ static bool take_change(void *owner, const struct ring_item *item)
     return stream->out.size < taking->max;
 }
 
-/* Browsers give up for good at any status but 200. So a stream that cannot begin for the moment
- * ends with 200, and they come back. */
+/* Ends a stream that temporarily cannot begin. The status is 200 so that browsers reconnect; after
+ * any other status they stop retrying. */
 static void postpone(struct http_request *request)
 {
     struct event_stream *stream = request->stream;
@@ -315,14 +318,15 @@ static void postpone(struct http_request *request)
     stream->ended = true;
 }
 
-/* Returns true if the request is suspended. */
+/* Starts a read from the cluster, or pauses if the previous read made no progress. Returns true if
+ * the request is suspended. */
 static bool read_cluster(struct http_request *request)
 {
     struct event_stream *stream = request->stream;
     struct ring *ring = &request->gateway->ring;
     uint64_t now_ms = clock_now_ms();
     bool pauses = stream->is_stuck;
-    stream->is_stuck = !pauses; /* until catch_up knows better */
+    stream->is_stuck = !pauses; /* catch_up clears this if it makes progress */
     if (pauses)
         return ring_pause(ring, &stream->consumer, now_ms) ||
                ring_wait(ring, &stream->consumer, now_ms + RING_PAUSE_MS);
@@ -341,7 +345,8 @@ static bool advance(struct http_request *request, size_t max)
         stream->ended = state == RING_ENDED;
         return false;
     }
-    if (clock_now_ms() >= stream->due_ms) { /* moves the position of a quiet tag forward */
+    /* As a keep-alive, send the position, which advances even if no change matches the filter. */
+    if (clock_now_ms() >= stream->due_ms) {
         add_position(request, ring_position(ring, &stream->consumer).cursor);
         return false;
     }
@@ -359,7 +364,7 @@ enum http_next event_stream_start(struct http_request *request)
     return event_stream_begin(request, begin);
 }
 
-/* Fills `out`. False: there is nothing now, and the request is suspended. */
+/* Fills `out`. Returns false if no output is available and the request was suspended. */
 static bool fill(struct http_request *request, size_t max)
 {
     struct event_stream *stream = request->stream;

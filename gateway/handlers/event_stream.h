@@ -1,6 +1,6 @@
-/* event_stream.h - server-sent events: a reply that goes on.
+/* event_stream.h - streaming replies with server-sent events.
  *
- * A stream holds one position, and at most a page of changes that the reader has not taken yet. */
+ * A stream holds one position, and at most a page of changes that the client has not read yet. */
 #ifndef GATEWAY_HANDLERS_EVENT_STREAM_H
 #define GATEWAY_HANDLERS_EVENT_STREAM_H
 
@@ -18,24 +18,27 @@ typedef bool event_stream_advance(struct http_request *request, size_t max);
 struct event_stream {
     struct ring_consumer consumer;
     event_stream_advance *advance;
-    struct bytes out; /* what follows, from `sent` on */
+    struct bytes out; /* buffered output; the bytes from offset `sent` on are still unsent */
     size_t sent;
-    uint64_t due_ms;     /* when it must say something */
-    uint64_t start_time; /* of a stream that starts at the end, until it has found the end */
-    bool has_begun;      /* the first page was read, so there is a position */
-    bool live;           /* it has reached the end of the log, and has said so */
-    bool is_stuck;       /* reading from the cluster again immediately would not help */
-    bool ended;          /* after `out` */
+    uint64_t due_ms; /* when the next keep-alive message is due */
+    /* For a stream that starts at the end of the log: the time of the request. It is reset to 0
+     * once the end has been found. */
+    uint64_t start_time;
+    bool has_begun; /* the first page was read, so there is a position */
+    bool live;      /* the stream has reached the end of the log and added the `live` event */
+    bool is_stuck;  /* reading from the cluster again immediately would not help */
+    bool ended;     /* the stream closes once `out` has been sent */
 };
 
 /* True for GET /watch, and for GET /changes with Accept: text/event-stream. */
 bool event_stream_is_wanted(const struct http_request *request);
 
-/* The step of GET /changes with Accept: text/event-stream. request->stream is set when it can
- * begin; else the reply is an error that ends it for good. */
+/* Handles GET /changes with Accept: text/event-stream. If the stream can begin, request->stream is
+ * set. Otherwise the reply is a permanent error. */
 http_step event_stream_start;
 
-/* Copies what is next, up to `max` bytes. 0: the request is suspended. -1: the end. */
+/* Copies up to `max` bytes of output into `to`, and returns the number of bytes. Returns 0 if the
+ * request was suspended, or -1 at the end of the stream. */
 ssize_t event_stream_read(struct http_request *request, char *to, size_t max);
 
 void event_stream_close(struct http_request *request);

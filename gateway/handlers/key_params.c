@@ -23,7 +23,8 @@ bool key_params_allow_all(struct http_request *request, struct span key_or_prefi
     return false;
 }
 
-/* `next` is the last key that was looked at, so all keys of the range must be the token's own. */
+/* The token must cover the whole prefix, because `next` in the reply reveals the name of the last
+ * key that was examined. */
 bool key_params_allow_listing(struct http_request *request)
 {
     struct span prefix = request->params.text[PARAM_PREFIX];

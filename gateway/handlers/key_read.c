@@ -6,7 +6,8 @@
 #include "gateway/handlers/key_params.h"
 #include "protocol/export/change_json.h"
 
-/* Reads `at` and `history`, if they are given. Returns false if the reply says what is wrong. */
+/* Reads `at` and `history`, if they are given. Sets an error reply and returns false if they are
+ * invalid or the token lacks permission. */
 static bool read_point(struct http_request *request, struct span keys, struct ca_point *point)
 {
     if (!params_has(&request->params, PARAM_AT))
@@ -16,7 +17,8 @@ static bool read_point(struct http_request *request, struct span keys, struct ca
            key_params_allow_all(request, keys, "a read with `at`");
 }
 
-/* Begins the reply with the changes of a page. With `terms`, only those that they allow. */
+/* Begins the reply with the changes of a page. If `terms` is not NULL, includes only the changes
+ * that it permits reading. */
 static struct json_out write_changes(struct http_request *request, const struct ca_page *page,
                                      const struct terms *terms)
 {

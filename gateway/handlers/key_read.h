@@ -1,4 +1,4 @@
-/* key_read.h - steps that read the collection: keys as they are or were, and their history. */
+/* key_read.h - handlers that read the current or past values of keys, and their history. */
 #ifndef GATEWAY_HANDLERS_KEY_READ_H
 #define GATEWAY_HANDLERS_KEY_READ_H
 

@@ -21,18 +21,18 @@ enum { HUNKS_BYTES = 1 << 20, HUNKS_MS = 1000, PLAN_MS = 20000, KEY_SHOWN = 100 
 
 struct plan {
     struct http_request *request;
-    struct differences differences; /* from the state at the base to the earlier one */
+    struct differences differences; /* between the state at `base` and the state to restore */
     struct prefix_put put;
     struct split_check split;
-    bool has_split_failed; /* with `split.error` */
-    uint64_t key_id;       /* of a single key at the base, or 0 */
+    bool has_split_failed; /* the split check failed; `split.error` has the cause */
+    uint64_t key_id;       /* for a single key: its change id at `base`, or 0 if it is absent */
     uint64_t inside;       /* the point that was asked for, if it is inside a large publish */
     uint64_t begin_ms;
     bool is_preview;
-    bool had_keys;                 /* other than locks, at the earlier point */
-    struct json_out json, skipped; /* of a preview */
+    bool had_keys;                 /* keys other than locks existed at the point to restore */
+    struct json_out json, skipped; /* the reply to a preview, and its list of skipped keys */
     struct version_names names;
-    enum err err; /* with `wrong`: why the rollback is not possible */
+    enum err err; /* why the rollback is not possible; `wrong` has the message */
     char wrong[ENCODE_WRONG_MAX];
 };
 
@@ -53,7 +53,8 @@ static bool is_unchanged(const struct difference *difference, struct span header
     return differences_compare(difference->from, &restored) == 0;
 }
 
-/* The check may rehearse a put, so a preview does not make it. */
+/* Fails the plan if it restores a large file, stored in parts, that a validator covers. Previews
+ * skip this check, because it may perform a dry run of a put. */
 static void check_split(struct plan *plan, const struct difference *difference,
                         const struct change *change)
 {
@@ -71,7 +72,8 @@ static void check_split(struct plan *plan, const struct difference *difference,
              (int)min_u64(file.key.size, KEY_SHOWN), (const char *)file.key.data);
 }
 
-/* The change names the token that restores it. A key that would stay as it is then is left out. */
+/* Adds the change that restores one key, with the name of the requesting token in its headers. The
+ * key is skipped if that change would leave it as it is. */
 static void add_key(struct plan *plan, struct difference difference)
 {
     const struct encode_options options = {.rights = plan->request->rights};
@@ -113,7 +115,8 @@ static void check_size(struct plan *plan)
     plan->err = ERR_LIMIT;
 }
 
-/* A rollback in one put can neither finish a large publish nor return into the middle of one. */
+/* Fails the plan if a large publish is incomplete in the current state or in the state to restore.
+ * A rollback in one put can neither finish such a publish nor restore a partial one. */
 static void check_marker(struct plan *plan, const struct difference *difference)
 {
     struct prefix_marker earlier = prefix_marker_decode(difference_data(difference->to));
@@ -155,7 +158,7 @@ static enum ca_code collect(struct plan *plan)
 
 /* ---- the two routes -------------------------------------------------------------------------- */
 
-/* Returns true, for jobs to pass on. */
+/* Sets the plan's error as the reply. Always returns true, which the calling job returns. */
 static bool reject(struct plan *plan, enum http_status status)
 {
     http_reply_error(&plan->request->reply, status, plan->err, "%s", plan->wrong);
@@ -194,7 +197,9 @@ static bool preview(struct plan *plan, struct reader *reader)
     return true;
 }
 
-/* Like the command, it leaves the release open if the token or the gateway may not abort it. */
+/* Aborts the open release of the prefix, if there is one. As in `changeagent rollback`, the release
+ * stays open if the token or the gateway may not abort it. On any other failure, sets an error
+ * reply and returns false. */
 static bool abort_release(struct plan *plan)
 {
     struct span selection = SPAN_TEXT(plan->differences.prefix);

@@ -1,7 +1,8 @@
 /* key_rollback.h - GET /rollback shows a rollback, and POST /rollback performs it.
  *
- * The gateway keeps nothing in between. Both compute the changes that lead from the state at `base`
- * to the state at `to`, and the put requires that its keys have not changed after `base`. */
+ * The gateway keeps no state between the two requests. Both compute the changes that lead from the
+ * state at `base` to the state at `to`, and the put requires that its keys have not changed after
+ * `base`. */
 #ifndef GATEWAY_HANDLERS_KEY_ROLLBACK_H
 #define GATEWAY_HANDLERS_KEY_ROLLBACK_H
 

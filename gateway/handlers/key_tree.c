@@ -5,22 +5,23 @@
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
 
-/* A scan takes only UTF-8, and this is the highest character. */
+/* The highest Unicode character. It serves as an upper bound, because scans accept only UTF-8. */
 #define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
 
 enum { ROWS_MAX = 10000, REPLY_BYTES = 1 << 20 };
 
 struct listing {
     struct http_request *request;
-    struct span prefix, text; /* without a text, it is a level of the tree */
-    struct bytes position;    /* all keys up to this one are done */
-    struct bytes folder;      /* the last one that was listed */
-    struct bytes last;        /* the last key or folder of this page */
+    /* `text` is the search string. If it is empty, the request lists one level of the tree. */
+    struct span prefix, text;
+    struct bytes position; /* all keys up to and including this key have been processed */
+    struct bytes folder;   /* the most recently listed folder */
+    struct bytes last;     /* the last key or folder of this page */
     struct bytes folders_text, keys_text;
     struct json_out folders, keys; /* the items of the two arrays */
     uint32_t room, rows;           /* entries that still fit; rows of the next scan */
     uint64_t examined;             /* keys that were read for this page */
-    uint64_t examined_to_last;     /* those up to `last`, where a full page ends */
+    uint64_t examined_to_last;     /* keys read up to `last`, where a full page ends */
     bool at_end, is_full;
 };
 
@@ -77,7 +78,8 @@ static bool is_readable(const struct listing *listing, const struct ca_row *row)
     return rights_read_version(listing->request->rights, &change);
 }
 
-/* Returns false if the row belongs to the next page. */
+/* Adds the row's key or folder to the page, if it should be listed. Returns false if the row
+ * belongs to the next page. */
 static bool add_row(struct listing *listing, const struct ca_row *row, struct span key)
 {
     struct span folder = folder_of(listing, key);
@@ -149,8 +151,9 @@ static enum ca_code read_page(struct listing *listing, struct ca *ca)
     return CA_OK;
 }
 
-/* As `after`, the name of a folder means that it was listed. A key that is deleted or hidden can
- * have such a name, so a page must not end there. A full page ends at its last entry. */
+/* Returns true if the page is complete. A full page ends at its last entry. A page that runs out of
+ * time must not end at the name of an unlisted folder, which a deleted or hidden key can have: the
+ * next request would pass that name as `after`, and skip the folder as already listed. */
 static bool is_done(const struct listing *listing, uint64_t deadline_us)
 {
     struct span position = bytes_span(&listing->position);

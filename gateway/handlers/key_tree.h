@@ -1,7 +1,7 @@
 /* key_tree.h - GET /tree and GET /search: pages of the names of keys.
  *
  * The tree seeks past each folder, so its work does not depend on how many keys a folder has. A
- * search reads every key of its prefix, in pages of limited time. */
+ * search reads every key of its prefix, with a time limit for each page. */
 #ifndef GATEWAY_HANDLERS_KEY_TREE_H
 #define GATEWAY_HANDLERS_KEY_TREE_H
 
@@ -13,7 +13,7 @@ http_step key_tree_start;
 enum { KEY_TREE_ROWS_AFTER_SEEK = 4 };
 
 /* If the position of a scan is inside the folder, moves it past nearly all keys of that folder and
- * returns true. An empty folder contains nothing. */
+ * returns true. Returns false if `folder` is an empty string. */
 bool key_tree_seek_past(struct span folder, struct bytes *position);
 
 #endif

@@ -78,7 +78,8 @@ enum http_next key_value_read_start(struct http_request *request)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Returns false if `if-key` is given, and is not the position of `base`. */
+/* Builds the condition that the key still has the version `base`. Returns false if `if-key` is
+ * given but does not refer to that version. */
 static bool read_condition(const struct params *params, struct condition *condition)
 {
     uint64_t base = params->number[PARAM_BASE];
@@ -88,7 +89,8 @@ static bool read_condition(const struct params *params, struct condition *condit
             condition->id == base);
 }
 
-/* `base` is NULL for a new key and for a deletion. */
+/* Encodes the put for an edit, which keeps the metadata of the version `base`. `base` is NULL for a
+ * new key and for a deletion. */
 static enum err encode_edit(const struct http_request *request, const struct ca_row *base,
                             bool marks_private, struct bytes *body, char wrong[ENCODE_WRONG_MAX])
 {
@@ -145,8 +147,9 @@ static bool reject_outdated(struct http_request *request, uint64_t current)
     return true;
 }
 
-/* A key that was private when it was deleted stays private. A node that is too old for histories,
- * or does not show them to the gateway, rejects the question. */
+/* Creates a key. A key that was private when it was deleted stays private. If the node rejects the
+ * history query, because it is too old or the gateway lacks permission, the write proceeds without
+ * that check. */
 static bool create(struct http_request *request, struct reader *reader, struct ca *ca)
 {
     bool was_private = false;
@@ -155,8 +158,9 @@ static bool create(struct http_request *request, struct reader *reader, struct c
                                                : read_job_fail(request, reader, ca);
 }
 
-/* A repeated request with an Idempotency-Key finds its own change as the current one. It must still
- * be encoded as before, so that the log recognizes it. */
+/* Creates, replaces or deletes the key. When a request with an Idempotency-Key is repeated, its
+ * first attempt may already have replaced the version `base`. That version is then read from the
+ * history, so that the put is encoded as before and the log recognizes the duplicate. */
 static bool edit(struct http_request *request, struct reader *reader)
 {
     const char *key = params_string(&request->params, PARAM_KEY);
@@ -183,7 +187,8 @@ static bool edit(struct http_request *request, struct reader *reader)
     return has_reply;
 }
 
-/* This comes before the key is read, so that the reply tells nothing about the keys of others. */
+/* Checks that the token may write the key. This runs before the key is read, so that the reply
+ * reveals nothing about other clients' keys. */
 static bool allow_key(struct http_request *request)
 {
     char wrong[ENCODE_WRONG_MAX];

@@ -1,4 +1,4 @@
-/* key_value.h - GET, PUT and DELETE of /value: what an editor needs.
+/* key_value.h - GET, PUT and DELETE of /value: reads and writes a key for an editor.
  *
  * A write names the version that it replaces, and takes its metadata from that version. */
 #ifndef GATEWAY_HANDLERS_KEY_VALUE_H

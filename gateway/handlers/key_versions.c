@@ -18,7 +18,8 @@ static enum ca_code read_key(struct ca *ca, const struct params *params, struct 
     return code;
 }
 
-/* Sets `info` as ca_history does. There is no page if the log has nothing before `before`. */
+/* Reads a page of the changes under a prefix, newest first, and sets `info` as ca_history does. No
+ * page is returned if the log has no changes older than the parameter `before`. */
 static enum ca_code read_prefix(struct ca *ca, const struct params *params, struct ca_page **page,
                                 struct ca_page_info *info)
 {
@@ -39,7 +40,7 @@ static enum ca_code read_prefix(struct ca *ca, const struct params *params, stru
     if (code != CA_OK)
         return code == CA_TRUNCATED ? CA_OK : code;
     ca_page_info(*page, info);
-    /* A page that gets no further than its start has only trimmed matches before it. */
+    /* If the scan made no backward progress, all earlier matches have been trimmed. */
     info->at_end = info->at_start || cursor_parse(SPAN_TEXT(info->prev), &prev) != ERR_NONE ||
                    prev.id <= info->first_id || prev.id > info->scanned_to;
     info->next_before = info->at_end ? 0 : prev.id;

@@ -10,19 +10,20 @@
 
 enum { SYNCED_MS = 5000, STALE_PAUSE_MS = 1000 };
 
-/* An event id that replaces the cursor in the address after a reset. */
+/* The event id that is sent after a reset. When the client reconnects with it, the cursor in the
+ * URL is ignored. */
 #define NO_CURSOR "-"
 
 struct key_watch {
-    /* The position of its consumer has no cursor while the next step needs `step.resume`. */
+    /* stream.consumer.position has no cursor while the watch must continue from `step.resume`. */
     struct event_stream stream;
     struct watch_step step;
     uint64_t sent_id;      /* no synced event may have a lower id */
     uint64_t synced_ms;    /* when the next synced event is due; 0: as soon as possible */
-    bool has_cursor;       /* the client would resume with one */
-    bool was_stale;        /* as in the last confirmation, whether or not it was sent */
-    bool has_ring_changes; /* were sent since the last synced event */
-    char synced_cursor[CURSOR_TEXT_MAX]; /* of that event */
+    bool has_cursor;       /* the client would send a cursor if it reconnected */
+    bool was_stale;        /* the last confirmation, sent to the client or not, was stale */
+    bool has_ring_changes; /* changes from the ring were sent since the last synced event */
+    char synced_cursor[CURSOR_TEXT_MAX]; /* the cursor of the last synced event */
     bool retries; /* the next step must wait, after a failure or a stale reply */
 };
 
@@ -33,7 +34,8 @@ static struct key_watch *watch_of(const struct http_request *request)
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* A client that reconnects before the next synced event must not resume at its old cursor. */
+/* Adds a reset event, and clears the client's event id. A client that reconnects before the next
+ * synced event must not resume at its old cursor. */
 static void add_reset(struct http_request *request)
 {
     struct key_watch *watch = watch_of(request);
@@ -160,7 +162,8 @@ static void finish_step(struct http_request *request, struct ca *ca)
         add_synced(request, &confirmed);
 }
 
-/* The step never blocks, so a quiet watch holds no thread. */
+/* Fetches the next page of the watch from a node, and adds its events. The call never waits for new
+ * changes, so an idle watch occupies no thread. */
 static enum ca_code take_step(struct http_request *request, struct reader *reader,
                               struct ca_error *error)
 {
@@ -194,8 +197,9 @@ static void continue_watch(struct http_request *request, struct reader *reader)
     reader_reset(reader);
 }
 
-/* One reply serves all quiet watches, so only one of them asks at a time. Otherwise they would take
- * all threads while the nodes do not reply. */
+/* Asks a node to confirm the position of an idle watch. One reply serves all idle watches, so only
+ * one watch asks at a time. Otherwise they would occupy all threads while the nodes do not
+ * reply. */
 static void confirm(struct http_request *request, struct reader *reader)
 {
     bool *confirms = &request->gateway->confirms;
@@ -206,7 +210,8 @@ static void confirm(struct http_request *request, struct reader *reader)
     __atomic_store_n(confirms, false, __ATOMIC_RELEASE);
 }
 
-/* While the job waited for a thread, another watch may have got the confirmation. */
+/* Continues the watch in a reader thread. Checks the ring first, because another watch may have
+ * obtained a confirmation while this job waited for a thread. */
 static bool catch_up(struct http_request *request, struct reader *reader)
 {
     struct key_watch *watch = watch_of(request);
@@ -222,7 +227,8 @@ static bool catch_up(struct http_request *request, struct reader *reader)
 
 /* ---- the stream ------------------------------------------------------------------------------ */
 
-/* Returns true if the request is suspended. */
+/* Adds the next events of the watch, or waits for them. Returns true if the request is
+ * suspended. */
 static bool advance(struct http_request *request, size_t max)
 {
     struct key_watch *watch = watch_of(request);
@@ -235,7 +241,8 @@ static bool advance(struct http_request *request, size_t max)
         return true;
     if (pauses && ring_pause(ring, &stream->consumer, clock_now_ms()))
         return true;
-    /* Under constant load the ring always has more, so a synced event that is owed comes first. */
+    /* Skip the ring while a synced event is pending. Under constant load the ring always has more
+     * changes, which would keep delaying that event. */
     enum ring_state state = RING_BEHIND;
     if (watch->synced_ms > 0 || ring_has_ended(ring, &stream->consumer))
         state = read_ring(request);
@@ -261,8 +268,9 @@ static bool begin(struct http_request *request, struct reader *reader)
     return true;
 }
 
-/* Returns false if the reply says what is wrong. The hash in the cursor of a token that may not
- * read everything is ignored, because the reply would confirm a guess of it. */
+/* Reads the start position from Last-Event-ID or `cursor`. Sets an error reply and returns false if
+ * it is malformed. Unless the token may read everything, the hash in the cursor is ignored, because
+ * the reply would let the client verify a guessed hash. */
 static bool read_start(struct http_request *request, struct ring_position *start)
 {
     const char *last = http_request_header(request, "Last-Event-ID");

@@ -4,8 +4,8 @@
 
 #include "gateway/http/http_request.h"
 
-/* The links of `/` are relative. Those of the prefix without a slash and of /diagnostics are
- * absolute URLs, which clients of the earlier Go program expect. */
+/* GET / returns relative links. A request for the gateway's path prefix without a trailing slash,
+ * or for /diagnostics, returns absolute URLs, which clients of the earlier Go program expect. */
 http_step links_root_start, links_diagnostics_start;
 
 #endif

@@ -18,7 +18,8 @@ static bool read_states(const struct params *params, uint32_t *states)
            machine_state_parse_set(params->text[PARAM_STATE], states);
 }
 
-/* Other routes do not show the members or a release to such a token either. */
+/* Hides member names, and releases that the token may not read, from a token with limited
+ * permissions. The other routes hide them from such a token too. */
 static void hide_from_limited_token(struct machine_list *list, const struct rights *rights)
 {
     for (uint32_t i = 0; i < list->presence.gap_count; i++) {

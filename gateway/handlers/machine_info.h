@@ -1,4 +1,4 @@
-/* machine_info.h - the step that lists the machines with their states. */
+/* machine_info.h - the handler that lists the machines with their states. */
 #ifndef GATEWAY_HANDLERS_MACHINE_INFO_H
 #define GATEWAY_HANDLERS_MACHINE_INFO_H
 

@@ -1,5 +1,5 @@
 /* metrics.c - a reply is written in two steps. The metrics of the nodes and of the gateway come
- * from memory. Those of the cluster are added by a thread of their own, so that a scrape does not
+ * from memory. The cluster-wide metrics are added by a dedicated thread, so that a scrape does not
  * wait for the reads of other clients. */
 #include "gateway/handlers/metrics.h"
 
@@ -13,11 +13,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PREFIXES_MAX = 50 }; /* of machines, not counting the one for all others */
+/* The maximum number of prefixes with their own machine metrics, not counting "(other)". */
+enum { PREFIXES_MAX = 50 };
 
 static const struct metric_labels no_labels;
 
-/* Nodes of earlier releases lack some counters. */
+/* Returns the value of a counter, or NAN if the node lacks it, as older versions may. */
 static double counter(const struct ca_status *state, const char *process, const char *name)
 {
     uint64_t value;
@@ -34,7 +35,8 @@ static bool are_known_and_differ(const char *a, const char *b)
     return a[0] != '\0' && b[0] != '\0' && strcmp(a, b) != 0;
 }
 
-/* A node without data has no cluster yet. Nodes that are at the same change have the same hash. */
+/* Returns true if two nodes differ in their cluster id, their history, or their hash for the same
+ * change. A node without data has no cluster id yet, and never conflicts. */
 static bool is_in_conflict(const struct ca_status *a, const struct ca_status *b)
 {
     if (a->cluster[0] == '\0' || b->cluster[0] == '\0')
@@ -230,7 +232,8 @@ static void add_validators(const struct metrics_text *text, const struct source 
     }
 }
 
-/* The buckets of the histograms are not repeated here. */
+/* Adds the counters of each process, except for histogram buckets, which are exported
+ * separately. */
 static void add_processes(const struct metrics_text *text, const struct source *nodes,
                           uint32_t count)
 {
@@ -277,7 +280,8 @@ static void add_members(const struct metrics_text *text, const struct node_watch
     add_computed(text, member_metrics, COUNT_OF(member_metrics), members, count);
 }
 
-/* A member and its replacement can have the same labels, but a series must appear only once. */
+/* Returns true if `others` contains a node with the same name and endpoint. A member and its
+ * replacement can have the same labels, but a series must appear only once. */
 static bool is_duplicate(const struct watched_node *node, const struct source *others,
                          uint32_t count)
 {
@@ -288,7 +292,8 @@ static bool is_duplicate(const struct watched_node *node, const struct source *o
     return false;
 }
 
-/* Appends the nodes that replied, or those that were asked in vain. Returns the new count. */
+/* Appends the queried nodes that replied or, if `replied` is false, that did not reply. Returns the
+ * new count. */
 static uint32_t list_nodes(const struct node_watch *watch, bool replied, struct source *nodes,
                            uint32_t count)
 {
@@ -302,7 +307,8 @@ static uint32_t list_nodes(const struct node_watch *watch, bool replied, struct 
     return count;
 }
 
-/* A node that does not reply has only `up`, which is the first metric. */
+/* Adds the metrics of each node. A node that does not reply has only `up`, which is the first
+ * metric. */
 static void add_nodes(const struct metrics_text *text, const struct node_watch *watch)
 {
     struct source nodes[WATCH_NODES_MAX];
@@ -337,7 +343,8 @@ static int compare_sizes(const void *one, const void *other)
     return a->total != b->total ? (a->total < b->total ? 1 : -1) : strcmp(a->prefix, b->prefix);
 }
 
-/* Fills `groups` with the largest ones and the sum of the others, and returns their number. */
+/* Fills `groups` with the largest machine groups, followed by one entry that sums up any remaining
+ * groups. Returns the number of entries. */
 static uint32_t choose_groups(const struct machine_list *list, struct machine_group *groups)
 {
     static const char other_name[] = "(other)";
@@ -378,7 +385,7 @@ static void add_machines(const struct metrics_text *text, const struct machine_l
     bytes_free(groups);
 }
 
-/* `machines` is NULL if they could not be read. */
+/* Adds the cluster-wide metrics. `machines` is NULL if the machine list could not be read. */
 static void add_summary(const struct metrics_text *text, const struct cluster_summary *summary,
                         const struct machine_list *machines)
 {
@@ -425,7 +432,7 @@ static bool read_summary(struct http_request *request, struct reader *reader)
     finish(request, summary, machines);
     machine_cache_release(machines);
     if (!summary->is_complete)
-        reader_reset(reader); /* the handle may know a log that has been replaced */
+        reader_reset(reader); /* the handle may refer to a log that has been replaced */
     return true;
 }
 

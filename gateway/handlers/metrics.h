@@ -1,4 +1,4 @@
-/* metrics.h - GET /metrics: what metrics.def lists, for Prometheus. */
+/* metrics.h - GET /metrics: exports the metrics of metrics.def to Prometheus. */
 #ifndef GATEWAY_HANDLERS_METRICS_H
 #define GATEWAY_HANDLERS_METRICS_H
 

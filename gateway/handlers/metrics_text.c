@@ -20,7 +20,7 @@ void metrics_text_begin(const struct metrics_text *text, const struct metric *me
                                            {"counter", "counter"},
                                            {"histogram", "histogram"},
                                            {"untyped", "unknown"}};
-    /* The older format knows a counter by the name of its sample. */
+    /* In the Prometheus text format, the TYPE and HELP lines of a counter include _total. */
     const char *end = metric->type == COUNTER && !text->is_open_metrics ? "_total" : "";
     http_reply_add(text->reply, "# TYPE changeagent_%s%s %s\n# HELP changeagent_%s%s %s\n",
                    metric->name, end, types[metric->type][text->is_open_metrics], metric->name, end,

@@ -9,7 +9,7 @@
 enum metric_type { GAUGE, COUNTER, HISTOGRAM, UNTYPED };
 
 struct metric {
-    const char *name; /* without the prefix changeagent_, and of a counter without _total */
+    const char *name; /* excludes the prefix changeagent_ and a counter's suffix _total */
     enum metric_type type;
     const char *help;
 };
@@ -30,7 +30,7 @@ struct metric_labels {
     uint32_t count;
 };
 
-/* Returns a copy of `labels` with one more. */
+/* Returns a copy of `labels` with one label appended. */
 struct metric_labels metric_labels_with(struct metric_labels labels, const char *name,
                                         struct span value);
 

@@ -58,7 +58,7 @@ static void write_simple_type(struct json_out *json, struct span type)
         json_out_string(json, "format", "int64");
 }
 
-/* Writes the keywords of a type into an object that is open. */
+/* Writes the keywords of a type into the current JSON object. */
 static void write_type(struct json_out *json, const char *type)
 {
     size_t size = strcspn(type, "[{");
@@ -115,7 +115,7 @@ static void write_components(struct json_out *json)
 
 /* ---- parameters ------------------------------------------------------------------------------ */
 
-/* Leaves the parameter and its schema open. */
+/* Begins the JSON objects of a parameter and its schema. end_parameter closes both. */
 static void begin_parameter(struct json_out *json, const char *name, const char *in,
                             enum presence presence, const char *sentence)
 {
@@ -166,7 +166,8 @@ static bool names_consumer(const struct route *route)
     return route->name == ROUTE_consumer_report || route->name == ROUTE_consumer_remove;
 }
 
-/* Returns the name of what # or * stands for, or NULL. */
+/* Returns the parameter name for the placeholder # or * in the route's path, or NULL if the path
+ * has no placeholder. */
 static const char *path_parameter(const struct route *route)
 {
     if (strchr(route->path, '#') != NULL || route->name == ROUTE_member)

@@ -13,7 +13,8 @@ struct examination {
 
 /* ---- findings -------------------------------------------------------------------------------- */
 
-/* Nodes that are at the same change must have the same hash, which their status includes. */
+/* Copies the hash from the status of each node that is at the same change as the reference node.
+ * These nodes must all have the same hash. */
 static void set_hashes(struct doctor_node *nodes, uint32_t count)
 {
     uint32_t reference = doctor_reference(nodes, count);
@@ -46,7 +47,8 @@ static void examine(const struct node_watch *watch, struct doctor_facts facts,
     doctor_judge(&facts, &examination->findings);
 }
 
-/* A fleet that cannot be seen is not healthy. Any problem of the cluster explains more. */
+/* Adds a warning that the machine states cannot be read, so that the fleet does not appear healthy.
+ * The warning is omitted if there is already a DOCTOR_BAD finding, which explains more. */
 static void judge_unread_machines(struct doctor_findings *findings)
 {
     if (findings->worst != DOCTOR_BAD)

@@ -1,4 +1,5 @@
-/* overview.h - GET /overview: the rules of doctor, applied to what the gateway watches. */
+/* overview.h - GET /overview: runs the checks of `changeagent doctor` on the cluster state that the
+ * gateway has collected. */
 #ifndef GATEWAY_HANDLERS_OVERVIEW_H
 #define GATEWAY_HANDLERS_OVERVIEW_H
 

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-/* The bytes of a file of gateway/ui, as an array with this name. */
+/* Embeds the file at `path` as the byte array `name`. */
 #define FILE_BYTES(name, path)                                                    \
     __asm__(".pushsection .rodata\n.globl " #name "\n" #name ":\n.incbin \"" path \
             "\"\n.globl " #name "_end\n" #name "_end:\n.byte 0\n.popsection\n");  \

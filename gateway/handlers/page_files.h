@@ -1,4 +1,4 @@
-/* page_files.h - the files of the console, compiled in; and the links of GET /. */
+/* page_files.h - serves the compiled-in files of the console, and the links of GET /. */
 #ifndef GATEWAY_HANDLERS_PAGE_FILES_H
 #define GATEWAY_HANDLERS_PAGE_FILES_H
 

@@ -11,13 +11,18 @@
 enum {
     ROLLOUTS_MAX = 5,
     SEARCH_MS = 1000,
-    CHEAP_CONSUMERS = 1000, /* with more, the latest rollouts are kept for at least KEEP_MS */
+    /* With more consumers than this, the latest rollouts are cached for at least KEEP_MS. */
+    CHEAP_CONSUMERS = 1000,
     KEEP_MS = 10000,
-    KEEP_FACTOR = 3, /* and for this multiple of the time that they took */
-    RETRY_MS = 1000, /* after a timeout, so that waiting requests do not time out one by one */
+    /* The cache also lasts at least this many times as long as it took to compute. */
+    KEEP_FACTOR = 3,
+    /* After a timeout, requests fail immediately for this long, so that queued requests do not time
+     * out one by one. */
+    RETRY_MS = 1000,
 };
 
-/* The state before a put is known even if the put that made it has been trimmed. */
+/* Writes `previousId`, the id of the state just before the time `ts`. That state can be known even
+ * if the put that produced it has been trimmed. */
 static enum ca_code write_point_before(struct json_out *json, const struct put_history *history,
                                        uint64_t ts)
 {
@@ -31,7 +36,8 @@ static enum ca_code write_point_before(struct json_out *json, const struct put_h
     return code == CA_TRUNCATED || code == CA_REFUSED ? CA_OK : code;
 }
 
-/* Writes the fields of `put`, and replaces it by the put before it, which a diff starts from. */
+/* Writes the fields of `put`, and then overwrites `*put` with the preceding put. The preceding put
+ * determines `previousId`, where a diff starts. */
 static enum ca_code write_put(struct json_out *json, struct put_history *history,
                               struct put_summary *put, struct version_names *names)
 {
@@ -63,7 +69,8 @@ static bool read_puts(struct http_request *request, struct reader *reader)
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "puts", '[');
-    /* A page does not end before the puts that others have made during a large publish. */
+    /* Exceed the page limit if necessary to include the puts that other clients made during a large
+     * publish on this page. */
     for (uint32_t room = params_limit(params); put.count > 0 && (room > 0 || put.last_id > next);) {
         next = next == 0 ? put.first_id : min_u64(next, put.first_id);
         json_out_begin(&json, NULL, '{');
@@ -116,11 +123,12 @@ static enum ca_code add_prefix(struct latest *latest, struct ca *ca, const char 
 
 struct watched_prefix {
     const char *prefix;
-    uint64_t watchers, position; /* the highest one */
+    uint64_t watchers, position; /* the number of watchers, and their highest position */
 };
 
-/* There may be no time for all. The prefix of a whole fleet must not wait behind those of single
- * machines, and among those, a high position suggests a recent put. */
+/* Orders prefixes by number of watchers, and then by position, both descending. The search may run
+ * out of time, so a prefix that a whole fleet watches must precede the prefixes of single machines.
+ * A high position suggests a recent put. */
 static int compare_watched(const void *left, const void *right)
 {
     const struct watched_prefix *one = left, *other = right;
@@ -131,7 +139,7 @@ static int compare_watched(const void *left, const void *right)
     return strcmp(one->prefix, other->prefix);
 }
 
-/* Returns their number. */
+/* Fills `watched` with the prefixes that machines watch, in search order. Returns the count. */
 static size_t list_watched(const struct ca_consumer_page *consumers, struct watched_prefix *watched)
 {
     SCOPED(string_table) prefixes = {0};
@@ -162,7 +170,8 @@ static enum ca_code find_latest(struct latest *latest, struct ca *ca,
     return code;
 }
 
-/* As in `rollout`, these leave the result as it is. */
+/* Writes how many machines are silent, unhealthy and so on. As in `changeagent rollout`, these
+ * conditions do not affect the result of the rollout. */
 static void write_conditions(struct json_out *json, const struct consumer_states *states,
                              struct machine_cache *cache)
 {
@@ -207,7 +216,8 @@ static enum ca_code write_rollout(struct json_out *json, const struct followed_p
     return code;
 }
 
-/* Every token that may use the route gets the same reply. */
+/* Reads the latest rollouts into the cache `kept`. The cache can be shared, because every token
+ * that may use the route gets the same reply. */
 static enum ca_code read_latest(struct kept_rollouts *kept, struct http_request *request,
                                 struct ca *ca)
 {
@@ -247,8 +257,9 @@ static void write_kept(const struct kept_rollouts *kept, const struct ca_head *h
     json_out_end_line(json, '}');
 }
 
-/* The head is read for every request, so that a kept list is not shown for a cluster that is down,
- * and does not claim to have the latest put after another one was written. */
+/* Replies with the latest rollouts, from the cache if it is valid. The head of the log is read even
+ * then, so that a cached list is not shown while the cluster is down, and is not marked as complete
+ * after a newer put was written. */
 static bool read_rollouts(struct http_request *request, struct reader *reader)
 {
     struct kept_rollouts *kept = &request->gateway->rollouts;

@@ -19,7 +19,7 @@ static const char *prefix_of(const struct http_request *request)
     return params_string(&request->params, PARAM_PREFIX);
 }
 
-/* Returns true, for jobs to pass on. */
+/* Replies with 409. Always returns true, which the calling job returns. */
 static bool conflict(struct http_request *request, const char *reason)
 {
     http_reply_error(&request->reply, HTTP_CONFLICT, ERR_PRECONDITION, "%s", reason);
@@ -74,7 +74,8 @@ static void write_members(struct json_out *json, const struct release *release)
     json_out_end(json, '}');
 }
 
-/* Returns NULL unless the release is aborted, and the machine may have switched. */
+/* Returns the value of the field `revert`, which says whether a machine has reverted. Returns NULL
+ * unless the release was aborted and the machine may have switched to it. */
 static const char *name_return(const struct release_plan *plan, const struct release_report *report)
 {
     static const char *const names[] = {[RELEASE_RETURN_NEEDLESS] = NULL,
@@ -119,14 +120,17 @@ static void write_machine(struct json_out *json, const struct release *release,
     json_out_end(json, '}');
 }
 
-/* A row's `revert`, or else its `state`. Those that need attention come first. */
+/* The conditions by which machines are counted and sorted, most urgent first. A machine's condition
+ * is its `revert` field if it has one, and otherwise its `state`. */
 static const char *const conditions[] = {
     "failed", "unhealthy", "unknown", "not_back", "trying",  "checking",   "silent", "left_out",
     "left",   "back",      "passed",  "ready",    "waiting", "unaffected", "idle"};
 
 struct row {
     const char *name;
-    const struct release_report *report; /* NULL: its consumer has been removed since the call */
+    /* NULL if the machine's consumer was removed after the release asked which machines are
+     * ready. */
+    const struct release_report *report;
     uint32_t condition, stage;
 };
 
@@ -153,7 +157,7 @@ static struct row make_row(const struct release *release, const char *name,
     return row;
 }
 
-/* Returns their number. */
+/* Fills `rows` with the machines that have reported or are in the plan. Returns the count. */
 static size_t list_rows(const struct release *release, struct row *rows)
 {
     const struct release_plan *plan = &release->plan;
@@ -247,7 +251,8 @@ static bool read_status(struct http_request *request, struct reader *reader)
 
 /* ---- the record ------------------------------------------------------------------------------ */
 
-/* As for other changes, only a token that may read everything learns who has written them. */
+/* Writes the fields of a release record. As with other changes, the writer's name is shown only to
+ * a token that may read everything. */
 static void write_record(struct json_out *json, const struct http_request *request,
                          const struct release_record *record)
 {
@@ -408,7 +413,8 @@ static bool abort_release(struct http_request *request, struct reader *reader)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* Reading needs the keys of the release and the prefix, because a diff shows both. */
+/* Checks the parameters and the token; on failure, sets an error reply and returns false. The token
+ * must be able to read both the release's keys and the prefix, because a diff shows both. */
 static bool allow(struct http_request *request)
 {
     struct span prefix = request->params.text[PARAM_PREFIX];
@@ -446,7 +452,8 @@ void release_view_write_progress(struct json_out *json, const struct unfinished 
         return;
     json_out_number(json, "stage", publish->stage);
     json_out_number(json, "stageCount", publish->stage_count);
-    /* A script that promotes what has passed must not skip an approval. */
+    /* `passed` is false while an approval is pending, so that a script that promotes passed
+     * releases does not skip the approval. */
     json_out_flag(json, "passed", publish->has_passed && !publish->awaits_approval);
     json_out_flag(json, "awaitsApproval", publish->awaits_approval);
 }

@@ -1,11 +1,12 @@
-/* release_view.h - steps that show the staged releases of a prefix, and abort the open one. */
+/* release_view.h - handlers that show the staged releases of a prefix, and abort the open
+ * release. */
 #ifndef GATEWAY_HANDLERS_RELEASE_VIEW_H
 #define GATEWAY_HANDLERS_RELEASE_VIEW_H
 
 #include "gateway/http/http_request.h"
 #include "delivery/release/unfinished.h"
 
-/* Writes how far a publish has come, into an object that is open. */
+/* Writes the progress of a publish into the current JSON object. */
 void release_view_write_progress(struct json_out *json, const struct unfinished *publish,
                                  const char *state);
 

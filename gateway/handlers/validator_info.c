@@ -6,7 +6,8 @@
 
 #include <stdio.h>
 
-/* With the lock. An isolated node may still believe that it leads, so the highest term counts. */
+/* Returns the status of the leader, or NULL. The caller must hold the lock of `watch`. An isolated
+ * node may still claim to be the leader, so the leader with the highest term is chosen. */
 static const struct ca_status *find_leader(const struct node_watch *watch)
 {
     const struct ca_status *leader = NULL;

@@ -17,7 +17,7 @@ struct version_names {
     const struct rights *rights;
 };
 
-/* Writes the fields of a version into an object that is open. `names` may be NULL. */
+/* Writes the fields of a version into the current JSON object. `names` may be NULL. */
 void version_json_fields(struct json_out *json, const struct ca_row *row,
                          struct version_names *names);
 
@@ -25,7 +25,7 @@ void version_json_fields(struct json_out *json, const struct ca_row *row,
 void version_json_write(struct json_out *json, const char *name, const struct ca_row *row,
                         struct version_names *names);
 
-/* Writes the fields of a put into an object that is open. */
+/* Writes the fields of a put into the current JSON object. */
 void version_json_put(struct json_out *json, const struct put_summary *put,
                       struct version_names *names);
 
