@@ -1,4 +1,4 @@
-/* client_certificate.h - whether a client has shown a certificate of the CA that is asked for. */
+/* client_certificate.h - checks that a client presented a certificate of the configured CA. */
 #ifndef GATEWAY_HTTP_CLIENT_CERTIFICATE_H
 #define GATEWAY_HTTP_CLIENT_CERTIFICATE_H
 
@@ -6,7 +6,8 @@
 
 struct MHD_Connection;
 
-/* A certificate that lists purposes (extended key usage) must list client authentication. */
+/* Returns true if the client's TLS certificate passes verification. A certificate that lists
+ * purposes (extended key usage) must list client authentication. */
 bool client_certificate_is_valid(struct MHD_Connection *connection);
 
 #endif

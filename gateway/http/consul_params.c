@@ -92,13 +92,13 @@ struct query {
     struct span value[NAME_COUNT];
 };
 
-/* Reserves the memory for decode, so that its results do not move. */
+/* Reserves room for all decoded strings, so that spans into `texts` stay valid. */
 static void reserve(struct bytes *texts, size_t encoded_size)
 {
     bytes_reserve(texts, 2 * encoded_size + 8);
 }
 
-/* Takes `name=value` apart. Returns false if an escape is malformed. */
+/* Splits and decodes `name=value`. Returns false if an escape is malformed. */
 static bool decode_pair(struct span pair, struct bytes *texts, struct span *name,
                         struct span *value)
 {
@@ -144,7 +144,8 @@ static enum err read_blocking(struct consul_params *params, const struct query *
     return ERR_NONE;
 }
 
-/* A read with `max_stale` may be stale but need not be, so it is linearizable. */
+/* Reads the consistency parameters. A positive `max_stale` permits a stale read but does not
+ * require one, so the gateway performs a linearizable read. */
 static enum err read_consistency(struct consul_params *params, const struct query *query,
                                  char *wrong)
 {

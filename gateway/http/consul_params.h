@@ -1,7 +1,8 @@
 /* consul_params.h - PURE: reads the path and query of a request under /v1/ as Consul does.
  *
- * Unlike in route.h, a flag counts with any value or none, unknown and malformed parameters are
- * ignored, and the first of several with one name counts. */
+ * Unlike in route.h, a flag is set whenever it is present, regardless of its value, unknown and
+ * malformed parameters are ignored, and only the first occurrence of a repeated parameter is
+ * used. */
 #ifndef GATEWAY_HTTP_CONSUL_PARAMS_H
 #define GATEWAY_HTTP_CONSUL_PARAMS_H
 
@@ -9,29 +10,30 @@
 
 enum { CONSUL_WAIT_DEFAULT_MS = 5 * 60000, CONSUL_WAIT_MAX_MS = 10 * 60000 };
 
-/* Zeroed is empty. Each span points into `texts` and is followed by a NUL. */
+/* A zeroed struct is empty. Each span points into `texts` and is followed by a NUL. */
 struct consul_params {
     /* The rest of the path: a key without leading slashes, a session's ID or a node's name. It is
      * UTF-8 without NUL, and has at most 1024 bytes. A key is empty only for `recurse` and `keys`.
      */
     struct span key;
-    struct span separator, datacenter; /* empty: not given */
+    struct span separator, datacenter; /* empty if not given */
     struct span acquire, release;      /* a session's ID, which is not validated */
-    uint64_t index;                    /* 0: not given */
+    uint64_t index;                    /* 0 if not given */
     uint64_t wait_ms;                  /* from 1 to CONSUL_WAIT_MAX_MS, with the default applied */
     uint64_t flags, cas;
     bool raw, recurse, keys, stale, pretty;
-    bool has_cas, has_acquire, has_release; /* at most one of them */
-    /* The rest of the path has an empty, `.` or `..` segment. This is the encoded path without
-     * them, to which the client is redirected; no parameter has been read. Otherwise it is empty.
-     */
+    bool has_cas, has_acquire, has_release; /* at most one of these flags is set */
+    /* If the path has an empty, `.` or `..` segment, this is the normalized, percent-encoded path
+     * to which the client is redirected, and no parameter has been read. Otherwise it is empty. */
     struct bytes clean_path;
-    struct bytes read_error; /* of a transaction: why it is rejected if it only reads */
+    /* For a transaction: the error in its read options, if any. The error is reported only if the
+     * transaction is read-only. */
+    struct bytes read_error;
     struct bytes texts;
 };
 
 /* Reads path and query, which are still encoded, and rejects conflicting parameters and a missing
- * key. ERR_BAD_REQUEST: `wrong` gets the reason. */
+ * key. Returns ERR_BAD_REQUEST with the reason in `wrong`. */
 MUST_USE enum err consul_params_read(struct consul_params *params, const struct route *route,
                                      struct span path, struct span query,
                                      char wrong[PARAMS_WRONG_MAX]);

@@ -10,10 +10,10 @@
 #include "gateway/http/http_limits.h"
 #include "gateway/http/keep_alive.h"
 
-/* Zeroed, it belongs to no client. The caller owns the memory. */
+/* A zeroed connection belongs to no client. The caller owns the memory. */
 struct http_connection {
     struct http_client *client;
-    struct http_connection *older, *newer; /* among the idle ones of its client */
+    struct http_connection *older, *newer; /* links in the client's list of idle connections */
     bool is_busy;
     int fd;
     struct keep_alive_item keep_alive;
@@ -21,15 +21,15 @@ struct http_connection {
 
 struct http_client {
     uint64_t id;
-    uint64_t used[HTTP_LIMIT_COUNT]; /* by its admitted requests */
+    uint64_t used[HTTP_LIMIT_COUNT]; /* how much of each limit its admitted requests use */
     uint32_t connections, idle;
-    struct http_connection *oldest, *newest; /* of the idle ones */
+    struct http_connection *oldest, *newest; /* the ends of the list of idle connections */
     struct hash_link link;
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct http_clients {
-    struct hash_table table; /* by id */
+    struct hash_table table; /* the clients, keyed by id */
     uint32_t connections, busy;
 };
 
@@ -43,8 +43,9 @@ void http_clients_remove(struct http_clients *clients, struct http_connection *c
 void http_clients_set_busy(struct http_clients *clients, struct http_connection *connection,
                            bool is_busy);
 
-/* Returns the connection to close when there are too many: the one that has been idle longest, of
- * the client with the most idle connections. Returns NULL if all are busy. */
+/* Chooses the connection to close when there are too many. Finds the client with the most idle
+ * connections, and returns its longest-idle connection. Returns NULL if all connections are
+ * busy. */
 struct http_connection *http_clients_choose_idle(const struct http_clients *clients);
 
 #endif

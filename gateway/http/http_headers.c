@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-/* What a second line with the same name does. */
+/* How a repeated header is handled. */
 enum repetition { JOINED, IGNORED, MUST_AGREE };
 
 static const struct {
@@ -73,7 +73,7 @@ static const char *skip_to(const char *at, const char *separators)
     return at;
 }
 
-/* The weight of the element of Accept that starts here. */
+/* Returns the weight (q value) of the Accept element that starts at `at`. */
 static double read_weight(const char *at)
 {
     while (*(at = skip_to(at, ",;")) == ';') {

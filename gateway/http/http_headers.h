@@ -6,9 +6,9 @@
 
 enum { HTTP_HEADERS_KNOWN = 21 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct http_headers {
-    struct bytes values[HTTP_HEADERS_KNOWN]; /* each ends with a NUL; empty: absent */
+    struct bytes values[HTTP_HEADERS_KNOWN]; /* NUL-terminated, or empty if the header is absent */
 };
 
 /* Adds one header line, without the whitespace around its value. Several lines of a list are joined

@@ -15,7 +15,7 @@ enum http_limit {
 enum { HTTP_LIMIT_SENTENCE_MAX = 256 };
 
 struct http_limits {
-    uint64_t at[HTTP_LIMIT_COUNT]; /* 0: not set */
+    uint64_t at[HTTP_LIMIT_COUNT]; /* 0 if the limit is not set */
 };
 
 /* Sets the limit that a word such as streams=100 names. Returns false if the word is invalid. */

@@ -26,8 +26,10 @@ static void report_hangups(struct http_loop *loop)
     }
 }
 
-/* libmicrohttpd serves all resumed requests before it looks for new ones. If thousands of one token
- * end together, such as long polls, another token would wait for all of them. */
+/* Returns true if a request should be resumed in a later pass, because its token has used up its
+ * share of this pass and another token is active. libmicrohttpd serves all resumed requests before
+ * it looks for new ones, so thousands of long polls of one token that end together would otherwise
+ * delay the other tokens. */
 static bool must_defer(struct http_loop *loop, struct rights *rights, uint64_t now_ms)
 {
     if (rights == NULL)
@@ -66,7 +68,8 @@ static void resume_all(struct http_loop *loop)
     }
 }
 
-/* A timeout that is set after 0 starts again. */
+/* Restarts the timeouts of the idle connections that are due. libmicrohttpd restarts a timeout when
+ * it is set to 0 and then to a nonzero value. */
 static void restart_timeouts(struct http_loop *loop)
 {
     struct MHD_Connection *connection;
@@ -153,7 +156,7 @@ void http_loop_linger(struct http_loop *loop, struct http_request *request)
     lingering_add(&loop->lingering, socket_of(request));
 }
 
-/* If the kernel has no room for the watch, the request still ends at its deadline. */
+/* A failure of epoll_ctl is ignored, because the request still ends at its deadline. */
 void http_loop_watch(struct http_loop *loop, struct http_request *request)
 {
     struct epoll_event event = {.events = EPOLLRDHUP | EPOLLET, .data.ptr = request};

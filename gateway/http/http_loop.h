@@ -15,7 +15,7 @@ struct MHD_Daemon;
 struct http_request;
 
 struct http_loop {
-    struct MHD_Daemon *daemon; /* NULL: not open */
+    struct MHD_Daemon *daemon; /* NULL if the loop is not open */
     struct worker worker;
     struct lingering lingering;
     struct keep_alive keep_alive;
@@ -23,14 +23,14 @@ struct http_loop {
     struct http_request *delayed; /* suspended until their due_us, the earliest first */
     /* Requests that are resumed in a later pass, because their token has many at once. */
     struct http_request *deferred, *last_deferred;
-    struct cpu_activity activity; /* of the tokens whose requests are resumed */
+    struct cpu_activity activity; /* tracks which tokens recently had requests resumed */
     uint64_t passes;
     int hangups; /* epoll descriptor with the sockets of the watched requests */
-    bool stops;  /* atomic */
+    bool stops;  /* accessed atomically */
 };
 
-/* Starts the thread. The daemon must use MHD_USE_EPOLL without an internal thread.
- * ERR_SYSTEM: no descriptor or thread is left. */
+/* Starts the thread. The daemon must use MHD_USE_EPOLL without an internal thread. Returns
+ * ERR_SYSTEM if a descriptor or the thread cannot be created. */
 MUST_USE enum err http_loop_open(struct http_loop *loop, struct MHD_Daemon *daemon);
 
 /* Ends the thread, but not the daemon. No request may be suspended. */

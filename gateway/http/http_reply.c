@@ -56,7 +56,8 @@ void http_reply_add(struct http_reply *reply, const char *format, ...)
     bytes_append(&reply->body, text, (size_t)size < sizeof text ? (size_t)size : sizeof text - 1);
 }
 
-/* Returns the writer of the body. The caller ends the object. */
+/* Replaces the reply with an error, and returns the JSON writer for its body. The caller must close
+ * the JSON object. */
 static struct json_out begin_error(struct http_reply *reply, enum http_status status,
                                    const char *sentence, const char *code, const char *outcome)
 {
@@ -104,7 +105,7 @@ static const struct {
     {ERR_UNKNOWN_VERB, HTTP_NOT_IMPLEMENTED},
 };
 
-/* Names are compared, not numbers: later servers may have others. */
+/* Errors are compared by name, because newer servers may use different numbers. */
 enum http_status http_status_of(const struct ca_error *error)
 {
     if (error->code == CA_OPEN && strcmp(error->name, err_name(ERR_QUOTA)) != 0)

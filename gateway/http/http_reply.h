@@ -40,37 +40,39 @@ enum http_status {
 /* The headers of a read under /v1/. */
 struct consul_headers {
     bool is_read, knows_leader;
-    bool is_filtered; /* the listing reaches beyond the token */
-    uint64_t index;   /* 0: none */
+    bool is_filtered; /* the listed prefix may include keys that the token may not read */
+    uint64_t index;   /* the value of X-Consul-Index, or 0 to omit the header */
     uint64_t contact_ms;
 };
 
 /* A body that several replies have in common. */
 struct http_shared_body {
-    uint32_t references; /* atomic */
+    uint32_t references; /* accessed atomically */
     struct bytes bytes;
 };
 
-/* Zeroed is an empty reply with 200. */
+/* A zeroed struct is an empty reply with status 200. */
 struct http_reply {
-    unsigned status; /* 0: 200 */
+    unsigned status; /* 0 means 200 */
     struct bytes body;
-    struct http_shared_body *shared; /* NULL, or the body, and `body` is empty */
-    char type[CHANGE_CTYPE_MAX + 1]; /* of the body; empty: application/json */
-    char etag[32], allow[64];        /* empty: none */
-    char cursor[CURSOR_TEXT_MAX];    /* of the key that was read; empty: none */
-    struct bytes location;           /* a string; empty: none */
-    bool is_page;                    /* of our own: may load our script and style */
-    bool is_stale;                   /* it was read from a node that knew it may lag */
-    uint32_t retry_after;            /* seconds; 0: none */
-    struct bytes reason;             /* the sentence of an error; empty for other replies */
-    bool is_open;                    /* that error is of a write whose outcome is unknown */
+    struct http_shared_body *shared; /* if not NULL, it is sent instead of `body`, which is empty */
+    char type[CHANGE_CTYPE_MAX + 1]; /* the content type; empty means application/json */
+    char etag[32], allow[64];        /* header values; an empty header is omitted */
+    char cursor[CURSOR_TEXT_MAX];    /* the cursor of the key that was read, or empty */
+    struct bytes location;           /* the NUL-terminated Location header, or empty */
+    /* The body is a file of the console, which may load the gateway's scripts and styles. */
+    bool is_page;
+    bool is_stale;        /* the data came from a node that knew it may lag */
+    uint32_t retry_after; /* in seconds; 0 omits the header */
+    struct bytes reason;  /* the error message; empty for other replies */
+    bool is_open;         /* the error concerns a write whose outcome is unknown */
     struct consul_headers consul;
 };
 
 void http_reply_close(struct http_reply *reply);
 
-/* Replaces `to` by a copy of `from`. With `shares`, they have one body, which must not change. */
+/* Replaces `to` by a copy of `from`. With `shares`, both replies refer to the same body, which must
+ * not change. */
 void http_reply_copy(struct http_reply *to, struct http_reply *from, bool shares);
 
 /* Drops a reference to a struct http_shared_body, which may be NULL. */
@@ -80,19 +82,20 @@ void http_reply_release(void *shared);
 void http_reply_add(struct http_reply *reply, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Replaces the reply by an error. The sentence is escaped. */
+/* Replaces the reply with an error. The formatted message is escaped for JSON. */
 void http_reply_error(struct http_reply *reply, enum http_status status, enum err err,
                       const char *format, ...) __attribute__((format(printf, 4, 5)));
 
-/* The same for an error of the client library; `is_write`: it may be open. */
+/* Replaces the reply with an error from the client library. Set `is_write` if the request was a
+ * write, whose outcome may be unknown. */
 void http_reply_client_error(struct http_reply *reply, const struct ca_error *error, bool is_write);
 
-/* Writes the fields of a checkpoint into an object that is open. */
+/* Writes the fields of a checkpoint into the current JSON object. */
 void http_reply_checkpoint_fields(struct json_out *json, const struct ca_checkpoint *checkpoint);
 
 enum http_status http_status_of(const struct ca_error *error);
 
-/* Returns true if the cause may pass by itself, so that a stream should try again. */
+/* Returns true if the error may be transient, in which case a stream should retry. */
 bool http_error_is_temporary(const struct ca_error *error);
 
 #endif

@@ -11,7 +11,8 @@ const char *http_request_header(const struct http_request *request, const char *
     return http_headers_get(&request->headers, name);
 }
 
-/* The advice of a node names fields of its own protocol, so it is replaced by that for HTTP. */
+/* Writes the detail of a 410 error with advice for HTTP clients, because the node's own advice
+ * names fields of the native protocol. */
 static void explain_gone(const struct ca_error *error, struct ca_error *shown)
 {
     static const char advice[] = "to start at the oldest retained change, send oldest=true instead "
@@ -33,7 +34,8 @@ void http_request_fail(struct http_request *request, const struct ca_error *erro
                        params_has(&request->params, PARAM_CHANGE);
     if (!is_write && !names_point && http_status_of(error) == HTTP_GONE)
         explain_gone(error, &shown);
-    /* The node's text would tell an absent key from one that the token may not read. */
+    /* Use a generic message, because the node's message would let the client distinguish an absent
+     * key from a key that it may not read. */
     if (error->code == CA_NOT_FOUND && !rights_read_all(request->rights))
         snprintf(shown.detail, sizeof shown.detail, "%s", err_sentence(ERR_NOT_FOUND));
     if (shown.checkpoint != NULL) {

@@ -24,7 +24,7 @@ struct plan_run;
 
 enum http_next {
     HTTP_REPLY, /* request->reply is ready */
-    HTTP_WAITS, /* somebody calls http_request_resume */
+    HTTP_WAITS, /* the request is suspended until http_request_resume is called */
 };
 
 typedef enum http_next http_step(struct http_request *request);
@@ -34,44 +34,48 @@ struct http_request {
     struct gateway *gateway;
     struct http_loop *loop;
     struct MHD_Connection *connection;
-    char *uri; /* as it came */
+    char *uri; /* the URI as received, not decoded */
     struct span path, query;
     struct http_headers headers;
     bool began, refused, is_head, is_http_1_0;
     bool skips_body; /* the reply is sent without reading the body, and ends the connection */
     bool closes;     /* the connection ends after the reply */
-    bool has_body;   /* it has arrived completely */
-    bool has_reply;  /* which was delayed */
+    bool has_body;   /* the body has been received completely */
+    bool has_reply;  /* the reply is ready, but sending it was delayed */
     bool is_large_write, is_write_counted; /* see token_cpu_begin_write */
-    uint64_t due_us;                       /* of a reply that is delayed */
+    uint64_t due_us;                       /* when a delayed reply is to be sent */
     struct http_connection *socket;        /* only for the thread of libmicrohttpd */
-    uint64_t client; /* its id; this and the next three are set by admission.h */
+    /* The id of the client. admission.h sets this field and the next three. */
+    uint64_t client;
     struct http_limits limits;
     uint64_t used[HTTP_LIMIT_COUNT];
-    struct bytes over_limit; /* why a stream cannot begin; empty: it can */
+    struct bytes over_limit; /* why a stream cannot begin, or empty if it can */
     const struct route *route;
     struct params params;
     bool is_consul; /* the path is under /v1/ */
     struct consul_params consul;
-    struct rights *rights; /* NULL: there are no tokens */
+    struct rights *rights; /* NULL if the gateway does not use tokens */
     struct bytes body;
-    uint64_t received, body_max; /* of the body */
+    uint64_t received, body_max; /* the body bytes received so far, and their limit */
     struct http_reply reply;
     http_step *step;
-    void (*on_hangup)(struct http_request *request); /* NULL: not watched; see http_loop.h */
-    struct http_request *next;                       /* in a queue */
+    /* Called when the client hangs up (see http_loop.h). NULL if the socket is not watched. */
+    void (*on_hangup)(struct http_request *request);
+    struct http_request *next; /* the next request in the same queue */
     http_job *job;
-    struct event_stream *stream; /* NULL, unless it is one */
+    struct event_stream *stream; /* NULL unless the reply is an event stream */
     struct long_poll *poll;
     struct plan_run *run;
-    void *state;                                  /* of the handler */
-    void (*on_end)(struct http_request *request); /* frees it, in the thread of libmicrohttpd */
+    void *state; /* private data of the handler */
+    /* Frees `state`. Called in the thread of libmicrohttpd when the request ends. */
+    void (*on_end)(struct http_request *request);
 };
 
 /* Returns a borrowed header, or NULL if it is absent; see http_headers_get. */
 const char *http_request_header(const struct http_request *request, const char *name);
 
-/* Replies with an error of the client library. A checkpoint in it is shown to who may read it. */
+/* Replies with an error of the client library. If the error names a checkpoint, the checkpoint is
+ * included only if the token may read its scope. */
 void http_request_fail(struct http_request *request, const struct ca_error *error, bool is_write);
 
 /* Called in the thread of libmicrohttpd before the request is handed over. */
@@ -80,7 +84,7 @@ void http_request_suspend(struct http_request *request);
 /* Gives the request back to the thread of libmicrohttpd. */
 void http_request_resume(struct http_request *request);
 
-/* A step: the reply is ready. */
+/* A step that does nothing but return HTTP_REPLY, for a request whose reply is ready. */
 enum http_next http_request_is_ready(struct http_request *request);
 
 #endif

@@ -6,7 +6,7 @@ enum { RESTARTS = 5, INTERVAL_MS = (KEEP_ALIVE_MS - 1000 * KEEP_ALIVE_TIMEOUT_S)
 
 _Static_assert(INTERVAL_MS + 10000 < 1000 * KEEP_ALIVE_TIMEOUT_S, "a restart may be late");
 
-/* All items have the same interval, so the queue stays in the order of their times. */
+/* Appends an item. All items have the same interval, so the queue stays sorted by due_ms. */
 static void append(struct keep_alive *queue, struct keep_alive_item *item, uint64_t now_ms,
                    uint32_t restarts)
 {

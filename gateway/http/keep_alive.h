@@ -1,9 +1,10 @@
-/* keep_alive.h - PURE: when to restart the timeout of a connection that waits for its next request.
+/* keep_alive.h - PURE: decides when to restart the timeout of an idle connection.
  *
- * libmicrohttpd has one timeout for silent requests and for idle connections, and examines every
- * connection with another value in each pass. An idle connection therefore keeps the short timeout,
- * which is restarted until the last one ends KEEP_ALIVE_MS after its reply. That is longer than
- * HTTP clients keep a connection, so they do not send a write on one that is being closed. */
+ * libmicrohttpd uses the same timeout for stalled requests and for idle connections, and each pass
+ * of its loop scans all connections that have a custom timeout. An idle connection therefore keeps
+ * the short default timeout, which is restarted several times so that it finally expires
+ * KEEP_ALIVE_MS after the last reply. HTTP clients drop idle connections sooner than that, so they
+ * do not send a write on a connection that the gateway is closing. */
 #ifndef GATEWAY_HTTP_KEEP_ALIVE_H
 #define GATEWAY_HTTP_KEEP_ALIVE_H
 
@@ -16,15 +17,16 @@ struct keep_alive_item {
     void *connection;
     struct keep_alive_item *earlier, *later;
     uint64_t due_ms;
-    uint32_t restarts_left; /* 0: it is not in the queue */
+    uint32_t restarts_left; /* 0 if the item is not in the queue */
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct keep_alive {
     struct keep_alive_item *first, *last;
 };
 
-/* Call these when a reply is complete, and when a request begins or the connection is closed. */
+/* Call keep_alive_add when a reply is complete. Call keep_alive_remove when a request begins or the
+ * connection is closed. */
 void keep_alive_add(struct keep_alive *queue, struct keep_alive_item *item, uint64_t now_ms);
 void keep_alive_remove(struct keep_alive *queue, struct keep_alive_item *item);
 

@@ -21,7 +21,8 @@ static void remove_at(struct lingering *lingering, uint32_t slot)
 static bool discard_input(struct lingering_socket *socket)
 {
     char unused[64 << 10];
-    ssize_t size = recv(socket->fd, unused, sizeof unused, MSG_DONTWAIT | MSG_TRUNC); /* no copy */
+    /* With MSG_TRUNC, the kernel discards the data without copying it. */
+    ssize_t size = recv(socket->fd, unused, sizeof unused, MSG_DONTWAIT | MSG_TRUNC);
     if (size > 0 && socket->discarded < LINGERING_BYTES) {
         socket->discarded += (uint64_t)size;
         socket->end_ms = clock_now_ms() + LINGERING_MS;

@@ -8,7 +8,8 @@
 #include <poll.h>
 #include <stdint.h>
 
-/* A socket is closed after LINGERING_MS without input. Only its first LINGERING_BYTES count. */
+/* A socket is closed after LINGERING_MS without input. Input beyond the first LINGERING_BYTES does
+ * not extend this deadline. */
 enum { LINGERING_MAX = 64, LINGERING_MS = 30000, LINGERING_BYTES = 16 << 20 };
 
 struct lingering_socket {
@@ -16,7 +17,7 @@ struct lingering_socket {
     uint64_t end_ms, discarded;
 };
 
-/* Zeroed is empty. The oldest socket comes first. */
+/* A zeroed struct is empty. The oldest socket comes first. */
 struct lingering {
     struct lingering_socket at[LINGERING_MAX];
     uint32_t count;
@@ -25,10 +26,11 @@ struct lingering {
 /* Keeps a duplicate of the socket. If there is no room, the oldest one is closed. */
 void lingering_add(struct lingering *lingering, int fd);
 
-/* Fills in one entry for each socket, and returns their number. */
+/* Fills in one entry of `fds` for each socket, and returns the number of entries. */
 uint32_t lingering_fds(const struct lingering *lingering, struct pollfd fds[LINGERING_MAX]);
 
-/* Discards input, and closes the sockets that have ended or whose time is over. */
+/* Discards pending input, and closes each socket whose input has ended or whose deadline has
+ * passed. */
 void lingering_drain(struct lingering *lingering);
 
 void lingering_close(struct lingering *lingering);

@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* The server sees that a reply is moving only when it can write more. With megabytes waiting in the
- * kernel, a client that reads slowly would look idle. */
+/* Limits the unsent data that the kernel buffers for a socket. The server sees progress on a reply
+ * only when it can write more, so with megabytes buffered, a slow reader would look idle. */
 enum { UNSENT_BYTES_MAX = 128 << 10 };
 
 static enum err find(const char *listen, struct address *address)

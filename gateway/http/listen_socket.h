@@ -7,15 +7,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Opens a socket at HOST:PORT. ERR_CONFIG: the address is wrong, not of this machine, or in use;
- * the log says which. ERR_SYSTEM. */
+/* Opens a listening socket at HOST:PORT. Returns ERR_CONFIG if the address is invalid, does not
+ * belong to this machine or is in use, or if the socket cannot be created. The reason for a failed
+ * socket call is logged. */
 MUST_USE enum err listen_socket_open(const char *listen, int *fd);
-void listen_socket_close(int fd); /* -1 is fine */
+void listen_socket_close(int fd); /* does nothing if fd is -1 */
 
-/* The port that the system chose. */
+/* Returns the port to which the socket is bound, or 0 on failure. */
 uint16_t listen_socket_port(int fd);
 
-/* True if only this machine can reach the address. ERR_CONFIG: it is wrong. */
+/* Sets `*is_loopback` to whether only this machine can reach the address. Returns ERR_CONFIG if the
+ * address is invalid. */
 MUST_USE enum err listen_socket_check(const char *listen, bool *is_loopback);
 
 #endif

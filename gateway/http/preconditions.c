@@ -4,15 +4,17 @@
 
 #include <string.h>
 
-enum { TAGS_MAX = 64 }; /* of one header; evaluating both takes quadratic time */
+/* The maximum number of entity tags in one header. Evaluating If-Match together with If-None-Match
+ * takes quadratic time. */
+enum { TAGS_MAX = 64 };
 
 static bool is_any(const char *list)
 {
     return list != NULL && strcmp(list, "*") == 0;
 }
 
-/* Reads the next entity tag of a list; one that is not an id gives 0. Returns false at the end of
- * the list, and at a syntax error, where `rest` is not empty. */
+/* Reads the next entity tag of a list into `*id`, which is 0 if the tag is not a change id. Returns
+ * false at the end of the list or at a syntax error; after an error, `*rest` is not empty. */
 static bool next_tag(const char **rest, uint64_t *id)
 {
     *rest += strspn(*rest, ", \t");

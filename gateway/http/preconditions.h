@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The values of the two headers; NULL: absent. */
+/* The values of If-Match and If-None-Match. A value is NULL if the header is absent. */
 struct preconditions {
     const char *match, *none_match;
 };
@@ -23,8 +23,8 @@ bool preconditions_list_has(const char *list, uint64_t id);
 /* Returns true if both conditions hold for a key whose newest change has this id. */
 bool preconditions_hold(const struct preconditions *conditions, uint64_t id);
 
-/* Counts the ids for which the conditions hold, as 0, 1, or 2 for several. Unless there is none,
- * `id` gets one of them. */
+/* Returns how many ids satisfy the conditions: 0, 1, or 2 for more than one. If the result is not
+ * 0, `*id` is set to such an id. */
 unsigned preconditions_solve(const struct preconditions *conditions, uint64_t *id);
 
 #endif

@@ -28,7 +28,7 @@ const uint64_t route_required_params[ROUTE_COUNT] = {
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
-/* True if the path fits. `part` gets what # or * stands for. */
+/* Returns true if `path` matches `pattern`. Sets `part` to the text that matches # or *. */
 static bool path_fits(const char *pattern, struct span path, struct span *part)
 {
     size_t at = 0;
@@ -105,7 +105,8 @@ bool params_decode(struct span encoded, bool in_query, struct bytes *out, struct
     return true;
 }
 
-/* The memory was reserved, so earlier results do not move. */
+/* Percent-decodes and validates a string. params_read has reserved enough memory in params->texts,
+ * so earlier results stay valid. */
 static enum err decode(struct params *params, struct span in, bool in_query, const char *name,
                        struct span *text, char *wrong)
 {
@@ -168,7 +169,7 @@ static void list_params(const struct route *route, char *out, size_t size)
             at += (size_t)snprintf(out + at, size - at, " %s", param_table[slot].name);
 }
 
-/* One `name=value` of the query. */
+/* Parses one `name=value` pair of the query. */
 static enum err take_param(struct params *params, const struct route *route, struct span pair,
                            uint64_t now_ns, char *wrong)
 {
@@ -214,7 +215,8 @@ static enum err take_path(struct params *params, const struct route *route, stru
 enum err params_read(struct params *params, const struct route *route, struct span path,
                      struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX])
 {
-    /* Each name and value gets a NUL, and has at least a separator. */
+    /* Twice the input size is enough: each pair needs two NULs, but also takes up a separator in
+     * the input. */
     bytes_reserve(&params->texts, 2 * (path.size + query.size) + 8);
     TRY(take_path(params, route, path, wrong));
     while (query.size > 0) {

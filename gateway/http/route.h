@@ -37,9 +37,9 @@ struct route {
     enum route_name name;
     const char *method, *path;
     enum route_right right;
-    uint64_t params; /* a bit for each that it has */
+    uint64_t params; /* a bit for each parameter that the route accepts */
     const char *sentence;
-    bool is_consul; /* it has `takes` instead of `params`, and no sentence */
+    bool is_consul; /* a Consul route uses `takes` instead of `params`, and has no `sentence` */
     enum consul_takes takes;
 };
 
@@ -50,13 +50,14 @@ extern const uint64_t route_required_params[ROUTE_COUNT];
 
 enum { PARAMS_WRONG_MAX = 512 };
 
-/* Zeroed is empty. Each text is in `texts`, with a NUL behind it. */
+/* A zeroed struct is empty. Each string is stored in `texts` and is NUL-terminated. */
 struct params {
-    uint64_t given;               /* a bit for each */
-    uint64_t number[PARAM_COUNT]; /* NUMBER, FLAG; TIME: nanoseconds since 1970 */
+    uint64_t given; /* a bit for each parameter that the request has */
+    /* The values of NUMBER, FLAG and TIME parameters. Times are nanoseconds since 1970. */
+    uint64_t number[PARAM_COUNT];
     struct span text[PARAM_COUNT];
-    struct texts lists[3]; /* TAG, ALL_TAG, NO_TAG */
-    uint64_t id;           /* of the path */
+    struct texts lists[3]; /* the values of TAG, ALL_TAG and NO_TAG, in this order */
+    uint64_t id;           /* the change id in the path */
     struct span key;       /* the rest of the path */
     struct bytes texts;
 };
@@ -76,11 +77,12 @@ static inline bool route_is_consul_path(struct span path)
     return span_starts_with(path, SPAN_TEXT("/v1/"));
 }
 
-/* Finds the route. NULL: there is none for this path, or `allow` gets the methods that it has. */
+/* Returns the route for a method and path, or NULL if there is none. In that case, `allow` lists
+ * the methods that the path supports, and is empty if the path is unknown. */
 const struct route *route_find(const char *method, struct span path, char allow[64]);
 
-/* Reads path and query, which are still encoded. `now_ns` is for times like -2h.
- * ERR_BAD_REQUEST: `wrong` gets a sentence that names the parameter. */
+/* Parses the path and query, which are still percent-encoded. Relative times such as -2h refer to
+ * `now_ns`. On ERR_BAD_REQUEST, `wrong` holds a message that names the parameter. */
 MUST_USE enum err params_read(struct params *params, const struct route *route, struct span path,
                               struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX]);
 
@@ -103,7 +105,7 @@ static inline uint32_t params_limit(const struct params *params)
     return params->number[PARAM_LIMIT] > 0 ? (uint32_t)params->number[PARAM_LIMIT] : 100;
 }
 
-/* Afterwards the parameter counts as not given. Not for a LIST. */
+/* Removes a parameter, as if it had not been given. Must not be used for a LIST parameter. */
 void params_remove(struct params *params, enum param_name name);
 
 void params_close(struct params *params);

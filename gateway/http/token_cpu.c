@@ -1,6 +1,7 @@
 #include "gateway/http/token_cpu.h"
 
-/* Estimates: an error reply, a body that is only received, and one that is also parsed and sent. */
+/* Estimated CPU costs of sending an error reply, of only receiving a body, and of also parsing the
+ * body and sending it to the cluster. */
 enum { ERROR_US = 2000, RECEIVED_BYTES_PER_US = 256, WRITTEN_BYTES_PER_US = 100 };
 
 enum { ERROR_DELAY_MAX_US = 5000000, READ_PAUSE_MAX_US = 50000, REJECTED_MS = 60000 };

@@ -84,7 +84,7 @@ static bool read_terms(struct terms *terms, struct span list, const char **reaso
     }
 }
 
-/* Takes the next word. Empty: there is none. */
+/* Removes the next word from `line` and returns it. Returns an empty span if no word is left. */
 static struct span next_word(struct span *line)
 {
     size_t from = 0, to;
@@ -97,7 +97,8 @@ static struct span next_word(struct span *line)
     return word;
 }
 
-/* Reads a word that begins with `name`. The memory in `text` was reserved. */
+/* Decodes the key prefix that follows `name` in `word`, and adds it to `prefixes`. The prefix is
+ * stored in `text`, in which the caller must have reserved enough memory. */
 static bool take_prefix(struct key_prefixes *prefixes, struct bytes *text, const char *name,
                         struct span word, const char **reason)
 {
@@ -163,7 +164,7 @@ static bool take_options(struct rights *rights, struct span *line, const char **
     return true;
 }
 
-/* NULL: the line is fine. */
+/* Parses one line of the token file. Returns NULL on success, or else an error message. */
 static const char *read_rights(struct rights *rights, struct span line)
 {
     const char *reason = "";
@@ -172,7 +173,8 @@ static const char *read_rights(struct rights *rights, struct span line)
         return reason;
     bytes_reserve(&rights->text, 2 * line.size);
     bytes_append_span(&rights->text, line);
-    bytes_append_span(&rights->text, line); /* as it is, for tokens_have */
+    /* The second copy stays unmodified, so that tokens_have can compare it. */
+    bytes_append_span(&rights->text, line);
     line = SPAN(rights->text.data, line.size);
     for (size_t i = 0; i < COUNT_OF(words); i++)
         words[i] = next_word(&line);
@@ -189,7 +191,7 @@ static const char *read_rights(struct rights *rights, struct span line)
         return "a monitor token can have no other permissions; create a second token for them";
     rights->read.all = rights->read.all || rights->is_monitor;
     for (uint8_t *at = rights->text.data; at < words[3].data; at++)
-        *at = *at == ' ' || *at == '\t' || *at == ',' ? '\0' : *at; /* behind each term */
+        *at = *at == ' ' || *at == '\t' || *at == ',' ? '\0' : *at; /* NUL-terminate each term */
     return hex_decode(words[3], rights->hash, HASH_SIZE)
                ? NULL
                : "the last word must be the hash of the token: 64 hexadecimal digits";
@@ -272,7 +274,8 @@ static void add_word(struct bytes *list, const char *name, const char *value)
     bytes_append_span(list, SPAN_TEXT(value));
 }
 
-/* An invalid prefix is reported when the line is checked. */
+/* Appends the option `name` with a percent-encoded prefix. An invalid prefix is reported when the
+ * line is checked. */
 static void add_prefix(struct bytes *list, const char *name, const char *prefix)
 {
     const char *reason;
@@ -324,7 +327,7 @@ int tokens_print_new(int argc, char **argv)
         const char *value = i + 1 < argc ? argv[i + 1] : NULL;
         if (strcmp(argv[i], "--monitor") == 0) {
             add_word(&keys, "", MONITOR);
-            i--; /* it has no value */
+            i--; /* this flag takes no value */
             continue;
         }
         if (value == NULL)

@@ -6,10 +6,9 @@
  *
  * where the two lists are terms (protocol/log/terms.h) with commas between them, or - for none, and
  * HASH is the BLAKE2b-256 of the token. Limits such as streams=100 may follow (http_limits.def).
- * So may permissions by key, such as read_keys=flags/ and write_keys=flags/, each with one
- * percent-encoded prefix, and names of consumers, such as report_as=web, or the word monitor. A
- * gateway that does not know them rejects the file.
- * Empty lines and lines that begin with # are skipped. */
+ * The line may also have key permissions (read_keys=flags/ or write_keys=flags/, each with one
+ * percent-encoded prefix), consumer names (report_as=web), or the word monitor. A gateway that does
+ * not know these options rejects the file. Empty lines and lines that begin with # are skipped. */
 #ifndef GATEWAY_HTTP_TOKENS_H
 #define GATEWAY_HTTP_TOKENS_H
 
@@ -28,20 +27,29 @@ struct rights {
     uint8_t hash[HASH_SIZE];
     struct terms read, write;
     struct key_prefixes read_keys, write_keys;
-    struct texts report_as; /* names of consumers */
-    bool is_monitor; /* `read.all` is set, but holds only for the routes that show no values */
+    struct texts report_as; /* the consumer names under which the token may report */
+    /* For a monitor token, `read.all` is set, but applies only to routes that show no values. */
+    bool is_monitor;
     struct http_limits limits;
     struct token_cpu cpu;
-    uint64_t report_second, reports; /* in that second; only for the thread of libmicrohttpd */
-    _Atomic uint64_t names, names_until_ms; /* a large number of consumers, valid until then */
-    struct bytes text;                      /* of the terms */
-    struct bytes keys; /* the key prefixes and names, each after its kind and before a NUL */
+    /* `reports` counts the consumer reports during the second `report_second`. Only the thread of
+     * libmicrohttpd uses these fields. */
+    uint64_t report_second, reports;
+    /* The number of the token's consumers, which is cached if it is large, and the time at which
+     * the cached number expires. */
+    _Atomic uint64_t names, names_until_ms;
+    struct bytes text; /* storage for the strings of `read` and `write` */
+    /* Storage for the key prefixes and consumer names. Each is preceded by its option name, such as
+     * read_keys=, and followed by a NUL. */
+    struct bytes keys;
 };
 
-struct rights *rights_acquire(struct rights *rights); /* NULL is allowed, here and below */
+/* `rights` may be NULL in all rights_ functions. */
+struct rights *rights_acquire(struct rights *rights);
 void rights_release(struct rights *rights);
 
-static inline bool rights_read_all(const struct rights *rights) /* NULL: there are no tokens */
+/* Returns true if the token may read everything. `rights` is NULL if the gateway uses no tokens. */
+static inline bool rights_read_all(const struct rights *rights)
 {
     return rights == NULL || rights->read.all;
 }
@@ -70,24 +78,27 @@ bool rights_expect_prefix(const struct rights *rights, struct span prefix);
 /* True if the token may report as this consumer, and remove it. */
 bool rights_report_as(const struct rights *rights, struct span name);
 
-/* Replaces the hash in a cursor by zeros for who may not read everything: it covers all changes. */
+/* Replaces the hash in a cursor with zeros unless the token may read everything, because the hash
+ * also covers changes that the token may not read. */
 void rights_hide_hash(const struct rights *rights, char *cursor);
 
-/* Zeroed is empty. */
+/* A zeroed struct is empty. */
 struct tokens {
     struct rights *at[TOKENS_MAX];
     uint32_t count;
 };
 
-/* Reads the text of a file. ERR_CONFIG: `wrong` gets line, cause and remedy. */
+/* Parses the contents of a token file. On ERR_CONFIG, `wrong` holds the line number, the cause and
+ * the remedy. */
 MUST_USE enum err tokens_read(struct tokens *tokens, struct span text,
                               char wrong[TOKENS_WRONG_MAX]);
 void tokens_close(struct tokens *tokens);
 
-/* Lends the rights of a token. NULL: it is unknown. */
+/* Returns the permissions of a token, borrowed from `tokens`, or NULL if the token is unknown. */
 struct rights *tokens_find(const struct tokens *tokens, struct span token);
 
-/* True if the rights are still those of their token. Its limits may have changed. */
+/* Returns true if `tokens` still contains the token of `rights` with the same permissions. Limits
+ * are not compared. */
 bool tokens_have(const struct tokens *tokens, const struct rights *rights);
 
 #define TOKENS_USAGE                                                                    \
