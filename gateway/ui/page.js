@@ -21,9 +21,10 @@ import { showRollback } from "./console/views/rollback.js";
 import { signInForm } from "./console/views/sign_in.js";
 import { showValidators } from "./console/views/validators.js";
 
-// show(root, params, signal) fills `root`, and stops its requests when `signal` aborts. It may return a function
-// that takes the next parameters of the same view; otherwise the view is built again. A view with a `parent` has no tab.
-// One with `hasItems` has a tab only if that is true for the reply of the route of the same name.
+// show(root, params, signal) fills `root`, and stops its requests when `signal` aborts. It may return a function that
+// takes the next parameters of the same view; otherwise the view is built again. A view with a `parent` has no tab. A
+// view with `hasItems` gets its tab when hasItems(reply) returns true, where `reply` comes from the gateway route with
+// the view's name.
 const VIEWS = new Map(Object.entries({
   overview: { title: "Overview", show: showOverview, isAllowed: readsAll },
   machines: { title: "Machines", show: showMachines, isAllowed: readsAnyHistory },
@@ -43,7 +44,8 @@ const VIEWS = new Map(Object.entries({
 const MONITOR_VIEWS = [showOverview, showMachines, showReleases, showRelease, showConsumers, showRollout];
 const HEALTH_LABELS = { ok: "Healthy", warn: "Warning", bad: "Problem" };
 const TABS_MS = 10000;
-const VISITED = "visited"; // the state of each entry of the browser's history whose view has been shown
+// Stored as history.state in each browser history entry whose view has been shown.
+const VISITED = "visited";
 
 const element = id => /** @type {HTMLElement} */ (document.getElementById(id));
 const main = element("main");
@@ -53,7 +55,7 @@ const isAllowed = view => isMonitor() ? MONITOR_VIEWS.includes(view.show) : view
 const seesOverview = () => isAllowed(VIEWS.get("overview"));
 const defaultView = () => seesOverview() ? "overview" : readablePrefixes().length > 0 ? "keys" : "changes";
 const viewsWithItems = new Set();
-let session = null; // aborts when the token changes
+let session = null; // an AbortController that is aborted when the token changes
 /** @type {{name: string, controller: AbortController, navigate?: Function | void} | null} */
 let shown = null;
 
@@ -65,7 +67,7 @@ function showTabs() {
     .map(([name, view]) => h("a", { href: address(name), "aria-current": name === current && "page" }, view.title)));
 }
 
-// After an error, a tab stays as it is.
+// Polls the views that have `hasItems`, and shows or hides their tabs. If a request fails, the tab is left unchanged.
 async function followTabs(signal) {
   viewsWithItems.clear();
   while (!signal.aborted) {
@@ -114,7 +116,8 @@ function closeView() {
   replace(main);
 }
 
-// A view with an unsaved edit stays below the form, so that the edit can be saved with the next token.
+// Shows the sign-in form. A view with an unsaved edit stays below the form, so that the edit can be saved with the next
+// token.
 function askForToken(wasRejected) {
   const form = signInForm(wasRejected, () => {
     form.remove();
@@ -164,7 +167,8 @@ async function startSession() {
   }
 }
 
-// Returns to the address of the view that is shown. The back button has led to an entry that must not be overwritten.
+// Restores the address of the current view after a canceled navigation. If the browser moved to an entry that was
+// visited before, as with the back button, a new entry is pushed so that the old entry is not overwritten.
 function undoNavigation(url) {
   if (history.state === VISITED) history.pushState(VISITED, "", url);
   else history.replaceState(VISITED, "", url);

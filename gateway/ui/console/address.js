@@ -1,7 +1,7 @@
 // The address of a view, such as #/keys?key=flags/dark. The fragment is never sent to the gateway, so it works
 // unchanged behind a proxy with a path prefix.
 
-// Omits empty values, and repeats a parameter for each element of an array.
+// Builds a query string. Omits empty values, and repeats a parameter for each element of an array.
 export function query(params) {
   const pairs = Object.entries(params)
     .flatMap(([name, values]) => [values].flat().map(value => [name, value]))

@@ -3,9 +3,11 @@
 import { query } from "./address.js";
 import { parseReply } from "./json.js";
 
-const TOKEN = `token ${location.pathname}`; // a proxy can serve several gateways under one host name
-const TIMEOUT_MS = 30000; // without a byte of the reply
-const UPLOAD_BYTES_PER_MS = 10; // a browser does not show the progress of an upload, so a slow link is assumed
+// The storage key includes the path, because a proxy can serve several gateways under one host name.
+const TOKEN = `token ${location.pathname}`;
+const TIMEOUT_MS = 30000; // a request is aborted if no data arrives for this long
+// Extends the timeout for uploads. A browser does not report upload progress, so a slow link is assumed.
+const UPLOAD_BYTES_PER_MS = 10;
 
 export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
 export const setToken = token => sessionStorage.setItem(TOKEN, token);

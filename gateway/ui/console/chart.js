@@ -5,7 +5,7 @@ import { duration } from "./format.js";
 
 const WIDTH = 300, HEIGHT = 56, SPAN_MIN_MS = 10000;
 
-// Splits the points at those without a value, where the line has a gap.
+// Splits the points into line segments. A point without a value leaves a gap between two segments.
 function segmentsOf(points) {
   /** @type {object[][]} */
   const segments = [[]];

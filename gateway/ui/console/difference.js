@@ -53,7 +53,7 @@ function privateData({ key, differs }, reveal, signal) {
   return part;
 }
 
-// A version without an id has not been written yet.
+// Renders the difference of one key. A version without an id has not been written yet, and is shown as "candidate".
 function differenceCard(difference, reveal, signal) {
   const { key, from, to } = difference;
   const side = version => !version ? "absent" :
@@ -66,14 +66,16 @@ function differenceCard(difference, reveal, signal) {
     difference.private ? privateData(difference, reveal, signal) : changedData(difference));
 }
 
-// Returns the folded list for the parts of a large file, which is the last child of `list`.
+// Returns the collapsible element that holds the parts of a large file. Appends it to `list` unless it is already the
+// last child.
 function partsOf(list, file) {
   if (list.lastElementChild?.dataset.file !== file)
     list.append(h("details.card", { "data-file": file }, h("summary"), h("div.sections")));
   return list.lastElementChild;
 }
 
-// `reveal(key)` resolves to a page with the private diff of that key. Returns the number of entries that were added.
+// Appends a card for each difference to `list`. `reveal(key)` resolves to a page with the private diff of that key.
+// Returns the number of entries that were added.
 export function appendDifferences(list, differences, reveal, signal) {
   const before = list.children.length;
   for (const difference of differences) {
@@ -89,5 +91,6 @@ export function appendDifferences(list, differences, reveal, signal) {
   return list.children.length - before;
 }
 
-// Returns `reveal` for two states of the log. `points` is {from, to, history}.
+// Returns the `reveal` callback of appendDifferences() for a diff between two states of the log. `points` is {from, to,
+// history}.
 export const revealBetween = (points, signal) => key => get("diff", { key, ...points, reveal: 1 }, signal);

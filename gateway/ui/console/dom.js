@@ -13,7 +13,8 @@ function build(element, attributes, children) {
   return element;
 }
 
-// h("p.note", {id: "x", onclick: f}, "text", child). Absent attributes and children (null, false, "") are skipped.
+// Creates an HTML element, as in h("p.note", {id: "x", onclick: f}, "text", child). Absent attributes and children
+// (null, false, "") are skipped.
 export function h(selector, ...rest) {
   const [tag, ...classes] = selector.split(".");
   const attributes = rest[0]?.constructor === Object ? rest.shift() : {};

@@ -22,15 +22,16 @@ export function duration(seconds) {
   return `${Math.floor(Math.max(seconds, 0) / length)} ${unit}`;
 }
 
-// Times of the cluster are nanoseconds since 1970.
+// Formats a cluster timestamp, which is in nanoseconds since 1970, as UTC.
 export const utc = ns => new Date(ns / 1e6).toISOString().slice(0, 19).replace("T", " ");
 
-// Times are shown in UTC without a zone, so a time that the user types or copies without one is in UTC too.
+// Marks a time without a zone as UTC. The console shows times in UTC without a zone, so a time that the user types or
+// copies is interpreted the same way.
 export const withZone = text => text.trim().replace(/^(\d{4}-\d\d-\d\d)[ T]([\d:]+)$/, "$1T$2Z");
 
 const HIDDEN = /[\p{Cc}\p{Default_Ignorable_Code_Point}\p{Zl}\p{Zp}\u2800\ufff9-\ufffb]|(?! )\p{Zs}/gu;
 
-// Quotes a key or a tag that could be taken for another one, as the command line does.
+// Quotes and escapes a key or tag that would be ambiguous on screen, as the command line does.
 export function shownName(name) {
   if (!/^$|^[ "]| $| {2}/.test(name) && name.search(HIDDEN) < 0) return name;
   return `"${name.replace(/["\\]/g, "\\$&").replace(HIDDEN, each => `\\u{${each.codePointAt(0).toString(16)}}`)}"`;

@@ -1,22 +1,24 @@
-// Polls GET /overview in every view, for the verdict in the header and so that the charts have a past.
+// Polls GET /overview in every view, to show the health verdict in the header and to collect samples for the charts.
 
 import { call, pause } from "./api.js";
 
 const INTERVAL_MS = 1000, TIMEOUT_MS = 5000, TIMEOUT_MAX_MS = 30000, KEPT_MS = 300000;
-const GAP_MS = 15000; // after a longer time without a sample, such as in a hidden tab, the charts have a gap
+// If two samples are further apart than this, as happens in a hidden tab, the charts show a gap.
+const GAP_MS = 15000;
 
 const listeners = new Set();
 let health = null;
 
 // Calls the listener with {verdict, overview, samples, isStale}, now and after each poll. While the gateway does not
-// reply, `overview` is the last one that it sent, if any. Samples are {ms, rate, latencyMs, lag}; unknown is null.
+// reply, `overview` is its last reply, if any. Samples are {ms, rate, latencyMs, lag}; an unknown value is null.
 export function onHealth(signal, listener) {
   listeners.add(listener);
   signal.addEventListener("abort", () => listeners.delete(listener));
   if (health) listener(health);
 }
 
-// The counters of a member start again at 0 when it restarts.
+// Returns the mean write latency between two overviews, or null if there were no writes. Members whose counters have
+// decreased are skipped, because a restart resets the counters to 0.
 function meanLatencyMs(before, after) {
   let writes = 0, sumUs = 0;
   for (const member of after.members) {
@@ -56,7 +58,8 @@ export async function watchHealth(signal) {
       if (signal.aborted) return;
       health = { verdict: { level: "bad", text: error.message }, overview, samples, isStale: true };
     }
-    // A gateway that is far from its nodes needs many round trips for a reply.
+    // Adapt the timeout to the duration of this poll. A reply takes many round trips, which is slow if the gateway is
+    // far from its nodes.
     timeoutMs = Math.min(TIMEOUT_MS + 2 * (performance.now() - beganMs), TIMEOUT_MAX_MS);
     for (const listener of listeners) listener(health);
     await pause(INTERVAL_MS, signal);

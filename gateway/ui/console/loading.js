@@ -15,8 +15,8 @@ export async function load(parent, signal, render) {
   if (!signal.aborted) replace(parent, content);
 }
 
-// Shows what `render` resolves to, again and again. After an error the last content stays, and is marked as stale.
-// The content must not have event listeners.
+// Calls `render` periodically and shows its result. After an error the last content stays, and is marked as stale. The
+// content must not have event listeners.
 export async function poll(parent, signal, intervalMs, render) {
   const problem = h("div"), content = h("div.sections", empty("Loading…"));
   let hasContent = false;
@@ -38,9 +38,9 @@ export async function poll(parent, signal, intervalMs, render) {
   }
 }
 
-// Loads a list in steps, and returns the element that belongs after it, with the button for the next step.
-// `loadPage` shows one more page and resolves to {count, atEnd, progress}. The gateway limits the time that it spends on
-// a page, so a step continues until it has `wanted` items. Meanwhile, the optional `progress` replaces `busyText`.
+// Loads a list in steps, and returns an element to place after the list, which has the button for the next step.
+// `loadPage` shows one more page and resolves to {count, atEnd, progress}. The gateway limits the time that it spends
+// on a page, so a step continues until it has `wanted` items. Meanwhile, the optional `progress` replaces `busyText`.
 export function pager({ signal, loadPage, wanted, moreLabel, emptyText = "", busyText = "Loading…" }) {
   const status = h("div"), more = actionButton("button.small", moreLabel, step);
   const element = h("div", { tabindex: -1 }, status, more);

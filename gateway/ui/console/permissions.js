@@ -28,5 +28,6 @@ export function readablePrefixes() {
   return prefixes.filter((prefix, at) => !covers(prefixes.slice(0, at), prefix));
 }
 
-// A token without tags sees changes only if it asks for one of its prefixes.
+// Returns the default prefix filter. A token without tag permissions can read changes only by requesting one of its key
+// prefixes.
 export const defaultPrefix = () => permissions.read.length === 0 ? permissions.readKeys[0] : undefined;

@@ -1,4 +1,4 @@
-// Asks before a write that would bypass the stages that a prefix has by default.
+// Asks the user to confirm a write that would bypass the default release stages of a prefix.
 
 import { get } from "./api.js";
 import { h } from "./dom.js";

@@ -6,7 +6,8 @@ import { link, notice } from "./widgets.js";
 
 export const releaseKeys = prefix => `.release/${prefix}`;
 
-// Each returns the key of the large file, or undefined.
+// Given the key of an index or a part, these functions return the key of its large file. Otherwise they return
+// undefined.
 export const fileOfIndex = key => key.match(/^(.*[^/:])\/\/index$/s)?.[1];
 export const fileOfPart = key => key.match(/^(.*[^/:])\/\/\d+$/s)?.[1];
 
@@ -21,7 +22,7 @@ function contentsOf(bytes) {
   }
 }
 
-// Explains such a key, and returns nothing for any other.
+// Returns a notice that explains an internal key of `publish`, or undefined for any other key.
 export function publishedKeyNotice(key, bytes) {
   const [, released] = key.match(/^\.release\/(.*\/)\/(plan|body\/\d+)$/s) ?? [];
   const [, marked] = key.match(/^(.*\/)\/incomplete$/s) ?? [];

@@ -83,7 +83,7 @@ function openViewer(bytes, fileName) {
 
 export const hasSecret = (change, bytes) => isSecret(change, new TextDecoder().decode(bytes));
 
-// `bytes` is the data of `change`. A private value enters the page only when the user asks for it.
+// Renders `bytes`, the data of `change`. A private value is added to the DOM only when the user asks to see it.
 export function valueViewer(change, bytes, fileName) {
   if (!hasSecret(change, bytes)) return openViewer(bytes, fileName);
   const show = () => {

@@ -26,7 +26,7 @@ export function writerOf(change) {
 
 export const messageOf = change => change.message ?? change.headers?.[OWN_HEADERS.message];
 
-// The mark of a rollback and the message, of a change or of a put.
+// Renders the message of a change or put, preceded by a badge if it is a rollback.
 export function reasonOf(change) {
   const point = change.rollbackTo ?? change.headers?.[OWN_HEADERS.rollback];
   return point === undefined ? messageOf(change) : [badge("warn", `rollback to ${point}`), " ", messageOf(change)];
@@ -34,7 +34,7 @@ export function reasonOf(change) {
 
 const isMarked = change => change.headers?.[OWN_HEADERS.private] === "true";
 
-// True if the data of a change, which is `text`, may be shown only on request.
+// Returns true if `text`, the data of `change`, must be hidden until the user asks to see it.
 export const isSecret = (change, text) => isMarked(change) || PEM_PRIVATE_KEY.test(text);
 
 export function headerTitle(name) {

@@ -64,7 +64,7 @@ export function facts(values) {
     .map(([name, value]) => [h("dt", name), h("dd", value)]));
 }
 
-// A bar of `parts`, which are [tone, amount]. The figures must also be given as text.
+// Renders a stacked bar. Each of `parts` is [tone, amount]. The caller must also show the figures as text.
 export function meter(parts, total, look = "") {
   let x = 0;
   // The smallest parts are drawn last, so that one machine among thousands stays visible.
@@ -91,7 +91,7 @@ export function table(label, columns, items) {
     h("tbody", items.map((item, index) => tableRow(columns, item, index))));
 }
 
-// The links to the pages before and after the one at `params.offset`, which has `shown` of `matched` items.
+// Renders the Previous and Next links. The current page starts at `params.offset` and has `shown` of `matched` items.
 export function pageLinks(view, params, shown, matched, pageSize) {
   const offset = Number(params.offset ?? 0), end = offset + shown;
   const pageLink = (to, text) => linkButton(view, { ...params, offset: to > 0 ? to : undefined }, text);

@@ -2,7 +2,8 @@
 
 import { ApiError, call, get } from "./api.js";
 
-// The gateway compares only ids. After a restore of the cluster, the same id can belong to a change with another time.
+// Throws a conflict if the key's current version has the id of `base` but another timestamp. This can happen after a
+// restore of the cluster, and the gateway would not notice, because it compares only ids.
 async function checkTime(key, base, signal) {
   const current = await get("value", { key, linearizable: 1 }, signal).catch(error => {
     if (error.status !== 404) throw Object.assign(error, { wasNotSent: true });
@@ -10,7 +11,8 @@ async function checkTime(key, base, signal) {
   if (current?._id === base._id && current._ts !== base._ts) throw new ApiError(412, "The cluster was restored.");
 }
 
-// `base` is that version, and is absent for a new key. Throws an ApiError, with status 412 for a conflict.
+// `base` is the version that the user has seen, and is absent for a new key. Throws an ApiError, with status 412 for a
+// conflict.
 export async function writeKey(method, base, params, options) {
   if (base) await checkTime(params.key, base, options.signal);
   return call(method, "value", { ...params, base: base?._id ?? 0 }, options);

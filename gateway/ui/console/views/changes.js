@@ -10,7 +10,8 @@ import { isSecret, keyLink, tagList } from "../version.js";
 import { badge, empty, errorNotice, field, form, input, link, linkButton, table, tableRow, time } from "../widgets.js";
 
 const PAGE = 50, PREVIEW_LENGTH = 160;
-const PAGE_LENGTH = 2 << 20; // of the data, since the live view reads its page again after each change
+// Limits the total length of the data in a page, because the live view rereads its page after each change.
+const PAGE_LENGTH = 2 << 20;
 const BLOCK_S = 20, REFRESH_MS = 250, RETRY_MS = 2000;
 
 function previewOf(change) {
@@ -94,7 +95,7 @@ function liveLog(filter, signal) {
     older.hidden = true;
     async function loadPage() {
       const page = await readBackward(filter, prev, signal);
-      if (!more.isConnected) return { count: 0, atEnd: true }; // the view is live again
+      if (!more.isConnected) return { count: 0, atEnd: true }; // the user has resumed the live view in the meantime
       prev = page.prev;
       list.tBodies[0].append(...rowsOf(page.changes));
       return { count: page.changes.length, atEnd: page.atStart };

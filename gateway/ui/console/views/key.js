@@ -39,7 +39,8 @@ function confirmDeletion(parent, version, { key, signal, written }) {
   dialog.showModal();
 }
 
-// Returns null if the key does not exist. After a write, the read must see it, whichever node replies.
+// Reads a version of the key, or returns null if it does not exist. After a write (`report` is set), the read is
+// linearizable, so that it sees the write whichever node replies.
 async function readVersion({ key, id, report, signal }) {
   try {
     return await get("value", { key, id, linearizable: report ? 1 : undefined }, signal);

@@ -10,7 +10,8 @@ import { bytesOf, messageOf, writerOf } from "../version.js";
 import { actionButton, field, form, input, link, notice, select, whileBusy, writeErrorNotice } from "../widgets.js";
 import { writeKey } from "../writing.js";
 
-// A text area turns every line break into LF. Returns the text and the line break that restore the same bytes, or null.
+// Converts bytes for editing in a text area, which turns every line break into LF. Returns the text with LF and the
+// original line break, or null if the bytes could not be restored from these two.
 function editableText(bytes) {
   const text = toText(bytes);
   if (text === null) return null;
@@ -56,7 +57,7 @@ function valueInput(initial, showError) {
 }
 
 /**
- * `version` is absent for a new key. written(key, notice) is called after a successful write.
+ * Returns the editor form. `version` is absent for a new key. written(key, notice) is called after a successful write.
  * @param {{key: string, version?: any, signal: AbortSignal, written: Function, cancel: () => void}} options
  */
 export function keyEditor({ key, version, signal, written, cancel }) {
@@ -106,7 +107,8 @@ export function keyEditor({ key, version, signal, written, cancel }) {
     }
   }
 
-  // A value that was JSON most likely has to remain JSON.
+  // Saves the value, but warns first if it should be JSON and is not. A value that was JSON most likely has to remain
+  // JSON.
   function save() {
     const expectsJson = wasJson || /json/.test(values().ctype ?? "");
     let error;

@@ -1,4 +1,5 @@
-// The keys as a tree, or as the results of a search. Both load one page at a time, and a folder only when it is opened.
+// The keys as a tree, or as the results of a search. Both load one page at a time, and a folder is loaded only when it
+// is opened.
 
 import { address } from "../address.js";
 import { get } from "../api.js";
@@ -43,8 +44,8 @@ function level(prefix, tree) {
   return list;
 }
 
-// A search reads all names in order, which takes a while. The keys that begin with the text come from an index, so they
-// are listed first.
+// Renders the keys that contain the search text. A search reads all names in order, which takes a while. The keys that
+// begin with the text come from an index, so they are listed first.
 function searchResults(readable, tree) {
   const list = h("ul"), shown = new Set();
   const prefixes = readable.some(prefix => tree.search.startsWith(prefix)) ? [tree.search, ...readable] : readable;
@@ -63,7 +64,8 @@ function searchResults(readable, tree) {
   return [list, pager({ signal: tree.signal, loadPage, wanted: PAGE, ...texts })];
 }
 
-// `tree` is {search, selected(), opened, linearizable, signal}. `opened` is the set of open folders, and is kept current.
+// Renders the tree or the search results. `tree` is {search, selected(), opened, linearizable, signal}. `opened` is the
+// set of open folders, and is kept current.
 export function keyTree(tree) {
   const prefixes = readablePrefixes();
   if (prefixes.length === 0) return empty("Your token cannot list keys. It needs --read-keys, or --read with a path.");

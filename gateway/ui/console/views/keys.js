@@ -10,7 +10,8 @@ import { keyTree, revealKey } from "./key_tree.js";
 
 const TYPING_MS = 200;
 
-// Returns a function that aborts the signal that it returned last, and returns a new one. `parent` aborts them all.
+// Returns a function that creates a new AbortSignal on each call and aborts the previous signal. Aborting `parent`
+// aborts the current signal.
 function successiveSignals(parent) {
   let controller = null;
   parent.addEventListener("abort", () => controller?.abort());

@@ -1,4 +1,4 @@
-// The machines with their states, those that are not ok first.
+// Lists the machines with their states. Machines that are not ok come first.
 
 import { go } from "../address.js";
 import { get } from "../api.js";
@@ -8,13 +8,14 @@ import { poll } from "../loading.js";
 import { badge, empty, field, form, input, link, meter, notice, pageLinks, select, table } from "../widgets.js";
 
 const PAGE = 100, REFRESH_MS = 2000, NOW_MS = 10000;
-// In the order of the list.
+// The color tone of each machine state, in the order in which machines are listed.
 const TONES = {
   silent: "bad", failed: "bad", unhealthy: "bad", edited: "warn", unknown: "plain", trying: "accent", behind: "warn", ok: "good",
 };
 const STATES = Object.keys(TONES);
 
-// One link for each state that occurs, to the machines that have it and match `filter`.
+// Renders a link for each state with a nonzero count. It leads to the machines that are in that state and match
+// `filter`.
 export function stateLinks({ counts }, filter) {
   return h("span.bar", STATES.filter(state => counts[state] > 0)
     .map(state => link("machines", { ...filter, state }, badge(TONES[state], `${number(counts[state])} ${state}`))));

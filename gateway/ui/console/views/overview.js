@@ -35,7 +35,7 @@ const MEMBER_COLUMNS = [
   { title: "Disk", look: "whole nowrap disk", isLabeled: true, cell: diskOf },
 ];
 
-// A remedy has its commands in backticks.
+// Renders text between backticks as code. The remedy of a finding marks its commands this way.
 const withCode = text => text.split("`").map((part, at) => at % 2 === 1 ? h("code", part) : part);
 
 function machinesLink(kind) {
@@ -70,7 +70,7 @@ function retentionCard({ retention, firstId, lastId }) {
   }));
 }
 
-// The order in which the gateway lists members depends on its endpoints and on how the cluster was formed.
+// Members are sorted by name, because the gateway's order depends on its endpoints and on how the cluster was formed.
 const NAMES = new Intl.Collator("en", { numeric: true });
 const sortedBy = (field, items) => [...items].sort((a, b) => NAMES.compare(a[field] ?? "", b[field] ?? ""));
 

@@ -18,10 +18,11 @@ const MACHINE_TONES = {
 const isOpen = ({ state }) => state === "calling" || state === "running";
 const stateName = state => state.replace("_", " ");
 
-// The user pastes the command into a shell, and any client that may publish can choose the prefix.
+// Quotes a word for the shell. The user pastes the displayed command into a shell, and the prefix in it is untrusted,
+// because any client that may publish can choose it.
 const shellWord = word => /^[\w./][\w./:@+-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
-// Also for the entries of lists, which have fewer fields.
+// Renders the state of a release as a badge. Also accepts the entries of release lists, which have fewer fields.
 export function releaseBadge({ state, stage, stageCount, passed, awaitsApproval, publisherLost }) {
   if (publisherLost) return badge("bad", "publisher lost");
   if (awaitsApproval) return badge("accent", "awaits approval");
@@ -34,7 +35,8 @@ export function releaseBadge({ state, stage, stageCount, passed, awaitsApproval,
 export const messageLink = ({ prefix, id, message }) =>
   link("release", { prefix, id }, message ? h("bdi", message) : h("span.mono", id));
 
-// The id keeps a command from acting on a later release, which the user has not seen.
+// Returns a notice with the command to run next, if any. The command includes the release id, so that it cannot act on
+// a later release that the user has not seen.
 function nextStep(release) {
   const command = verb => h("code", `changeagent release ${verb} ${shellWord(release.prefix)} --id ${shellWord(release.id)}`);
   if (release.publisherLost) return notice("warn", "No publisher is running this release.",
@@ -103,7 +105,7 @@ function machineList({ machines, counts }) {
     total > shown.length && h("p.quiet", `${count(total - shown.length, "more machine")} not shown.`));
 }
 
-// Calls `onMissing` if the cluster does not have the changes: not yet, or no longer.
+// Renders the changes of a release. Calls `onMissing` if they are not yet stored or have been trimmed.
 function changeList({ prefix, id }, signal, onMissing) {
   const title = h("h2", "Changes"), list = h("div.sections");
   const reveal = key => get("release/diff", { prefix, release: id, key, reveal: 1 }, signal);
@@ -146,7 +148,8 @@ function releaseList(prefix, signal) {
     pager({ signal, loadPage, wanted: RELEASES_PAGE, moreLabel: "Show older releases" }));
 }
 
-// The request names the release that the user has seen, so it cannot abort a later one.
+// Asks for confirmation, and then aborts the release. The request names the release that the user has seen, so it
+// cannot abort a later one.
 function confirmAbort(parent, { prefix, id }, signal) {
   const problem = h("div"), button = h("button.primary.danger", "Abort the release");
   async function abort() {
@@ -168,14 +171,14 @@ function confirmAbort(parent, { prefix, id }, signal) {
 }
 
 // Returns a function that reads the release `wantedId`, or else the latest one, and resolves to null if there is none.
-// Only the stored plan can change, so the record in the log is read again only when that does.
+// Only the stored plan can change, so the record in the log is read again only when the plan's id or state changes.
 function releaseReader(prefix, wantedId, signal) {
   let record, version;
   return async () => {
     const stored = await get("release", { prefix, limit: MACHINES_SHOWN }, signal), id = wantedId ?? stored.id;
     if (version !== `${stored.id} ${stored.state}`)
       record = id ? await get("release", { prefix, release: id }, signal) : (await get("releases", { prefix, limit: 1 }, signal)).releases[0];
-    // A release that has begun between the two requests is shown after the next ones.
+    // If a release began between the two requests above, return null now and show it on the next call.
     version = record && isOpen(record) && record.id !== stored.id ? null : `${stored.id} ${stored.state}`;
     return record && version ? { ...record, ...record.id === stored.id && stored, version } : null;
   };

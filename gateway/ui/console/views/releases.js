@@ -57,7 +57,7 @@ const FAILED_COLUMNS = [
 export const failedReleases = (releases = []) => releases.length > 0 &&
   card("Failed releases", table("Failed releases", FAILED_COLUMNS, releases.map(release => ({ ...release, _ts: release.written }))));
 
-// The conditions of the machines are those of the present, so they are shown once for each prefix.
+// Marks the newest put of each prefix. Machine conditions describe the current state, so only that put shows them.
 const markNewest = puts => puts.map(put => ({ ...put, isNewest: put === puts.find(({ prefix }) => prefix === put.prefix) }));
 
 function rolloutsNote({ complete, ageMs }) {
@@ -65,7 +65,8 @@ function rolloutsNote({ complete, ageMs }) {
   return notes.length > 0 && h("p.quiet", notes.join(" "));
 }
 
-// The verdict says why the cluster does not reply, so after an error the last list is only marked as stale.
+// Polls and shows the latest rollouts. After an error, the last list is only marked as stale, because the health
+// verdict already says why the cluster does not reply.
 export async function followRollouts(parent, signal) {
   while (!signal.aborted) {
     const reply = await get("rollouts", {}, signal).catch(() => null);
@@ -83,7 +84,7 @@ const WATCHED_COLUMNS = [
   { title: "Actions", look: "tight", cell: ({ prefix }) => prefix.endsWith("/") && link("release", { prefix }, "Latest release") },
 ];
 
-// Those with the most machines that are not ok come first.
+// Renders the watched prefixes, sorted by the number of machines that are not ok, highest first.
 function watchedPrefixes({ prefixes, prefix_count: total }) {
   const notOk = group => group.total - group.counts.ok;
   const shown = [...prefixes].sort((a, b) => notOk(b) - notOk(a) || b.total - a.total).slice(0, PREFIXES_SHOWN);

@@ -1,4 +1,4 @@
-// The validators, with what they have decided and why one fails.
+// Lists the validators with their request counts and, for a failing validator, the reason.
 
 import { get } from "../api.js";
 import { h } from "../dom.js";
