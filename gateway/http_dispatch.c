@@ -113,11 +113,12 @@ static http_step *const steps[ROUTE_COUNT] = {
 /* ---- address and size ---------------------------------------------------------------------------
  */
 
-/* Splits the address into path and query, without the prefix. False: it is outside of that. */
+/* Splits the URI into path and query, and strips `prefix` from the path. Returns false if the path
+ * is not under `prefix`. */
 static bool split_uri(struct http_request *request, const char *prefix)
 {
     const char *path = request->uri, *scheme = strstr(path, "://");
-    if (*path != '/' && scheme != NULL) { /* a proxy may send the whole address */
+    if (*path != '/' && scheme != NULL) { /* a proxy may send an absolute URL */
         const char *slash = strchr(scheme + 3, '/');
         path = slash != NULL ? slash : "/";
     }
@@ -154,9 +155,11 @@ static bool check_size(struct http_request *request)
     return request->reply.status == 0;
 }
 
-/* libmicrohttpd 0.9.75 appends the second line of a folded header to a copy of its name, which then
- * no longer lies before the value. The name alone does not show that. Version 1.0 joins the lines
- * with spaces, as RFC 9112 permits, and its values may lie anywhere. */
+/* Stores one request header, or rejects it if it is malformed. libmicrohttpd 0.9.75 appends the
+ * second line of a folded header to a copy of the header's name. The text of the name does not
+ * reveal this, but the copy no longer precedes the value in memory, so the addresses are compared.
+ * Version 1.0 is exempt from this check: it joins the lines with spaces, as RFC 9112 permits, and
+ * may store values at any address. */
 static enum MHD_Result add_header(void *owner, enum MHD_ValueKind kind, const char *name,
                                   const char *value)
 {
@@ -174,7 +177,8 @@ static enum MHD_Result add_header(void *owner, enum MHD_ValueKind kind, const ch
     return MHD_NO;
 }
 
-/* After a malformed header it is not known where the body ends. */
+/* Reads the headers. If one is rejected, returns false and skips the body, because it is then
+ * unknown where the body ends. */
 static bool read_headers(struct http_request *request)
 {
     MHD_get_connection_values(request->connection, MHD_HEADER_KIND, add_header, request);
@@ -204,7 +208,7 @@ static bool check_conditions(struct http_request *request)
     for (size_t i = 0; i < COUNT_OF(never); i++)
         name = http_request_header(request, never[i]) != NULL ? never[i] : name;
     if (match == NULL && http_request_header(request, "If-Unmodified-Since") != NULL)
-        name = "If-Unmodified-Since"; /* If-Match replaces it: RFC 9110, section 13.1.4 */
+        name = "If-Unmodified-Since"; /* If-Match overrides this header (RFC 9110, 13.1.4) */
     bool has_etags = route == ROUTE_key_write || route == ROUTE_key_delete;
     if (!has_etags && http_request_header(request, "If-None-Match") != NULL)
         name = "If-None-Match";
@@ -232,10 +236,9 @@ static bool check_length(struct http_request *request, const char *method)
     return false;
 }
 
-/* ---- who may ask
- * ---------------------------------------------------------------------------------- */
+/* ---- access control -------------------------------------------------------------------------- */
 
-/* localhost, 127.x.x.x or [::1], with any port. */
+/* Returns true if `host` is localhost, 127.x.x.x or [::1], with any port. */
 static bool is_loopback(const char *host)
 {
     size_t size = strcspn(host, ":");
@@ -246,7 +249,8 @@ static bool is_loopback(const char *host)
     return strncmp(host, "127.", 4) == 0 && strspn(host, "0123456789.") == size;
 }
 
-/* A page of another site can have its own name lead to this machine. It then is in Host. */
+/* Guards against DNS rebinding. Another site can make its own name resolve to this machine, but the
+ * Host header then contains that name instead of a loopback name. */
 static bool check_host(struct http_request *request)
 {
     const char *host = http_request_header(request, "Host");
@@ -259,8 +263,8 @@ static bool check_host(struct http_request *request)
     return false;
 }
 
-/* Returns the token in an Authorization header: that of Bearer, or the password of Basic, which is
- * decoded into `decoded`. It is empty if there is none. */
+/* Returns the token in an Authorization header: either the Bearer token, or the Basic password,
+ * which is decoded into `decoded`. Returns an empty span if there is no token. */
 static struct span read_token(const char *header, struct bytes *decoded)
 {
     const char *value = header + strcspn(header, " ");
@@ -276,7 +280,8 @@ static struct span read_token(const char *header, struct bytes *decoded)
     return (struct span){0};
 }
 
-/* Under /v1/, the query comes first and then Consul's header, as in Consul. */
+/* Returns the token of the request. Under /v1/, the order of precedence is the same as in Consul:
+ * the query parameter, X-Consul-Token, and then Authorization. */
 static struct span find_token(const struct http_request *request, struct bytes *decoded)
 {
     const char *consul = request->is_consul ? http_request_header(request, "X-Consul-Token") : NULL;
@@ -290,7 +295,8 @@ static struct span find_token(const struct http_request *request, struct bytes *
     return usual != NULL ? read_token(usual, decoded) : (struct span){0};
 }
 
-/* These show no value, and no URL from which values can be fetched. */
+/* Returns true if a monitor token may use the route. These routes show no values, and no URL from
+ * which values can be fetched. */
 static bool is_for_monitors(const struct route *route)
 {
     static const enum route_name names[] = {
@@ -333,7 +339,8 @@ static bool check_token(struct http_request *request)
     return request->reply.status == 0;
 }
 
-/* A stream is not rejected with 503, after which a browser would not come back. */
+/* Rejects requests with 503 while the gateway is stopping, except for /health and event streams. A
+ * browser would not reconnect a stream after a 503. */
 static bool check_running(struct http_request *request)
 {
     if (gateway_stops(request->gateway) && request->route->name != ROUTE_health &&
@@ -342,8 +349,9 @@ static bool check_running(struct http_request *request)
     return request->reply.status == 0;
 }
 
-/* Where clients must identify themselves, the routes that are open to all count for none of them.
- * They hold no thread, and their connections remain idle ones. */
+/* Applies the client's limits. If the gateway requires a token or a certificate, requests for
+ * public routes are not charged to any client. Such requests occupy no thread, and their
+ * connections still count as idle. */
 static bool check_limits(struct http_request *request, const struct http_peer *peer)
 {
     const char *length = http_request_header(request, "Content-Length");
@@ -367,8 +375,7 @@ static bool check_peer(struct http_request *request, const struct http_peer *pee
     return request->reply.status == 0;
 }
 
-/* ---- the way to the step
- * ---------------------------------------------------------------------------- */
+/* ---- routing --------------------------------------------------------------------------------- */
 
 static bool find_route(struct http_request *request, const char *method, bool is_inside)
 {

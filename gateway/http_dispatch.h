@@ -7,17 +7,18 @@
 
 enum { URI_MAX = 8 << 10, HEADERS_MAX = 16 << 10, POST_MAX = 6 << 20, PUT_MAX = 1 << 20 };
 
-/* What the connection has shown. */
+/* The result of checking the connection's client certificate. */
 struct http_peer {
-    bool has_certificate;    /* a valid client certificate */
-    bool has_no_certificate; /* one of a client is asked for */
+    bool has_certificate;    /* the client presented a valid certificate */
+    bool has_no_certificate; /* a client certificate is required, but is missing or invalid */
 };
 
-/* Called when the headers are there. Sets the first step; a refusal is a reply that is ready. */
+/* Checks a request once its headers have arrived, and sets its first step. If the request is
+ * rejected, that step only sends the error reply. */
 void http_dispatch(struct http_request *request, const char *method, const char *prefix,
                    const struct http_peer *peer);
 
-/* Releases what http_dispatch has acquired. It need not have been called. */
+/* Releases what http_dispatch has acquired. This is safe even if http_dispatch was never called. */
 void http_dispatch_end(struct http_request *request);
 
 #endif

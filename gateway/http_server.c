@@ -20,9 +20,9 @@
 
 enum {
     CONNECTION_MEMORY = 48 << 10, /* for headers of the allowed size, and a little more */
-    SPARE_CONNECTIONS = 64,       /* above the capacity, to tell clients of it */
-    CLOSING_CONNECTIONS = 64,     /* shut down, but not yet closed by libmicrohttpd */
-    DISCARDED_MAX = 1 << 30,      /* of a body that is too large */
+    SPARE_CONNECTIONS = 64,   /* accepted beyond the capacity, to tell clients that it is reached */
+    CLOSING_CONNECTIONS = 64, /* shut down, but not yet closed by libmicrohttpd */
+    DISCARDED_MAX = 1 << 30,  /* an oversized body is read and discarded up to this many bytes */
 };
 
 /* ---- replies -----------------------------------------------------------------------------------
@@ -88,10 +88,11 @@ static enum MHD_Result send_stream(struct http_request *request)
     add_header(response, "Content-Type", "text/event-stream");
     add_header(response, "Cache-Control", "no-store");
     add_header(response, "Connection", request->closes ? "close" : "");
-    add_header(response, "X-Accel-Buffering", "no"); /* nginx would keep the events */
+    add_header(response, "X-Accel-Buffering", "no"); /* otherwise nginx buffers the events */
     add_header(response, "X-Content-Type-Options", "nosniff");
     cors_add_headers(request, response);
-    if (request->is_head) /* libmicrohttpd would send the last chunk of a chunked body */
+    /* Disable chunked encoding for HEAD, because libmicrohttpd would send the final chunk. */
+    if (request->is_head)
         MHD_set_response_options(response, MHD_RF_HTTP_VERSION_1_0_ONLY, MHD_RO_END);
     enum MHD_Result result = MHD_queue_response(request->connection, HTTP_OK, response);
     MHD_destroy_response(response);
@@ -182,7 +183,8 @@ static void on_completed(void *owner, struct MHD_Connection *connection, void **
     __atomic_sub_fetch(&server->active, 1, __ATOMIC_RELAXED);
 }
 
-/* What is above the limit is not kept. False: it does not end. */
+/* Stores a part of the request body, or discards it if the request is rejected or too large.
+ * Returns false once DISCARDED_MAX bytes have arrived, so that the connection is closed. */
 static bool take_body(struct http_request *request, const char *data, size_t size)
 {
     request->received += size;
@@ -214,7 +216,8 @@ static enum MHD_Result send_when_due(struct http_request *request)
 static enum MHD_Result begin(struct http_server *server, struct http_request *request,
                              const char *method, const char *version)
 {
-    if (request->socket->client == NULL) /* it was shut down, so no reply could be sent */
+    /* make_room has shut the socket down, so no reply could be sent. */
+    if (request->socket->client == NULL)
         return MHD_NO;
     bool needs_certificate = server->options.client_ca != NULL;
     bool is_valid = needs_certificate && client_certificate_is_valid(request->connection);
@@ -254,7 +257,8 @@ static enum MHD_Result on_request(void *owner, struct MHD_Connection *connection
     return !is_allowed || request->step(request) == HTTP_REPLY ? send_when_due(request) : MHD_YES;
 }
 
-/* Idle connections give way to new ones. libmicrohttpd closes a socket that was shut down. */
+/* Shuts down an idle connection if there is no room for a new one. libmicrohttpd then closes the
+ * socket. */
 static void make_room(struct gateway *gateway)
 {
     if (gateway->clients.connections < admission_capacity(gateway) + SPARE_CONNECTIONS)
@@ -284,7 +288,8 @@ static void on_connection(void *owner, struct MHD_Connection *connection, void *
     http_clients_assign(&gateway->clients, socket, client_id_of_address(connection));
 }
 
-/* Keys and paths are decoded by params_read: this library would end them at %00. */
+/* Disables the percent-decoding of libmicrohttpd, which would truncate keys and paths at %00.
+ * params_read decodes them instead. */
 static size_t keep_encoded(void *owner, struct MHD_Connection *connection, char *text)
 {
     return strlen(text);

@@ -1,5 +1,5 @@
-/* http_server.h - libmicrohttpd: connections, limits, who may ask, and the way from a route to its
- * step. */
+/* http_server.h - the HTTP server, based on libmicrohttpd. It accepts connections, applies limits
+ * and access control, and runs the handler of each request. */
 #ifndef GATEWAY_HTTP_SERVER_H
 #define GATEWAY_HTTP_SERVER_H
 
@@ -8,8 +8,8 @@
 struct MHD_Daemon;
 
 struct http_server_options {
-    const char *listen, *prefix;               /* HOST:PORT; NULL or /PATH */
-    const char *certificate, *key, *client_ca; /* PEM texts; NULL: none */
+    const char *listen, *prefix; /* `listen` is HOST:PORT; `prefix` is /PATH or NULL */
+    const char *certificate, *key, *client_ca; /* PEM strings, or NULL if not configured */
 };
 
 struct http_server {
@@ -20,14 +20,16 @@ struct http_server {
     uint32_t active; /* requests that are not finished; atomic */
 };
 
-/* ERR_CONFIG: the address is wrong or not free, or a PEM text is refused; the log says why. */
+/* Starts the server. Returns ERR_CONFIG if the address is invalid or in use, or if a PEM string is
+ * rejected; the log has the reason. */
 MUST_USE enum err http_server_open(struct http_server *server, struct gateway *gateway,
                                    const struct http_server_options *options);
 
-/* Requests and streams that go on. */
+/* Returns the number of requests and streams in progress. */
 uint32_t http_server_active(const struct http_server *server);
 
-/* Only when none are active, and new ones are refused at once (gateway->stops). */
+/* Stops the server. Call this only when no request is active and gateway->stops is set, so that new
+ * requests are rejected immediately. */
 void http_server_close(struct http_server *server);
 
 #endif

@@ -22,7 +22,9 @@ enum {
     MACHINE_THREADS = 4,
     STOP_TICK_MS = 50,
     STOP_MS = 10000,
-    STOP_SEEN_MS = 500, /* so long /ready says 503, for whoever distributes requests */
+    /* Before the gateway exits, /ready returns 503 for at least this long, so that load balancers
+     * notice. */
+    STOP_SEEN_MS = 500,
 };
 
 struct process {
@@ -36,7 +38,7 @@ struct process {
     struct session_cleaner cleaner;
     struct http_server server;
     char host_name[HOST_NAME_MAX + 1];
-    uint64_t stop_ms; /* when it was asked to end */
+    uint64_t stop_ms; /* when the process was asked to stop */
 };
 
 #define OPTION(name, kind, preset, min, max, sentence) \
@@ -127,7 +129,8 @@ static enum err check_origins(const struct process *process)
     return ERR_NONE;
 }
 
-/* The gateway watches each endpoint as one node. */
+/* Copies the configured addresses into the list of endpoints. The gateway watches each endpoint as
+ * one node. */
 static enum err list_nodes(struct cluster_access *access)
 {
     if (access->config.address_count > ACCESS_ENDPOINTS_MAX)
@@ -137,7 +140,8 @@ static enum err list_nodes(struct cluster_access *access)
     return ERR_NONE;
 }
 
-/* The section `node` may name credentials too. They are used unless they are those of a server. */
+/* Returns true if the file holds server credentials. The gateway falls back to the credentials in
+ * the configuration section `node`, but only if they are not server credentials. */
 static bool are_of_server(const char *path)
 {
     SCOPED(credentials) credentials = {0};
@@ -268,7 +272,8 @@ static enum err open_gateway(void *self)
     return ERR_NONE;
 }
 
-/* New requests are refused since the stop; those in progress may take a while. */
+/* Completes the shutdown once the requests in progress have finished, or after STOP_MS. New
+ * requests are already being rejected. */
 static void on_stop_tick(void *owner)
 {
     struct process *process = owner;
@@ -276,7 +281,8 @@ static void on_stop_tick(void *owner)
     uint32_t active = http_server_active(&process->server);
     if (since_ms < STOP_SEEN_MS || (active > 0 && since_ms < STOP_MS))
         return;
-    if (active > 0) { /* their threads still use everything: nothing can be closed */
+    /* Exit without cleanup, because the threads of these requests still use the gateway. */
+    if (active > 0) {
         log_warn("requests_cut_off", kv_u64("requests", active));
         _exit(EXIT_DONE);
     }

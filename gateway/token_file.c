@@ -5,7 +5,8 @@
 
 #include <stdio.h>
 
-/* The mode is not checked: a TLS key is commonly shared with a group of services. */
+/* Reads a file without checking its permissions, because a TLS key is commonly shared with a group
+ * of services. */
 static enum err read_text(const char *path, struct bytes *text, const char **reason)
 {
     return file_read(path, TEXT_FILE_MAX, 0, text, reason) == ERR_NONE ? ERR_NONE : ERR_CONFIG;
@@ -21,7 +22,7 @@ enum err token_file_read_text(const char *option, const char *path, struct bytes
     return err;
 }
 
-/* NULL: `wrong` says why. */
+/* Reads and parses the token file. On failure, returns NULL with the reason in `wrong`. */
 static struct tokens *load(const char *path, char wrong[TOKENS_WRONG_MAX])
 {
     SCOPED(bytes) text = {0};
@@ -44,7 +45,7 @@ enum err token_file_open(struct token_file *file, struct gateway *gateway)
     char wrong[TOKENS_WRONG_MAX];
     if (file->path == NULL)
         return ERR_NONE;
-    (void)stat(file->path, &file->seen); /* if it fails, so does load */
+    (void)stat(file->path, &file->seen); /* if stat fails, load fails too and gives the reason */
     gateway->tokens = load(file->path, wrong);
     gateway->asks_for_token = true;
     if (gateway->tokens == NULL)
@@ -56,7 +57,7 @@ static bool has_changed(struct token_file *file)
 {
     struct stat now, *seen = &file->seen;
     if (stat(file->path, &now) != 0)
-        return false; /* it is being replaced, or gone: the old tokens stay */
+        return false; /* the file was removed or is being replaced; keep the old tokens */
     bool same = now.st_ino == seen->st_ino && now.st_size == seen->st_size &&
                 now.st_mtim.tv_sec == seen->st_mtim.tv_sec &&
                 now.st_mtim.tv_nsec == seen->st_mtim.tv_nsec;
@@ -67,7 +68,9 @@ static bool has_changed(struct token_file *file)
 void token_file_check(struct token_file *file, struct gateway *gateway)
 {
     char wrong[TOKENS_WRONG_MAX];
-    if (file->has_new) /* streams that began while the tokens changed */
+    /* Check the streams again, because some may have begun with an old token during the last
+     * reload. */
+    if (file->has_new)
         ring_end(&gateway->ring, gateway->tokens);
     file->has_new = false;
     if (file->path == NULL || !has_changed(file))

@@ -9,20 +9,21 @@
 enum { TEXT_FILE_MAX = 4 << 20 };
 
 struct token_file {
-    const char *path; /* NULL: no tokens are used */
+    const char *path; /* NULL if the gateway does not use tokens */
     struct stat seen;
-    bool has_new; /* since the last check */
+    bool has_new; /* the previous token_file_check loaded new tokens */
 };
 
-/* Appends a whole file and a NUL. ERR_CONFIG: it cannot be read; stderr gets `option` and reason.
- */
+/* Appends the contents of a file and a NUL to `text`. If the file cannot be read, prints `option`
+ * and the reason to stderr, and returns ERR_CONFIG. */
 MUST_USE enum err token_file_read_text(const char *option, const char *path, struct bytes *text);
 
-/* ERR_CONFIG: stderr says what is wrong. */
+/* Loads the tokens, if a file is configured. On failure, prints the reason to stderr and returns
+ * ERR_CONFIG. */
 MUST_USE enum err token_file_open(struct token_file *file, struct gateway *gateway);
 
-/* Reads the file again if it has changed, and ends the streams of tokens that are gone. A bad file
- * changes nothing. */
+/* Reads the file again if it has changed, and ends the streams of tokens that were removed. If the
+ * file is invalid, the previous tokens remain in use. */
 void token_file_check(struct token_file *file, struct gateway *gateway);
 
 #endif
