@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* How many of these rows fit into a put; the first one always does. */
+/* Returns how many of the leading rows fit into one put. The first row is always included. */
 static uint32_t count_fitting(const struct batch_row *rows, uint32_t count)
 {
     uint64_t bytes = 0;

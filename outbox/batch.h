@@ -1,8 +1,9 @@
-/* batch.h - chooses the rows that the next put brings into the log.
+/* batch.h - chooses the outbox rows for the next put.
  *
- * Whole transactions, in the order in which they inserted their last row: who changes a row of data
- * after somebody else also inserts into the outbox after him. Only a transaction that is too large
- * for a put is split. Reads no database: the rows are given. */
+ * A batch consists of whole transactions, ordered by the id of their last outbox row: a transaction
+ * that updates an application row after another transaction also inserts into the outbox after it.
+ * A transaction is split only if it is too large for one put. This module does not access the
+ * database; the caller supplies the rows. */
 #ifndef OUTBOX_BATCH_H
 #define OUTBOX_BATCH_H
 
@@ -12,28 +13,31 @@
 enum {
     BATCH_ROWS_MAX = 1024,
     BATCH_BYTES_MAX = (4 << 20) - 64,
-    BATCH_ROW_BYTES = 320, /* of a change, beside its texts and data: names and sizes of fields */
+    BATCH_ROW_BYTES = 320, /* encoding overhead per change, for the names and sizes of its fields */
 };
 
 struct batch_row {
     uint64_t id, xid;
-    uint64_t last_id; /* of all rows of this transaction, also of those that are not given */
-    uint64_t bytes;   /* of its texts and data */
+    /* The highest row id of the transaction, including rows that were not supplied. */
+    uint64_t last_id;
+    uint64_t bytes; /* the size of the row's strings and data */
 };
 
 struct batch {
-    uint64_t ids[BATCH_ROWS_MAX]; /* in the order of the put */
+    uint64_t ids[BATCH_ROWS_MAX]; /* the row ids, in the order of the put */
     uint32_t count, transactions;
-    uint64_t unfinished; /* a transaction whose other rows follow in further puts; 0: none */
+    /* The xid of a transaction whose remaining rows follow in later puts, or 0. */
+    uint64_t unfinished;
 };
 
-/* Chooses from the first rows of the outbox, which are in the order of their ids. `only_one`: takes
- * a single transaction. If all of them reach beyond these rows, the batch is empty, and the result
- * is the transaction that ends first, to be sent alone; else 0. */
+/* Fills `batch` from the first rows of the outbox, which must be sorted by id. With `only_one`,
+ * takes a single transaction. Normally returns 0. If no transaction ends within the rows that fit
+ * into a put, leaves the batch empty and returns the xid of the transaction that ends first, which
+ * must be sent alone. */
 uint64_t batch_choose(const struct batch_row *rows, uint32_t count, bool only_one,
                       struct batch *batch);
 
-/* Takes as many rows as fit from a transaction that goes alone. */
+/* Fills `batch` with as many rows of a single transaction as fit into one put. */
 void batch_take_alone(const struct batch_row *rows, uint32_t count, struct batch *batch);
 
 #endif

@@ -26,7 +26,8 @@ static const char *const texts[] = {
 
 /* ---- statements ---------------------------------------------------------------------------- */
 
-/* The text of libpq ends with a line break. */
+/* Logs a failure unless it repeats the previous one, closes the connection, and returns ERR_CLOSED.
+ * Only the first line of `reason` is used, because libpq's messages end with a line break. */
 static enum err fail(struct database *database, const char *reason)
 {
     char text[sizeof database->failure];
@@ -97,7 +98,8 @@ static void ignore_notice(void *owner, const char *text)
 {
 }
 
-/* What the caller gives overrides the words before it. */
+/* Connects to the database. Settings in the connection string `postgres` override the keywords that
+ * precede "dbname" in the list. */
 static PGconn *connect_to(const char *postgres)
 {
     const char *const words[] = {"connect_timeout",
@@ -114,7 +116,8 @@ static PGconn *connect_to(const char *postgres)
     return PQconnectdbParams(words, values, 1);
 }
 
-/* A pooler has no session to name when a client connects, so it makes up a process id. */
+/* Detects a connection pooler by comparing the backend's process id with the id announced on
+ * connecting. A pooler has not assigned a session at that point, so it announces a made-up id. */
 static enum err detect_pooler(struct database *database)
 {
     TRY(run_text(database, "SELECT pg_catalog.pg_backend_pid()"));
@@ -144,7 +147,7 @@ bool database_is_open(const struct database *database)
     return database->connection != NULL;
 }
 
-/* ---- where rows can be --------------------------------------------------------------------- */
+/* ---- the scan position ----------------------------------------------------------------------- */
 
 static enum err run_where(struct database *database, enum statement statement)
 {
@@ -154,15 +157,17 @@ static enum err run_where(struct database *database, enum statement statement)
     return run(database, statement, 2, (const char *const[]){from, seen});
 }
 
-/* `rows` are the first ones that are visible. A row below them is not visible yet, so it was not
- * visible in the earlier snapshot either. */
+/* Advances the scan position to the start of `rows`, which are the first visible rows. A pending
+ * row with a lower id is not visible yet, so it was not visible in the snapshot from the start of
+ * the transaction either, which is saved as `seen`. */
 static void advance(struct database *database, const struct batch_row *rows, uint32_t count)
 {
     database->from = count > 0 ? rows[0].id : database->newest + 1;
     bytes_assign(&database->seen, bytes_span(&database->snapshot));
 }
 
-/* After TRUNCATE, a restore or a failover, ids and xids that were passed can occur again. */
+/* Resets the scan position if the table's file has changed or the server has restarted. After
+ * TRUNCATE, a restore or a failover, ids and xids that were already scanned can occur again. */
 static void rewind_if_replaced(struct database *database, uint64_t filenode, uint64_t server_start)
 {
     if (filenode == database->filenode && server_start == database->server_start)
@@ -173,7 +178,8 @@ static void rewind_if_replaced(struct database *database, uint64_t filenode, uin
     bytes_clear(&database->seen);
 }
 
-/* Finds rows that were inserted with an id and an xid of their own, as from a dump of the data. */
+/* Periodically looks for rows that the scan has skipped, and moves the scan position back to them.
+ * Such rows were inserted with an explicit id and xid, for example from a dump. */
 static enum err recheck_passed_rows(struct database *database)
 {
     if (clock_now_ms() < database->recheck_at_ms)
@@ -191,7 +197,8 @@ static enum err recheck_passed_rows(struct database *database)
 
 /* ---- transactions -------------------------------------------------------------------------- */
 
-/* The locks are requested in every transaction, because a restore changes the key of one. */
+/* Begins a transaction and takes the relay's advisory locks, or returns ERR_LOCKED. The locks are
+ * requested in every transaction, because a restore changes the key of one lock. */
 static enum err begin(struct database *database)
 {
     enum { LOCKED, RELAY_OID, FILENODE, SERVER_START, SNAPSHOT };
@@ -214,9 +221,9 @@ static enum err begin(struct database *database)
     return recheck_passed_rows(database);
 }
 
-/* ---- the note ------------------------------------------------------------------------------ */
+/* ---- the note that records the put in flight ------------------------------------------------- */
 
-/* An array of PostgreSQL: {1,2,3}. */
+/* Formats numbers as a PostgreSQL array literal, such as {1,2,3}. */
 static void print_array(const uint64_t *numbers, uint32_t count, char text[IDS_TEXT_MAX])
 {
     size_t size = 1;
@@ -310,8 +317,8 @@ static enum err choose(struct database *database, bool only_one, struct batch *b
     TRY(run_where(database, STATEMENT_FIRST_ROWS));
     uint32_t count = copy_rows(database, rows);
     advance(database, rows, count);
-    /* A transaction that reaches beyond these rows may have waited for others that begin beyond
-     * them, so it goes only when none ends before it. */
+    /* A transaction that continues past these rows may have waited for transactions that begin
+     * after these rows. It is therefore sent only when no other transaction ends before it. */
     for (uint64_t alone; (alone = batch_choose(rows, count, only_one, batch)) != 0;) {
         TRY(run_with(database, STATEMENT_ROWS_ENDING_BEFORE, alone));
         count = copy_rows(database, rows);
@@ -357,7 +364,8 @@ enum err database_next(struct database *database, const struct ca_write *write, 
         next.write = *write;
         TRY(choose(database, only_one, &next.batch));
     }
-    /* Also another relay's note, because its commit may not have reached the standby. */
+    /* Write the note even if it came from another relay, because that relay's commit may not have
+     * reached the standby. */
     TRY(write_note(database, &next));
     TRY(read_rows(database, &next));
     TRY(run_text(database, "COMMIT"));

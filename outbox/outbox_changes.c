@@ -5,8 +5,8 @@
 /* Columns of READ_ROWS. */
 enum { ID, XID, TYPE, KEY, DELETE, CTYPE, DATA, TAG_COUNT, TEXTS };
 
-/* The binary form of a text[]: number of dimensions, flags and type, then for the one dimension its
- * size and first index, then size and bytes of each text. */
+/* A binary text[] starts with a header (number of dimensions, flags, element type). The length and
+ * first index of its single dimension follow, and then the size and bytes of each element. */
 enum { ARRAY_HEAD = 12, ARRAY_DIMENSION = 8 };
 
 static uint32_t read_u32(const char *at)
@@ -35,7 +35,8 @@ static const char *add_column(struct outbox_changes *changes, const PGresult *re
                                             : add_text(changes, value_of(result, row, column));
 }
 
-/* Gives how many texts the array has. */
+/* Copies the strings of a binary text[], stores pointers to the copies in `references`, and returns
+ * the number of strings. */
 static uint32_t add_texts(struct outbox_changes *changes, struct span array,
                           const char **references)
 {
@@ -50,8 +51,8 @@ static uint32_t add_texts(struct outbox_changes *changes, struct span array,
     return count;
 }
 
-/* Reserves memory for all texts first, because the changes point into it. A text takes no more than
- * in its array, where it has 4 bytes for its size. */
+/* Reserves memory for all strings in advance, because the changes point into it. A string with its
+ * NUL needs no more space than it does in the array, where it has a 4-byte length. */
 static void reserve(const PGresult *result, struct outbox_changes *changes)
 {
     size_t bytes = 0, count = 0;

@@ -7,12 +7,14 @@
 struct outbox_changes {
     struct ca_change at[BATCH_ROWS_MAX];
     uint32_t count;
-    struct bytes texts;      /* of all changes, each with a NUL behind it */
-    const char **references; /* into `texts`: tags, then names and values of headers */
+    struct bytes texts; /* the NUL-terminated strings of all changes */
+    /* Pointers into `texts`. For each change, the tags are followed by the header names and
+     * values. */
+    const char **references;
 };
 
-/* Reads what database_next has found, and lends its data. Each change gets the header
- * `outbox-id`. */
+/* Converts the rows that database_next has read into changes, whose data is borrowed from
+ * database->rows. Each change gets the header `outbox-id`. */
 void outbox_changes_read(const struct database *database, struct outbox_changes *changes);
 void outbox_changes_close(struct outbox_changes *changes);
 

@@ -23,7 +23,8 @@ static enum err refuse(const char *option, const char *advice)
     return ERR_CONFIG;
 }
 
-/* Arguments can be seen by all users of the machine. */
+/* Validates the connection string. A password is rejected, because all users of the machine can see
+ * command-line arguments. */
 static enum err check_postgres(const char *postgres)
 {
     char *reason = NULL;
@@ -31,7 +32,7 @@ static enum err check_postgres(const char *postgres)
     if (postgres == NULL)
         return refuse("postgres", "is missing; write --postgres 'dbname=shop'");
     if (strchr(postgres, '=') == NULL && strstr(postgres, "://") == NULL)
-        return ERR_NONE; /* the name of a database */
+        return ERR_NONE; /* a plain database name needs no checks */
     PQconninfoOption *options = PQconninfoParse(postgres, &reason);
     if (options == NULL) {
         fprintf(stderr, "changeagent-outbox: outbox/postgres: %.200s",

@@ -12,7 +12,8 @@ struct outbox_options {
 
 extern const struct option outbox_option_table[];
 
-/* ERR_CONFIG: stderr got the option and advice. */
+/* Validates the options. If one is invalid, prints its name and advice to stderr, and returns
+ * ERR_CONFIG. */
 MUST_USE enum err outbox_options_check(struct outbox_options *options);
 
 #endif

@@ -4,7 +4,8 @@
 
 #include <stdio.h>
 
-/* The library has retried until its time was over, or the node knows no more than that. */
+/* Returns true for a transient error: the client library retried until its timeout, or the node
+ * does not know the outcome yet. */
 static bool is_passing(const struct ca_error *error)
 {
     static const char *const names[] = {"E_OPEN", "E_TIMEOUT", "E_NO_LEADER", "E_NOMEM"};
@@ -32,8 +33,8 @@ static bool is_same(const struct ca_row *row, const struct ca_change *change, co
            (key_size == 0 || memcmp(row->key.data, change->key, key_size) == 0) && has_id(row, id);
 }
 
-/* Outcomes are kept for a week. For an older put the log itself is read: its first change is there,
- * or none of them. */
+/* Determines the outcome of a put by searching the log, because the cluster keeps outcomes only for
+ * a week. A put is atomic, so it is enough to look for its first change. */
 static enum put_outcome search_log(struct ca *ca, const struct noted_put *put,
                                    const struct ca_change *first, struct ca_error *error)
 {
@@ -62,7 +63,8 @@ static enum put_outcome search_log(struct ca *ca, const struct noted_put *put,
     return outcome;
 }
 
-/* Another copy of the put may still be on its way: this closes the matter. */
+/* Asks the cluster for the outcome of a put, and aborts the put if it is not in the log, so that
+ * another copy that is still in flight cannot take effect later. */
 static enum put_outcome settle(struct ca *ca, const struct noted_put *put,
                                const struct outbox_changes *changes, struct ca_error *error)
 {
@@ -80,7 +82,7 @@ static enum put_outcome settle(struct ca *ca, const struct noted_put *put,
 enum put_outcome put_send(struct ca *ca, const struct noted_put *put,
                           const struct outbox_changes *changes, struct ca_error *error)
 {
-    if (changes->count == 0) { /* somebody has deleted all of its rows */
+    if (changes->count == 0) { /* all rows of the put were deleted from the outbox */
         *error = (struct ca_error){.code = CA_REFUSED, .name = "E_ABORTED"};
         return settle(ca, put, changes, error);
     }

@@ -1,4 +1,4 @@
-/* put_outcome.h - finds out what became of a put, however long that takes. */
+/* put_outcome.h - sends a put and determines its outcome, however long that takes. */
 #ifndef OUTBOX_PUT_OUTCOME_H
 #define OUTBOX_PUT_OUTCOME_H
 
@@ -6,12 +6,13 @@
 
 enum put_outcome {
     PUT_ARRIVED,
-    PUT_REFUSED, /* it is not in the log, and never will be under this identity */
-    PUT_OPEN,    /* not known yet: send it again later */
-    PUT_LOST,    /* it cannot be found out any more */
+    PUT_REFUSED, /* the put is not in the log, and never will be under this write id */
+    PUT_OPEN,    /* the outcome is not known yet; send the put again later */
+    PUT_LOST,    /* the outcome can no longer be determined */
 };
 
-/* Sends a put, which an earlier process may have sent, too. `error` says why it was not done. */
+/* Sends a put, which an earlier process may already have sent, and returns its outcome. Unless the
+ * put arrived, `error` holds the reason. */
 enum put_outcome put_send(struct ca *ca, const struct noted_put *put,
                           const struct outbox_changes *changes, struct ca_error *error);
 

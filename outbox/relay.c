@@ -19,11 +19,13 @@ struct relay {
     struct outbox_options options;
     struct database database;
     struct ca *ca;
-    struct noted_put put; /* the last one; empty: there were no rows */
+    struct noted_put put; /* the most recent put; empty if there were no rows */
     struct outbox_changes changes;
-    uint32_t one_by_one; /* rows of a refused put, whose transactions now go alone */
-    char waits_for[64];  /* what was logged last */
-    uint64_t stuck_id;   /* the row that the log refuses; 0: none */
+    /* The number of rows that remain of a rejected put. While it is above 0, each put contains a
+     * single transaction. */
+    uint32_t one_by_one;
+    char waits_for[64]; /* the event that note_wait logged last */
+    uint64_t stuck_id;  /* the first row of the transaction that the log rejects, or 0 */
 };
 
 static void pause_ms(uint64_t ms)
@@ -31,7 +33,8 @@ static void pause_ms(uint64_t ms)
     usleep((useconds_t)(ms * 1000));
 }
 
-/* Logs once why the relay waits; WORKS is the end of that. */
+/* Logs why the relay is waiting, unless `event` repeats the previous event. The event WORKS reports
+ * that the wait is over. */
 static void note_wait(struct relay *relay, const char *event, const char *detail)
 {
     if (strcmp(relay->waits_for, event) == 0)
@@ -45,7 +48,8 @@ static void note_wait(struct relay *relay, const char *event, const char *detail
 
 /* ---- the log ------------------------------------------------------------------------------- */
 
-/* The log refuses a transaction. Those behind it wait, because they may depend on it. */
+/* Reports that the log rejects a transaction, and pauses before the retry. Later transactions must
+ * wait, because they may depend on the rejected one. */
 static void report_stuck(struct relay *relay, const struct ca_error *error)
 {
     const struct batch *batch = &relay->put.batch;
@@ -69,7 +73,9 @@ static void on_refused(struct relay *relay, const struct ca_error *error)
     bool is_aborted = strcmp(error->name, "E_ABORTED") == 0;
     if (batch->transactions > 1)
         relay->one_by_one = batch->count;
-    else if (!is_aborted) /* which an earlier process did, to choose other rows */
+    /* An aborted put does not mean that the log rejects its rows: an earlier process may have
+     * aborted it in order to choose other rows. */
+    else if (!is_aborted)
         report_stuck(relay, error);
 }
 
@@ -83,7 +89,7 @@ static void on_arrived(struct relay *relay)
     note_wait(relay, WORKS, "");
 }
 
-/* Sends what is noted until its outcome is known. True: it has arrived. */
+/* Sends the recorded put until its outcome is known or lost. Returns true if it reached the log. */
 static bool send_noted(struct relay *relay, enum put_outcome *outcome)
 {
     struct ca_error error = {0};
@@ -114,15 +120,16 @@ static void new_write(struct relay *relay, struct ca_write *write)
     }
 }
 
-/* Otherwise it lets rows gather: many small puts would take processor and disk from the writers. */
+/* Returns true if the relay has a backlog and should continue without a pause. Otherwise the relay
+ * lets rows accumulate, because many small puts would take CPU and disk time from the writers. */
 static bool is_behind(const struct relay *relay)
 {
     const struct batch *batch = &relay->put.batch;
     return batch->count >= BATCH_ROWS_MAX / 2 || batch->unfinished != 0 || relay->one_by_one > 0;
 }
 
-/* Brings one put into the log. ERR_CLOSED: the database is lost. ERR_LOCKED: another relay is
- * active. ERR_NOT_FOUND: see PUT_LOST. */
+/* Sends the next put, if there are rows. Returns ERR_CLOSED if the database connection was lost,
+ * ERR_LOCKED if another relay is active, or ERR_NOT_FOUND if the outcome is PUT_LOST. */
 static enum err step(struct relay *relay)
 {
     struct noted_put *put = &relay->put;
@@ -165,7 +172,7 @@ static int run(struct relay *relay)
     }
 }
 
-/* Nothing has to be finished: a relay may end at any moment. */
+/* Exits immediately. No cleanup is needed, because a relay can safely stop at any moment. */
 static void on_signal(int number)
 {
     _exit(EXIT_DONE);

@@ -1,7 +1,7 @@
-/* relay.h - brings the rows of the outbox into the log, each exactly once.
+/* relay.h - copies the rows of the outbox into the log, each exactly once.
  *
- * One put is under way at a time. It is noted in the database before it is sent (database.h), so
- * that it can be sent again under the same identity after a crash. Its rows are removed when it is
+ * One put is in flight at a time. It is recorded in the database before it is sent (database.h), so
+ * that it can be sent again under the same write id after a crash. Its rows are removed when it is
  * known to have arrived. */
 #ifndef OUTBOX_RELAY_H
 #define OUTBOX_RELAY_H

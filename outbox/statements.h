@@ -1,15 +1,18 @@
-/* statements.h - the SQL of the relay, as one table: name, text. Their results are binary. */
+/* statements.h - the SQL statements of the relay, as a table of names and SQL strings. Results are
+ * returned in binary format. */
 #ifndef OUTBOX_STATEMENTS_H
 #define OUTBOX_STATEMENTS_H
 
 // clang-format off
 
-/* The size of a text in UTF-8. Unlike a conversion, octet_length does not read a large value. */
+/* The size of a string in UTF-8. The string is converted only if necessary, because octet_length
+ * alone does not have to read a large value. */
 #define UTF8_BYTES(text)                                                                    \
     "coalesce(CASE WHEN getdatabaseencoding() IN ('UTF8', 'SQL_ASCII') "                    \
     "THEN octet_length(" text ") ELSE octet_length(convert_to(" text ", 'UTF8')) END, 0) "
 
-/* Text and data of a row; a tag counts for 2 bytes more than in the text of the array. */
+/* The size of a row's strings and data. Each tag counts for 2 bytes more than it takes in the text
+ * form of the array. */
 #define ROW_BYTES                                                                           \
     "(" UTF8_BYTES("key") "+ " UTF8_BYTES("ctype") "+ " UTF8_BYTES("tags::text")            \
     "+ 2 * cardinality(tags) + " UTF8_BYTES("headers::text") "+ " UTF8_BYTES("data")        \
@@ -39,9 +42,10 @@
 /* The first key of the relay's advisory locks: "chag" in ASCII. */
 #define LOCK_CLASS "1667785063"
 
-/* Takes the relay's own lock, and then the one that older relays take. The key of that one is the
- * oid of changeagent.relay, which a restore changes, so an older relay may still work under the
- * previous oid, $1. Also returns what identifies the table's contents, and the snapshot. */
+/* Takes the relay's own lock, and then the lock that older relay versions take. The key of the
+ * second lock is the oid of changeagent.relay, which a restore changes, so an older relay may still
+ * work under the previous oid, $1. Also returns the current oid, the filenode and server start time
+ * that identify the table's contents, and the snapshot. */
 #define TRY_LOCKS(try_lock)                                                                 \
     "SELECT CASE WHEN NOT " try_lock "(" LOCK_CLASS ", 1) THEN false "                      \
     "WHEN NOT " try_lock "(coalesce(nullif($1::oid, 0), relay)::int, 0) THEN false "        \
@@ -97,14 +101,16 @@ enum statement {
     STATEMENT_COUNT
 };
 
-/* Applies those of the settings that this version of PostgreSQL has. */
+/* Applies the settings, skipping any that this version of PostgreSQL does not have. */
 #define SET_CONFIG(is_local, settings)                                                      \
     "SELECT pg_catalog.set_config(name, value, " is_local ") FROM (VALUES " settings ") "   \
     "AS settings (name, value) WHERE pg_catalog.current_setting(name, true) IS NOT NULL; "
 
-/* A queue is empty or full, so its statistics mislead the planner: there is an index for each
- * statement. A put must not be sent before its note would survive a failover. Text of an SQL_ASCII
- * database is read unchecked, so that invalid text is reported by the log, with the id of its row. */
+/* Sequential and bitmap scans are disabled: a queue table alternates between empty and full, so its
+ * statistics mislead the planner, and every statement has an index to use. Commits are synchronous,
+ * because a put must not be sent before its record in changeagent.relay would survive a failover.
+ * Text of an SQL_ASCII database is read unchecked, so that the log rejects invalid text and the
+ * error is reported with the id of the row. */
 #define SETTINGS                                                                            \
     "('search_path', 'pg_catalog'), ('enable_seqscan', 'off'), ('enable_bitmapscan', 'off'), " \
     "('jit', 'off'), ('plan_cache_mode', 'force_generic_plan'), ('synchronous_commit', 'on'), " \
@@ -113,16 +119,16 @@ enum statement {
     "('client_encoding', CASE WHEN pg_catalog.getdatabaseencoding() = 'SQL_ASCII' "         \
     "THEN 'SQL_ASCII' ELSE 'UTF8' END)"
 
-/* The session holds the lock, so the server must end it when the relay has vanished or hangs. A
- * healthy relay is idle for at most 10 s, the upper limit of poll_ms. */
+/* The session holds the lock, so the server must close the session when the relay has vanished or
+ * hangs. A healthy relay is idle for at most 10 s, the upper limit of poll_ms. */
 #define SESSION_SETTINGS                                                                    \
     SET_CONFIG("false", SETTINGS ", ('tcp_keepalives_idle', '4'), "                         \
     "('tcp_keepalives_interval', '2'), ('tcp_keepalives_count', '3'), "                     \
     "('tcp_user_timeout', '10000'), ('idle_session_timeout', '15s')")
 
-/* Relays run their transactions one at a time, and TRUNCATE cannot happen during one. A restore
- * locks the two tables in the other order; the short timeout makes the relay give way before
- * PostgreSQL reports a deadlock to the restore. */
+/* Begins a transaction, with locks that serialize the transactions of all relays and block
+ * TRUNCATE. A restore locks the two tables in the other order; the short timeout makes the relay
+ * give way before PostgreSQL reports a deadlock to the restore. */
 #define BEGIN_WITH(settings)                                                                \
     "BEGIN ISOLATION LEVEL READ COMMITTED; " settings                                       \
     "SELECT pg_advisory_xact_lock(" LOCK_CLASS ", 2); "                                     \
