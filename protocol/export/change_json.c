@@ -44,7 +44,8 @@ static bool ends_with(struct span text, const char *end)
            strncasecmp((const char *)text.data + text.size - size, end, size) == 0;
 }
 
-/* application/json, text/json, application/problem+json; with or without parameters. */
+/* Returns true for content types such as application/json, text/json and application/problem+json,
+ * with or without parameters. */
 static bool is_json_type(struct span ctype)
 {
     struct span type = json_trim(span_take_until(&ctype, ';'));
@@ -57,7 +58,8 @@ bool change_json_is_json(struct span ctype, struct span data)
     return (ctype.size == 0 || is_json_type(ctype)) && json_check(data, &fault);
 }
 
-/* In JSON, a line break stands only between values. */
+/* Appends JSON with its line breaks replaced by spaces. This is safe, because valid JSON has line
+ * breaks only between tokens. */
 static void add_json(struct bytes *out, struct span data)
 {
     size_t from = out->size;
@@ -106,7 +108,7 @@ void change_json_write(uint64_t id, uint64_t ts, const struct change *change, st
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* The dialects of change_json.h, as bits. */
+/* The input formats that change_json.h describes, as bit flags. */
 enum dialect {
     HTTP = 1,
     IMPORT = 2,
@@ -145,8 +147,8 @@ struct reader {
     char *wrong;
     enum dialect dialect;
     struct span values[FIELD_COUNT]; /* empty if the field is absent */
-    bool is_explained;               /* `wrong` says more than the rule of the field */
-    bool has_escaped_name;           /* `_id` or `data` is spelled with an escape sequence */
+    bool is_explained; /* `wrong` already holds a more specific message than the field's `rule` */
+    bool has_escaped_name; /* `_id` or `data` is spelled with an escape sequence */
 };
 
 __attribute__((format(printf, 3, 4))) static enum err refuse(struct reader *reader, enum err err,
@@ -164,7 +166,8 @@ static bool has(const struct reader *reader, enum field field)
     return reader->values[field].size > 0;
 }
 
-/* Adds a NUL after the string. The memory was reserved, so earlier strings do not move. */
+/* Decodes a JSON string into `texts`, followed by a NUL. reserve_texts has reserved the memory, so
+ * earlier strings do not move. */
 static enum err take_text(struct reader *reader, const char *name, struct span value,
                           struct span *text)
 {
@@ -291,7 +294,8 @@ static enum err take_headers(struct reader *reader, struct span value)
         return refuse(reader, ERR_BAD_REQUEST, "a header appears twice, or there are too many");
     size_t from = texts->size;
     bytes_append_span(texts, bytes_span(&map));
-    bool is_kept = count > 0 || reader->dialect != HTTP; /* the hash covers an empty map */
+    /* Lines of a file keep an empty header map, because the map is part of the change's hash. */
+    bool is_kept = count > 0 || reader->dialect != HTTP;
     reader->json->change.headers = SPAN(texts->data + from, is_kept ? map.size : 0);
     return ERR_NONE;
 }
@@ -340,7 +344,7 @@ static const struct {
     const char *name;
     enum dialect known, used; /* a field that is known but not used is ignored */
     enum err (*take)(struct reader *reader, struct span value);
-    const char *rule; /* the error message for a line */
+    const char *rule; /* the error message if the field is invalid in a line of a file */
 } fields[FIELD_COUNT] = {
     [FIELD_ID]             = {"id",             LINES, DUMP,  take_id,             "id must be a number of at least 1"},
     [FIELD_TS]             = {"ts",             LINES, DUMP,  take_ts,             "ts must be a number"},
@@ -412,7 +416,8 @@ static enum err take_member(struct reader *reader, struct span name, struct span
     return fields[field].take == NULL || is_absent ? ERR_NONE : fields[field].take(reader, value);
 }
 
-/* Twice the input is enough: headers and Base64 are kept both as strings and decoded. */
+/* Reserves memory for all decoded strings. This takes up to twice the size of the input, because
+ * headers and Base64 values are stored both as strings and in their final form. */
 static void reserve_texts(struct change_json *json, struct span input)
 {
     bytes_reserve(&json->texts, 2 * input.size + 16);
@@ -438,7 +443,8 @@ enum err change_json_read(struct change_json *json, struct span value,
 
 /* ---- reading a line of a file ---------------------------------------------------------------- */
 
-/* The value is followed by at least the closing brace of its object. */
+/* Returns the number of leading digits. strspn stays within the input, because the value is
+ * followed by at least the closing brace of its object. */
 static size_t count_digits(struct span value)
 {
     return value.size > 0 ? strspn((const char *)value.data, "0123456789") : 0;
@@ -483,7 +489,8 @@ static enum err choose_for_import(struct reader *reader)
     return ERR_NONE;
 }
 
-/* Dumps of older versions have no `time`. */
+/* Chooses between the alternative fields of a dump line. `ts` is used only if `time` is missing, as
+ * in dumps of older versions. */
 static enum err choose_for_dump(struct reader *reader)
 {
     struct span *ts = &reader->values[FIELD_TS];

@@ -3,10 +3,11 @@
  *   {"_id":17,"_ts":…,"type":1,"key":"price/7","delete":true,"tags":["app"],"headers":{"n":"v"},
  *    "ctype":"…","writer":"32 hex digits","data":{"color":"blue"}}
  *
- * What is empty is left out, but for `data`. Data that is JSON is `data`, byte for byte but for its
- * line breaks, which become blanks. Other UTF-8 is `data_text`, all else `data_base64`. With a
- * content type that is not JSON it is never `data`. Numbers are never converted. Lines for dumps,
- * from which a change can be restored with its hash, are in dump_json.h. */
+ * Empty fields are omitted, except for the data. JSON data is written to `data` unchanged, except
+ * that line breaks become spaces. Other UTF-8 is written to `data_text`, and anything else to
+ * `data_base64`. `data` is never used if the change has a content type other than JSON. Numbers are
+ * never converted. Lines for dumps, from which a change can be restored with its hash, are in
+ * dump_json.h. */
 #ifndef PROTOCOL_EXPORT_CHANGE_JSON_H
 #define PROTOCOL_EXPORT_CHANGE_JSON_H
 
@@ -16,30 +17,33 @@
 /* Appends the object, without line breaks. An id or time of 0 is left out. */
 void change_json_write(uint64_t id, uint64_t ts, const struct change *change, struct bytes *out);
 
-/* Writes the same fields without the data, into an object that is open. */
+/* Writes the fields of a change, except for its data, into the current JSON object. */
 void change_json_metadata(struct json_out *json, uint64_t id, uint64_t ts,
                           const struct change *change);
 
-/* Write the member "tags", and the headers, a msgpack map of strings, as an object. */
+/* change_json_tags writes the member "tags". change_json_headers writes `headers`, a msgpack map of
+ * strings, as the object `name`. */
 void change_json_tags(struct json_out *json, const struct texts *tags);
 void change_json_headers(struct json_out *json, const char *name, struct span headers);
 
-/* True if data with this content type (may be empty) is JSON. */
+/* Returns true if `data` is valid JSON and `ctype` is empty or a JSON content type. */
 bool change_json_is_json(struct span ctype, struct span data);
 
 enum { CHANGE_JSON_WRONG_MAX = 256 };
 
-/* A change that was read. Its spans are in `texts` or in the text itself. Zeroed is closed. */
+/* A parsed change. Its spans point into `texts` or into the input. A zeroed struct counts as
+ * closed. */
 struct change_json {
     struct change change;
     struct bytes texts;
-    uint8_t hash[HASH_SIZE]; /* of a line of a dump */
+    uint8_t hash[HASH_SIZE]; /* set only when a dump line is parsed */
 };
 
-/* Reads a value that json_check accepted: an object as above, or anything without one of its names,
- * which is then the data as a whole. `_id`, `_ts`, `writer` and `unchecked` are ignored; an unknown
- * name beside a known one is refused. The caller closes it in either case.
- * ERR_BAD_REQUEST, ERR_LIMIT: `wrong` gets a sentence that names the field. */
+/* Parses a value that json_check accepted. An object with any of the fields shown at the top of
+ * this file is read as a change; any other value becomes the data of a change. `_id`, `_ts`,
+ * `writer` and `unchecked` are ignored, and a mix of known and unknown fields is rejected. On
+ * ERR_BAD_REQUEST or ERR_LIMIT, `wrong` holds a message that names the field. The caller must close
+ * `json`, even after an error. */
 MUST_USE enum err change_json_read(struct change_json *json, struct span value,
                                    char wrong[CHANGE_JSON_WRONG_MAX]);
 
@@ -50,12 +54,13 @@ MUST_USE enum err change_json_read(struct change_json *json, struct span value,
  * type, tags and data. `time` takes precedence over `ts`, which other programs round. Unknown names
  * are ignored.
  *
- * Any other line is a change to be imported. What the log assigns is ignored, and everything else
- * may be missing or null. If `data` is not a string, its JSON text is the data; in a line with
- * `_id`, that also holds for a string. An unknown name is rejected, because its value would be
- * lost.
+ * Any other line is a change to be imported. Fields that the log assigns are ignored, and
+ * everything else may be missing or null. If `data` is not a string, its JSON text is the data; in
+ * a line with `_id`, the JSON text is used even for a string. An unknown name is rejected, because
+ * its value would be lost.
  *
- * Returns ERR_BAD_REQUEST with the reason in `wrong`. The caller closes `json` in either case. */
+ * Returns ERR_BAD_REQUEST with the reason in `wrong`. The caller closes `json` even after an
+ * error. */
 MUST_USE enum err change_json_read_line(struct change_json *json, struct span object, bool is_dump,
                                         char wrong[CHANGE_JSON_WRONG_MAX]);
 void change_json_close(struct change_json *json);

@@ -6,8 +6,9 @@
 
 #include <stdio.h>
 
-/* Call it before `change` is written. It leaves pipes and devices alone. If the mode cannot be set,
- * the dump is still worth having, so it only warns on stderr, unless `*has_warned`. */
+/* Removes the group's and others' permissions from `file` if `change` is private. Call this before
+ * writing the change. Pipes and devices are left unchanged. If the mode cannot be set, the dump is
+ * still useful, so this only warns on stderr, and sets `*has_warned` so that it warns only once. */
 void dump_mode_restrict(FILE *file, const struct change *change, bool *has_warned);
 
 #endif

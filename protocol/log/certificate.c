@@ -3,7 +3,9 @@
 #include "common/text.h"
 #include "protocol/wire.h"
 
-static const char purpose[] = "changeagent certificate 1\n"; /* a signature counts for this alone */
+/* This string is prepended to the signed message, so that the signature is valid only for a
+ * certificate. */
+static const char purpose[] = "changeagent certificate 1\n";
 static const char form[] = "it is corrupt, or was made by a newer version";
 
 static const char *const roles[] = {
@@ -149,7 +151,8 @@ static enum field find_field(const struct wire_value *name)
     return (enum field)field;
 }
 
-/* The head of the value was read; the items of an array or map follow in `rest`. */
+/* Parses the value of one field, and returns false if it is invalid. For an array or map, `value`
+ * is only the msgpack header, and the items follow in `rest`. */
 static bool read_value(enum field field, const struct wire_value *value, struct span *rest,
                        struct certificate *to)
 {

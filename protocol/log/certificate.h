@@ -1,11 +1,12 @@
-/* certificate.h - PURE: what the authority of a cluster says about a CURVE key: whose it is, what
- * it may do, and until when.
+/* certificate.h - PURE: certificates, in which the authority of a cluster states the owner, the
+ * permissions and the expiry of a CURVE key.
  *
- * 64 bytes of Ed25519 signature, then a msgpack map {key, role, name, until, read, write,
- * changes_s, bytes_s, limits, read_keys, write_keys}; as text in base64url. Permissions are terms
- * and key prefixes (terms.h). The last three fields are left out unless they are set, because older
- * servers reject them. There is no start time, so that a slow clock refuses nobody. Whether it was
- * revoked is known elsewhere. */
+ * A certificate is a 64-byte Ed25519 signature followed by the body, a msgpack map {key, role,
+ * name, until, read, write, changes_s, bytes_s, limits, read_keys, write_keys}. Its text form is
+ * base64url. Permissions are terms and key prefixes (terms.h). The last three fields are left out
+ * unless they are set, because older servers reject them. There is no start time, so that a server
+ * with a slow clock does not reject a new certificate. This module does not check for
+ * revocation. */
 #ifndef PROTOCOL_LOG_CERTIFICATE_H
 #define PROTOCOL_LOG_CERTIFICATE_H
 
@@ -17,17 +18,17 @@
 enum {
     CERTIFICATE_TEXT_MAX = 4096,
     CERTIFICATE_NAME_MAX = 100,
-    CERTIFICATE_SERVER_NAME_MAX = 63,   /* it becomes the name of a member */
-    CERTIFICATE_SHORT_NAME_MAX = 32,    /* below feature level 9 */
-    CERTIFICATE_AUTHORITIES_MAX = 2,    /* two while the authority is replaced */
-    CERTIFICATE_WARNING_S = 30 * 86400, /* before it expires */
+    CERTIFICATE_SERVER_NAME_MAX = 63,   /* a server's name becomes its member name */
+    CERTIFICATE_SHORT_NAME_MAX = 32,    /* the name limit below feature level 9 */
+    CERTIFICATE_AUTHORITIES_MAX = 2,    /* two are trusted while the authority is replaced */
+    CERTIFICATE_WARNING_S = 30 * 86400, /* warnings begin this long before expiry */
 };
 
 #define CERTIFICATE_RATE_MAX (UINT64_C(1) << 40)
 
 enum certificate_role { CERTIFICATE_SERVER, CERTIFICATE_CLIENT, CERTIFICATE_OPERATOR };
 
-/* Name and terms are lent from the body. */
+/* A parsed certificate. The name and the terms are borrowed from the encoded body. */
 struct certificate {
     uint8_t key[KEY_SIZE];
     enum certificate_role role;
@@ -39,7 +40,7 @@ struct certificate {
     struct key_prefixes read_keys, write_keys;
 };
 
-/* Public keys of those whose signature counts. */
+/* The public keys of the trusted authorities. */
 struct authorities {
     uint8_t at[CERTIFICATE_AUTHORITIES_MAX][SIGNING_KEY_SIZE];
     uint32_t count;
@@ -55,33 +56,35 @@ bool certificate_may_write(const struct certificate *certificate);
 extern const char certificate_name_rule[];
 bool certificate_name_is_valid(struct span name, enum certificate_role role);
 
-/* Returns true for a name that releases below feature level 9 reject: one of more than 32
- * characters, or that of a client with a dot. */
+/* Returns true for a name that releases below feature level 9 reject: a name of more than 32
+ * characters, or a client name that contains a dot. */
 bool certificate_name_is_extended(struct span name, enum certificate_role role);
 
-/* Appends the text. ERR_LIMIT: it would be longer than CERTIFICATE_TEXT_MAX. ERR_BAD_REQUEST: it
- * has a name, a term or a rate that certificate_read would refuse; `*reason` gets a constant
- * sentence. */
+/* Signs a certificate and appends its text form to `text`. Returns ERR_LIMIT if the text is longer
+ * than CERTIFICATE_TEXT_MAX, or ERR_BAD_REQUEST if certificate_read would reject the name, a term
+ * or a rate. On error, `*reason` points to a static message. */
 MUST_USE enum err certificate_sign(const struct certificate *certificate,
                                    const struct signing_keys *authority, struct bytes *text,
                                    const char **reason);
 
-/* Checks the signature of a text and appends the body, which certificate_read then reads.
- * ERR_DENIED: it is damaged, or of another authority; `*reason` gets a constant sentence. */
+/* Verifies the signature of a certificate in text form, and appends its body to `body` for
+ * certificate_read. Returns ERR_DENIED, with a static message in `*reason`, if the certificate is
+ * corrupt or was signed by another authority. */
 MUST_USE enum err certificate_verify(struct span text, const struct authorities *authorities,
                                      struct bytes *body, const char **reason);
 
-/* Reads a body. A field that is not known makes it invalid, because it might be a restriction.
- * ERR_DENIED: `*reason` gets a constant sentence. */
+/* Parses the body of a certificate. Returns ERR_DENIED, with a static message in `*reason`, if the
+ * body is invalid. An unknown field makes it invalid, because the field might be a restriction. */
 MUST_USE enum err certificate_read(struct span body, struct certificate *certificate,
                                    const char **reason);
 
-/* As both above, but without the signature: to show or renew what was signed here. Errors as
- * certificate_read. */
+/* Decodes and parses a certificate in text form without verifying its signature, in order to show
+ * or renew a certificate that was signed locally. Returns the same errors as certificate_read. */
 MUST_USE enum err certificate_read_text(struct span text, struct bytes *body,
                                         struct certificate *certificate, const char **reason);
 
-/* Returns `until` of a text, without checking its signature, or 0 if it cannot be read. */
+/* Returns the expiry time of a certificate in text form, without checking its signature, or 0 if it
+ * cannot be read. */
 uint64_t certificate_until(struct span text);
 
 #endif

@@ -22,9 +22,9 @@ struct client_limit_info {
     const char *unit, *sentence;
 };
 
-/* Zeroed: no limit is set, so all have their defaults. */
+/* In a zeroed struct no limit is set, so the defaults apply. */
 struct client_limits {
-    uint64_t at[CLIENT_LIMIT_COUNT]; /* 0: not set */
+    uint64_t at[CLIENT_LIMIT_COUNT]; /* 0 if the limit is not set */
 };
 
 const struct client_limit_info *client_limit_info(enum client_limit limit);
@@ -33,15 +33,15 @@ const struct client_limit_info *client_limit_info(enum client_limit limit);
 uint32_t client_limits_count(const struct client_limits *limits);
 
 /* Applies "NAME=N", "NAME=unlimited" or "NAME=default". Returns false if the text is none of these;
- * `*reason` then gets a constant sentence. */
+ * `*reason` then points to a static message. */
 bool client_limits_parse(struct client_limits *limits, struct span text, const char **reason);
 
 /* Appends the limits that are set, as a msgpack map from names to numbers. */
 void client_limits_encode(const struct client_limits *limits, struct bytes *out);
 
-/* Reads such a map, whose head is `map` and whose pairs follow in `rest`. An unknown name is
- * skipped, so that a version that adds a limit can sign for older servers. Returns false if the
- * map is invalid. */
+/* Reads a map written by client_limits_encode, whose header is `map` and whose pairs follow in
+ * `rest`. An unknown name is skipped, so that a version that adds a limit can sign certificates for
+ * older servers. Returns false if the map is invalid. */
 bool client_limits_decode(const struct wire_value *map, struct span *rest,
                           struct client_limits *limits);
 

@@ -1,11 +1,12 @@
-/* conditions.h - what must hold for a put to take effect: the newest change of a key, tag or
- * prefix.
+/* conditions.h - the preconditions of a put, each of which refers to the newest change of a key,
+ * tag or prefix.
  *
  * In the body of a put, `expect` is an array of maps {"key" or "tag": text, "id": integer}. The id
- * is that of the newest change; 0, the default, means that there is none. From feature level 4
- * on there is also {"prefix": text, "id": integer}: no key under the prefix has changed after that
- * id. From CONDITIONS_LEVEL_CURSORS on, each can have the "history" in which its id was read, as 16
- * hex digits. Apply decides whether they hold (storage/apply/apply_conditions.h). */
+ * is that of the newest change; 0, the default, means that there is none. From feature level 4 on
+ * there is also {"prefix": text, "id": integer}: no key under the prefix has changed after that id.
+ * From CONDITIONS_LEVEL_CURSORS on, each condition can have the "history" in which its id was read,
+ * as 16 hex digits. The conditions are evaluated when the entry is applied
+ * (storage/apply/apply_conditions.h). */
 #ifndef PROTOCOL_LOG_CONDITIONS_H
 #define PROTOCOL_LOG_CONDITIONS_H
 
@@ -15,22 +16,26 @@
 enum {
     CONDITIONS_LEVEL_CURSORS = 8,
     CONDITIONS_MAX = 1024,
-    CONDITIONS_PREFIXES_MAX = 128, /* among them; each costs much more than a key */
-    CONDITIONS_ANY_LEVEL_MAX = 64, /* below CONDITIONS_LEVEL_CURSORS */
-    /* Below feature level 6: the keys under all prefixes of one put, including deleted ones. */
+    /* The limit for prefix conditions, each of which costs much more than a key condition. */
+    CONDITIONS_PREFIXES_MAX = 128,
+    /* The limit for all conditions below the feature level CONDITIONS_LEVEL_CURSORS. */
+    CONDITIONS_ANY_LEVEL_MAX = 64,
+    /* Below feature level 6, the prefixes in the conditions of one put may cover at most this many
+     * keys, including deleted keys. */
     CONDITIONS_PREFIX_KEYS_MAX = 20000,
 };
 
 struct condition {
-    bool is_tag;      /* else a key */
-    struct span name; /* lent from the body */
+    bool is_tag;      /* `name` is a tag, not a key or a prefix */
+    struct span name; /* borrowed from the body of the put */
     uint64_t id;
-    bool is_prefix;   /* of keys */
-    uint64_t history; /* of `id`, as in struct cursor; 0: any */
+    bool is_prefix;   /* `name` is a key prefix */
+    uint64_t history; /* the history in which `id` was read, as in struct cursor; 0 matches any */
 };
 
-/* Checks the value of `expect`, which is well-formed msgpack, and counts the conditions.
- * ERR_BAD_REQUEST, ERR_LIMIT, ERR_UNSUPPORTED (an unknown field); `detail` lends a sentence. */
+/* Validates `expect`, which must be well-formed msgpack, and counts its conditions. Returns
+ * ERR_BAD_REQUEST, ERR_LIMIT, or ERR_UNSUPPORTED for a field that is unknown at this feature level.
+ * On error, `*detail` points to a static message. */
 MUST_USE enum err conditions_check(struct span expect, uint64_t feature_level, uint32_t *count,
                                    const char **detail);
 
@@ -38,11 +43,13 @@ MUST_USE enum err conditions_check(struct span expect, uint64_t feature_level, u
  * nor a decimal id. */
 bool condition_parse_position(struct span text, struct condition *condition);
 
-/* Encodes a value: first the count, then each condition. */
+/* To encode `expect`, call conditions_encode_begin, and then conditions_encode for each
+ * condition. */
 void conditions_encode_begin(struct bytes *out, uint32_t count);
 void conditions_encode(struct bytes *out, const struct condition *condition);
 
-/* Iterates over a value that conditions_check accepted; begin with the value itself. */
+/* An iterator over an `expect` value that conditions_check accepted. Initialize it with
+ * conditions_begin. */
 struct conditions_walk {
     struct span rest;
     uint32_t left;

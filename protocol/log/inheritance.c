@@ -11,7 +11,7 @@ bool inheritance_is_needed(struct span body)
     struct change_walk walk;
     struct change change;
     if (memmem(body.data, body.size, "delete", 6) == NULL)
-        return false; /* most puts are not decoded again */
+        return false; /* fast path: most puts have no deletion, and need not be decoded */
     change_walk_begin(&walk, body);
     while (change_walk_next(&walk, &change))
         if (inheritance_is_needed_by(&change))

@@ -37,16 +37,18 @@ static inline bool inheritance_is_needed_by(const struct change *change)
     return change->removes && change->tags.count == 0 && change->key.size > 0;
 }
 
-/* Returns true if a valid body contains such a deletion. */
+/* Returns true if a valid body contains a deletion that must inherit its tags. */
 bool inheritance_is_needed(struct span body);
 
-/* Returns true if the change must get the private mark in case its key has it. */
+/* Returns true if the change must inherit the private mark when its key is private.
+ * `is_heir_or_kept` means that the change inherits its tags, or that its entry has
+ * ENTRY_KEEPS_MARKS. */
 static inline bool inheritance_keeps_mark(const struct change *change, bool is_heir_or_kept)
 {
     return is_heir_or_kept && change->key.size > 0 && !private_mark_is_stated(change->headers);
 }
 
-/* Changes are numbered from 0. */
+/* Records that a change inherits its tags. Changes are numbered from 0. */
 static inline void inheritance_add_heir(struct inheritance *inheritance, uint32_t number)
 {
     inheritance->heirs[number / 8] |= (uint8_t)(1u << number % 8);
@@ -60,7 +62,8 @@ static inline bool inheritance_has_heir(const struct inheritance *inheritance, u
 /* Appends the mark of a body with `count` changes, as a msgpack value. */
 void inheritance_encode(const struct inheritance *inheritance, uint32_t count, struct bytes *out);
 
-/* Reads the mark of a body, which need not be valid. Returns false if it has none. */
+/* Reads the inheritance mark from a put body. The body need not be valid. Returns false if it has
+ * no mark. */
 bool inheritance_find(struct span body, struct inheritance *inheritance);
 
 #endif

@@ -11,12 +11,12 @@
 
 struct key_tags {
     struct string_table keys;
-    struct bytes offsets; /* into `arrays`, 8 bytes for each key */
+    struct bytes offsets; /* an 8-byte offset into `arrays` for each key */
     struct bytes arrays;
     struct bytes marks; /* a byte for each key: 1 if it is private */
 };
 
-/* `hash_key` is random, as for string_table.h. */
+/* Initializes a table. `hash_key` must be random; see string_table.h. */
 void key_tags_open(struct key_tags *table, const uint8_t hash_key[16]);
 void key_tags_close(struct key_tags *table);
 
@@ -26,14 +26,16 @@ void key_tags_set(struct key_tags *table, struct span key, const struct texts *t
 /* Returns false if the key was not set. The tags are borrowed until the table changes. */
 bool key_tags_find(const struct key_tags *table, struct span key, struct texts *tags);
 
-/* The key must be in the table. One that is not has no mark. */
+/* key_tags_set_private requires the key to be in the table. key_tags_is_private returns false for a
+ * key that is not in the table. */
 void key_tags_set_private(struct key_tags *table, struct span key, bool is_private);
 bool key_tags_is_private(const struct key_tags *table, struct span key);
 
 /* Appends a key and its tags to a list. */
 void key_tags_encode(struct span key, const struct texts *tags, struct bytes *list);
 
-/* Sets all keys of a list. Returns ERR_BAD_MESSAGE if it is not one. */
+/* Adds all keys of an encoded list to the table. Returns ERR_BAD_MESSAGE if the list is
+ * malformed. */
 MUST_USE enum err key_tags_load(struct key_tags *table, struct span list);
 
 #endif
