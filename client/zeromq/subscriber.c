@@ -59,7 +59,8 @@ static const char *credential(const char *path)
     return value;
 }
 
-/* With the ipv6 option set, ZeroMQ ignores the IPv4 address of a dual-stack host. */
+/* Returns true if the endpoint's host has an IPv4 address. The ipv6 socket option must then stay
+ * off, because it makes ZeroMQ ignore the IPv4 address of a dual-stack host. */
 static bool has_ipv4(const char *endpoint)
 {
     char host[256];
@@ -198,7 +199,8 @@ static void handle(msgpack_object message)
         deliver(message);
 }
 
-/* Returns when the stream has been silent for 3 s. The topic h has a message every 400 ms. */
+/* Returns when the stream has been silent for 3 s. The node publishes a heartbeat on the topic "h"
+ * every 400 ms. */
 static void follow(zsock_t *stream)
 {
     static msgpack_unpacked unpacked;

@@ -85,7 +85,7 @@ def catch_up(target: int) -> None:
 
 
 def follow(stream: Any) -> None:
-    """Returns when the stream has been silent for 3 s. The topic h has a message every 400 ms."""
+    """Returns when the stream has been silent for 3 s. The node sends a heartbeat on topic "h" every 400 ms."""
     stream.subscribe("h")
     stream.subscribe(f"t{tag}\0")
     while stream.poll(3000):

@@ -1,7 +1,7 @@
-"""Support for mirrors under uWSGI, which forks its workers without running Python's fork hooks.
+"""Support for mirrors (local copies of a key prefix) under uWSGI, which forks without running Python's fork hooks.
 
-A worker that is forked while another thread holds or awaits the interpreter lock can hang. So a mirror has no thread
-in the process that loads the application, except while the application waits for the mirror."""
+A worker that is forked while another thread holds or awaits the interpreter lock can hang. So in the parent process,
+which loads the application, a mirror's background thread runs only while the application is waiting for the mirror."""
 from __future__ import annotations
 
 import os

@@ -1,5 +1,5 @@
 """A watch: requests pages and turns them into events. The nodes decide what a page contains, and when a reset is
-needed. Pure: time is an argument."""
+needed. This module does no I/O and reads no clock; the caller passes in the time."""
 from __future__ import annotations
 
 import copy
@@ -31,10 +31,10 @@ class Watcher:
         self._next_event = 0
         self._was_denied = False            # the last request failed with E_DENIED
         self.error: Optional[Error] = None  # the error that ended the watch
-        self.damage: Optional[Error] = None  # the error of the last request, while the watch waits for a repair
+        self.damage: Optional[Error] = None  # the last error, while waiting for corrupt data to be repaired
         self.wake: Callable[[], None] = lambda: None  # called when a reply has arrived
         self.is_stopped = False
-        self.undo: Optional[int] = None     # the index of the event that next() is taking
+        self.undo: Optional[int] = None     # the index of the event that next() returned last, for take_back()
 
     def _other_node(self, slot: int) -> int:
         nodes = self._engine.nodes
@@ -44,7 +44,7 @@ class Watcher:
     def _on_error(self, error: Error) -> None:
         self._slot, self._pause_ms = -1, self._engine.now_ms + LAG_MS
         if error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
-            self._was_denied = True  # retry once: the credentials file may have a newer key than the request used
+            self._was_denied = True  # retry once: the credentials file may have been given a new key pair meanwhile
         elif error.name in REPAIRABLE:
             self.damage, self._pause_ms = error, self._engine.now_ms + REPAIR_PAUSE_MS
             self._engine.log("waiting for a repair:", str(error))
@@ -84,7 +84,7 @@ class Watcher:
         self._survey, engine = None, self._engine
         survey.cancel()
         if survey.found < 0:
-            engine.seen = survey.page.get("id") or 0  # reads must not wait for ids of the lost history
+            engine.seen = survey.page.get("id") or 0  # the log was replaced, so reads must not wait for its old ids
             self._on_page(survey.page, survey.slot)
             return
         engine.log("watch ignores a node with another history:", engine.nodes[survey.slot].endpoint)
@@ -110,7 +110,7 @@ class Watcher:
             return self._events[self.undo]
         self.undo = None
         if self.error is not None:
-            raise copy.copy(self.error)  # a traceback in the original would keep the client alive
+            raise copy.copy(self.error)  # raise a copy: a traceback on self.error would keep the client alive
         if self._request is None and self._survey is None and now_ms >= self._pause_ms:
             self._request_page(now_ms)
         return None

@@ -14,10 +14,10 @@ class Error(Exception):
     name: str                           # the error of the protocol, such as "E_NO_LEADER"
     detail: str                         # a sentence with advice
     write: Optional[Write]              # the id of the failed write, for outcome() or for a retry
-    first_id: int                       # Truncated: the first change that is kept
+    first_id: int                       # Truncated: the oldest change that is still in the log
     earliest_id: int                    # Truncated, for a read with `at`: the earliest point that is available
     checkpoint: Optional[Mapping[str, Any]]  # Truncated: where a copy of the state is, if the cluster has one
-    history: str                        # E_HISTORY: the current history of the log
+    history: str                        # E_HISTORY: the id of the log's current history; a restore starts a new one
     parent: str                         # E_HISTORY: the history from which the current history was forked
     fork_id: int                        # E_HISTORY: the last change that `history` and `parent` share
     unmet: int                          # Conflict: which condition does not hold; 1 is the first

@@ -105,9 +105,9 @@ class Change:
 
 @dataclasses.dataclass(frozen=True)
 class Reset:
-    """Discard your copy and its cursor. The full state follows."""
+    """An event that tells you to discard your local copy of the keys and its cursor. The full state follows."""
 
-    id: int = 0  # for a follower, the state that follows is as of this change id; for a watch, always 0
+    id: int = 0  # when following the log, the change id at which the new state was taken; always 0 for a watch
 
 
 class Synced(NamedTuple):
@@ -144,11 +144,11 @@ class Page(NamedTuple):
     """A page of changes in log order, with the positions of the next and previous pages."""
 
     changes: List[Change]
-    next: str          # list(cursor=…) continues after this page; scan(after=…) and history(before=int(…)) likewise
+    next: str          # for the next page, pass this to list(cursor=…), scan(after=…) or history(before=int(…))
     prev: str          # list(before=…) gives the page before this one
     at_start: bool     # nothing before this page matches
     at_end: bool       # nothing after this page matches; a short or empty page need not be the last
-    first_id: int      # the first change that is kept
+    first_id: int      # the oldest change that is still in the log
     last_id: int       # the newest change of the node that replied; with scan(at=…), the id of that point
     scanned_to: int    # the log was searched for matches up to this id
 
@@ -159,7 +159,7 @@ class Count:
 
     count: int       # always exact
     bytes: int       # the size of the changes as list() would transfer them
-    exact: bool      # `bytes` is exact, too; else it is estimated from a sample
+    exact: bool      # True if `bytes` is exact, False if it is estimated from a sample
     first_id: int
     last_id: int
 
@@ -175,7 +175,7 @@ class Head(NamedTuple):
 
 
 class Status(NamedTuple):
-    """One node."""
+    """The status of one node."""
 
     node: str
     name: str
