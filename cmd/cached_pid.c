@@ -1,4 +1,5 @@
-/* cached_pid.c - replaces getpid() of the C library in the processes on the path of a write.
+/* cached_pid.c - replaces getpid() of the C library with a version that caches the pid. It is
+ * linked into the processes that handle writes.
  *
  * libzmq calls getpid() for every signal between threads, to detect a fork, and those calls are a
  * third of all system calls of a write. The client library and other programs do not link this

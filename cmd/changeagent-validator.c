@@ -1,4 +1,5 @@
-/* changeagent-validator.c - sends puts to the validators on behalf of the leader. */
+/* changeagent-validator.c - the process that sends puts (write requests) to the configured
+ * validators for checking, on behalf of the leader. */
 #include "validator/validator.h"
 
 int main(int argc, char **argv)

@@ -1,5 +1,5 @@
 /* args_file.c - parses the configuration file of sync. zconfig is not used, because it would
- * truncate a command at its first #. */
+ * truncate a shell command in a value at its first #. */
 #include "cmd/changeagent/args_file.h"
 
 #include "client/program/print_text.h"
@@ -21,7 +21,7 @@ static const struct verb_row directory_row = {
 
 struct reader {
     struct args *args;
-    struct args_given seen; /* the settings so far, including those without effect */
+    struct args_given seen; /* all settings read so far, even overridden or disabled ones */
     unsigned line;
     struct span section, name;
 };
@@ -64,7 +64,8 @@ static bool is_setting(const struct verb_row *row)
     return row->kind >= ROW_SWITCH;
 }
 
-/* Returns the flag of the current line, or NULL after reporting that there is none. */
+/* Returns the flag that corresponds to the setting on the current line. Returns NULL after
+ * reporting an error if the setting is unknown. */
 static const struct verb_row *find_setting(const struct reader *reader)
 {
     const struct verb_row *const sections[] = {reader->args->verb, verb_table};
@@ -89,8 +90,9 @@ static const struct verb_row *find_setting(const struct reader *reader)
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* Removes quotes and a comment. A command keeps its comment, which the shell ignores. Returns what
- * is wrong, or NULL. */
+/* Strips the surrounding quotes and any trailing # comment from `value`. An unquoted shell command
+ * is left intact, because the shell ignores comments itself. Returns an error message, or NULL on
+ * success. */
 static const char *unquote(const struct verb_row *flag, struct span *value)
 {
     struct span rest = *value;

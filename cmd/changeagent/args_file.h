@@ -1,4 +1,5 @@
-/* args_file.h - the configuration file of sync, and the files of its systemd unit.
+/* args_file.h - reads the configuration file of the `sync` command, and checks the files that
+ * configure its systemd unit.
  *
  * The file has the format of common/options.h. Its section `sync` has a setting for each flag in
  * verbs.def, with underscores instead of dashes, and `directory` for the argument DIR. */
@@ -9,11 +10,13 @@
 
 enum { ARGS_SETTING_SIZE = 40 };
 
-/* Adds the settings of the file that --config or --instance names to `args->given`, except those
- * that a flag overrides. Returns false after reporting an error. */
+/* Reads the file selected by --config or --instance, and adds its settings to `args->given`.
+ * Settings that a command-line flag overrides are skipped. Returns false after reporting an
+ * error. */
 bool args_file_read(struct args *args);
 
-/* Writes the name that a flag has in the file, and returns it. */
+/* Converts a flag's name to its setting name (--keep-old becomes keep_old). Stores the result in
+ * `name`, and returns `name`. */
 const char *args_file_setting(const struct verb_row *flag, char name[ARGS_SETTING_SIZE]);
 
 /* Returns true if `given` is the --consumer flag that the systemd unit passes. That value is only a

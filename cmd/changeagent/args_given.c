@@ -10,7 +10,8 @@ static bool is_comma_list(const struct verb_row *flag)
 }
 
 /* Appends a command to the script. If the command fails, the script prints its number and exits.
- * Otherwise, after a silent failure, the output of the preceding commands would be misleading. */
+ * Without that message, a command that fails silently would leave only the output of the preceding
+ * commands, which would be misleading. */
 static void append_command(struct bytes *script, const char *command, size_t number)
 {
     char end[100];

@@ -1,8 +1,9 @@
 /* args_given.h - records the flags of a command in the order in which they were given, and combines
  * repeated flags.
  *
- * A list flag keeps each value. The values of another flag are joined if its placeholder in
- * verbs.def is COMMAND, LIST, PATTERN or A,B. For all remaining flags, the last value wins. */
+ * A list flag keeps all its values separately. Any other flag has its values joined into one string
+ * if the placeholder for its value in verbs.def is "COMMAND", "LIST", "PATTERN" or "A,B". For all
+ * remaining flags, the last value wins. */
 #ifndef CMD_CHANGEAGENT_ARGS_GIVEN_H
 #define CMD_CHANGEAGENT_ARGS_GIVEN_H
 
@@ -27,15 +28,17 @@ struct args_given {
  * borrowed. */
 void args_given_add(struct args_given *given, struct given_flag flag);
 
-/* Returns the first flag at or after `from` that sets the same field as `flag`, or NULL. */
+/* Returns the first flag at or after `from` that sets the same field of struct args as `flag`, or
+ * NULL. */
 const struct given_flag *args_given_find(const struct args_given *given, size_t from,
                                          const struct verb_row *flag);
 
 /* Returns a copy that is valid until args_given_close. */
 const char *args_given_copy(struct args_given *given, struct span text);
 
-/* Returns the value for the field of `flag`: all of its values joined, or else the last one. Joined
- * commands run in order, each in a shell of its own, until one fails. */
+/* Returns the effective value of `flag`: its joined values if it is a flag that is joined (see
+ * above), and otherwise its last value. Shell commands are joined into a script that runs each in
+ * its own shell, in order, until one fails. */
 const char *args_given_join(struct args_given *given, const struct verb_row *flag);
 
 bool args_given_is_command(const struct verb_row *flag);

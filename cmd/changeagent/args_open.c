@@ -69,9 +69,9 @@ static const char *find_lookup_failure(const char *endpoint, uint64_t end_ms)
     return reason;
 }
 
-/* Reports a usage error if no endpoint resolves, unless `awaits_hosts` is set. The library keeps
- * retrying an unknown host, because the host may be about to start. An unknown name without tcp://
- * is more often a mistake, so it must resolve immediately. */
+/* Reports a usage error if no endpoint resolves, unless `awaits_hosts` is set. The client library
+ * would keep retrying an unknown host, in case it is about to start. But an unknown name that the
+ * user wrote without tcp:// is more often a mistake, so the command fails immediately. */
 static bool check_hosts(const struct args *args)
 {
     bool is_short = args->timeout_ms > 0 && args->timeout_ms < LOOKUP_MS;
@@ -89,8 +89,8 @@ static bool check_hosts(const struct args *args)
         args->endpoints.count > 1 ? ", nor for the other endpoints" : "", reason, endpoint);
 }
 
-/* Returns true if the client should use a credentials file. Key flags take precedence over
- * CHANGEAGENT_CREDENTIALS, provided that a server key is available. */
+/* Returns true if the client should use a credentials file. The flags --server-key and --key-file
+ * take precedence over CHANGEAGENT_CREDENTIALS, provided that a server key is available. */
 static bool uses_credentials(const struct args *args)
 {
     bool has_keys =
@@ -128,7 +128,8 @@ static const char *key_file_for(const struct args *args, const char *path)
     return has_secret ? NULL : key_file;
 }
 
-/* Fills `config` from the flags and the environment. It borrows `list` for the endpoints. */
+/* Fills `config` from the flags and the environment. The endpoints are stored in `list`, which must
+ * outlive `config`. */
 static void read_config(const struct args *args, struct bytes *list, struct client_config *config)
 {
     for (uint32_t i = 0; i < args->endpoints.count; i++) {
@@ -163,7 +164,7 @@ static bool check_config(const struct args *args, struct client_config *config)
         if (*at == '_')
             *at = '-';
     if (strncmp(errmsg, "credentials: ", strlen("credentials: ")) == 0)
-        print_stderr("%s", errmsg + strlen("credentials: ")); /* the rest names the file */
+        print_stderr("%s", errmsg + strlen("credentials: ")); /* the message names the file */
     else
         args_usage(args, "--%s", errmsg);
     return false;

@@ -15,7 +15,8 @@ static bool contains(const char *directory, const char *name)
     return access(path_join(path, sizeof path, directory, name), F_OK) == 0;
 }
 
-/* A directory that cannot be searched may be a backup, so it must not be skipped silently. */
+/* Returns true if the directory contains MANIFEST or state.db. Also returns true if access is
+ * denied, so that an unreadable backup is not skipped silently. */
 static bool may_be_backup(const char *path)
 {
     return contains(path, "MANIFEST") || errno == EACCES || contains(path, "state.db");

@@ -1,7 +1,7 @@
 /* command_args.h - the flags of individual commands, with one struct for each command.
  *
- * Each struct is a member of struct args that is named after its command, and verbs.def refers to a
- * field as in `sync.mode`. A flag that is not given is zero. */
+ * struct args embeds each command's struct under the name of the command, so verbs.def refers to a
+ * field as, for example, `sync.mode`. A flag that is not given is zero. */
 #ifndef CMD_CHANGEAGENT_COMMAND_ARGS_H
 #define CMD_CHANGEAGENT_COMMAND_ARGS_H
 
@@ -16,7 +16,7 @@ struct args_list {
     uint32_t count;
 };
 
-/* The flags of a command that asks before it writes; see confirm.h. */
+/* The flags of a command that asks for confirmation before it writes; see confirm.h. */
 struct confirm_args {
     bool dry_run, assume_yes;
 };
@@ -49,7 +49,7 @@ struct machines_args {
     const char *prefix, *states;
 };
 
-/* What publish and rollback have in common; see publish/prefix_command.h. */
+/* The flags that publish and rollback share; see publish/prefix_command.h. */
 struct plan_args {
     const char *message;
     bool in_parts, is_large, validates, allows_unvalidated;

@@ -1,4 +1,4 @@
-/* completion.c - the command completion: prints shell completion scripts, and the candidates that
+/* completion.c - the `completion` command: prints shell completion scripts, and the candidates that
  * these scripts request.
  *
  * The scripts hold no commands and no flags: at each TAB they run `changeagent completion next`,

@@ -20,9 +20,10 @@ struct value {
     struct bytes text;
     uint8_t quote; /* the quote character that is open in the current word, or 0 */
     bool is_in_word;
-    bool is_escaping;                 /* the last byte was a backslash that the splitting removes */
-    bool was_doubled;                 /* the pending backslash was written as two in the file */
-    struct environment_finding found; /* applies only if systemd splits the value into words */
+    bool is_escaping; /* the last byte was a backslash that the splitting removes */
+    bool was_doubled; /* the pending backslash was written as two in the file */
+    /* A problem in the value that matters only if systemd splits the value into words. */
+    struct environment_finding found;
 };
 
 static bool is_one_of(uint8_t byte, const char *set)
@@ -30,7 +31,7 @@ static bool is_one_of(uint8_t byte, const char *set)
     return byte != 0 && strchr(set, byte) != NULL;
 }
 
-/* Returns 0 at the end. */
+/* Returns the next byte without consuming it, or 0 at the end of the text. */
 static uint8_t peek(const struct parser *parser)
 {
     return parser->at < parser->text.size ? parser->text.data[parser->at] : 0;
@@ -181,8 +182,8 @@ static bool follows_backslash(const struct parser *parser, size_t start)
     return span_ends_with(trim_end(SPAN(parser->text.data, start)), SPAN_TEXT("\\"));
 }
 
-/* Returns true if the line looks like an assignment or a part of one, unlike [Service], for
- * example. */
+/* Returns true if the line looks like an assignment or part of an assignment. A line such as
+ * [Service] does not. */
 static bool has_meaning(struct span line)
 {
     for (size_t i = 0; i < line.size; i++)

@@ -1,7 +1,9 @@
-/* environment_file.h - PURE: finds what systemd drops from the EnvironmentFile= of sync's unit.
+/* environment_file.h - PURE: checks the EnvironmentFile= of the systemd unit for `sync`, and finds
+ * lines and characters that systemd would drop.
  *
  * systemd reads the file as systemd.exec(5) describes, and then splits $SYNC_ARGUMENTS into words.
- * Each of the two steps removes one level of backslashes, the second even inside single quotes. */
+ * Each of the two steps removes one level of backslashes. The second step does so even inside
+ * single quotes. */
 #ifndef CMD_CHANGEAGENT_ENVIRONMENT_FILE_H
 #define CMD_CHANGEAGENT_ENVIRONMENT_FILE_H
 

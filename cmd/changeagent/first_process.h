@@ -7,7 +7,8 @@
  * because process 1 has no handler for them. */
 void first_process_catch_signals(void);
 
-/* Reaps the orphans that process 1 inherits. The caller must have no child that it waits for. */
+/* Reaps the orphans that process 1 inherits. It reaps every child that has exited, so do not call
+ * it while the exit status of a child is still needed. */
 void first_process_reap(void);
 
 #endif

@@ -91,7 +91,7 @@ static bool set_filter(struct args *args, bool may_have_command, char *wrong)
     if ((may_have_command ? args->plain_words : args->word_count) == 0)
         return true;
     if (args->plain_words > 1)
-        return true; /* follow reports the missing -- */
+        return true; /* the `follow` command reports that "--" is missing */
     if (args->key != NULL || args->prefix != NULL)
         return reject(wrong, "give either an argument or --key or --prefix, not both");
     const char *word = take_first_word(args);

@@ -9,13 +9,15 @@
 
 enum { FORMS_WRONG_MAX = 400 };
 
-/* Inserts the values of an ARGUMENT flag into `args->words`, as if they were positional arguments.
- * The first `used` words are the name of the action. Call it before checking the number of words.
- * Returns false with the reason in `wrong`. */
+/* Handles a flag that may be given instead of a positional argument (kind ARGUMENT in verbs.def),
+ * by inserting its values into `args->words` at that argument's position. The first `used` words
+ * are the name of the action. Call it before checking the number of words. Returns false with the
+ * reason in `wrong`. */
 bool forms_insert_words(struct args *args, uint32_t used, char wrong[FORMS_WRONG_MAX]);
 
-/* Moves an argument that stands for --key or --prefix out of the words, and sorts the values of
- * --since and --until into ids and times. Returns false with the reason in `wrong`. */
+/* Moves a positional key or prefix from `args->words` to `args->key` or `args->prefix`. Also parses
+ * each of --since and --until as either a change id or a time. Returns false with the reason in
+ * `wrong`. */
 bool forms_set_flags(struct args *args, char wrong[FORMS_WRONG_MAX]);
 
 #endif

@@ -11,14 +11,15 @@
 #include <stdarg.h>
 #include <string.h>
 
-/* In `pending`, a tab ends a cell and a newline ends a row. Cleaned text contains neither. */
+/* In `pending`, a tab ends a cell and a newline ends a row. This is unambiguous, because the output
+ * of print_text_append contains neither character. */
 enum { GAP = 2, FORMATTED_MAX = 2048, PENDING_BYTES_MAX = 1 << 20 };
 
 static void print_row(const struct grid *grid, struct span row)
 {
     FILE *file = grid->file != NULL ? grid->file : stdout;
     const char *alignment = grid->alignment != NULL ? grid->alignment : "";
-    size_t spaces = 0; /* printed only if text follows */
+    size_t spaces = 0; /* pending padding, printed only if more text follows in the row */
     for (size_t column = 0; row.size > 0; column++) {
         const uint8_t *tab = memchr(row.data, '\t', row.size);
         struct span cell = SPAN(row.data, tab != NULL ? (size_t)(tab - row.data) : row.size);

@@ -23,7 +23,7 @@ struct grid {
 /* Adds a row whose cells are separated by tabs in `cells`. */
 void grid_heading(struct grid *grid, const char *cells);
 
-/* Each adds a cell to the current row. grid_time shows whole seconds. */
+/* Each of these functions adds a cell to the current row. grid_time shows whole seconds. */
 void grid_span(struct grid *grid, struct span text);
 void grid_text(struct grid *grid, const char *text);
 void grid_name(struct grid *grid, struct span name); /* see print_name.h */

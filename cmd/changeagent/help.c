@@ -1,4 +1,4 @@
-/* help.c - the help texts and the command help; see help.h. */
+/* help.c - the help texts and the `help` command; see help.h. */
 #include "cmd/changeagent/help.h"
 
 #include "cmd/changeagent/print.h"
@@ -143,7 +143,7 @@ static void print_flags(const struct verb_row *row, const char *title)
         }
 }
 
-/* A long example continues on the next line, before one of its flags. */
+/* Prints an example. If it is too long for one line, it is broken before a flag. */
 static void print_example(const char *text)
 {
     const char *margin = "    Example: ";

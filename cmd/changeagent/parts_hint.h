@@ -1,4 +1,5 @@
-/* parts_hint.h - explains why the name of a large file is not a key. */
+/* parts_hint.h - tells the user when a key was not found because it names a large file, which is
+ * stored in parts under other keys. */
 #ifndef CMD_CHANGEAGENT_PARTS_HINT_H
 #define CMD_CHANGEAGENT_PARTS_HINT_H
 

@@ -4,8 +4,9 @@
 #include "common/clock.h"
 #include "common/text.h"
 
-/* Returns the current time, checked against the cluster's clock. If the cluster does not answer,
- * uses the local clock; the command's own request will then report the failure. */
+/* Returns the current time from the local clock, or from the cluster's clock if the two differ by
+ * more than 2 s. If the cluster does not answer, uses the local clock; the command's own request
+ * will then report the failure. */
 static uint64_t present_ns(const struct args *args)
 {
     enum { TIMEOUT_MS = 5000 };

@@ -10,13 +10,14 @@
 bool point_parse_time(const struct args *args, const char *text, uint64_t *ns,
                       char wrong[TIME_PARSE_WRONG_MAX]);
 
-/* Reads the value of a flag into a zeroed point, unless `text` is NULL. Digits are always an id.
- * Returns false after reporting an error on stderr. */
+/* Parses `text`, the value of `flag`, into the zeroed `point`. Does nothing if `text` is NULL. A
+ * value that consists only of digits is always taken as a change id. Returns false after reporting
+ * an error on stderr. */
 bool point_read(const struct args *args, const char *flag, const char *text,
                 struct ca_point *point);
 
-/* Replaces a time by the id of the last change before it, which is 0 if there is none. Returns
- * EXIT_OK, or the exit code of an error that it has reported. */
+/* If `point` is a time, replaces it with the id of the last change before that time, or with 0 if
+ * there is no such change. Returns EXIT_OK, or the exit code of an error that it has reported. */
 int point_resolve(struct ca *ca, struct ca_point *point);
 
 /* Combines point_read and point_resolve: sets `id` from the value of a flag, unless `text` is

@@ -31,7 +31,8 @@ static uint32_t decode(const uint8_t *at, size_t size)
     return code;
 }
 
-/* Appends the first character of the text, or its escape. Returns the number of bytes it has. */
+/* Appends the first character of the text, or its escape. Returns the number of bytes of `text`
+ * that were consumed. */
 static size_t append_first(struct bytes *out, struct span text)
 {
     char escape[16] = "";

@@ -1,8 +1,10 @@
-/* print_name.h - shows keys, prefixes and tags so that different ones look different.
+/* print_name.h - prints keys, prefixes and tags, quoting them where distinct names would otherwise
+ * look alike.
  *
  * A name is shown as it is, unless it is empty, begins with a quote, has a space at either end or
- * two in a row, or contains a character that cannot be seen. It is then put in double quotes, with
- * \" and \\, \u{200b} for such a character, and \xff for a byte that is not UTF-8. */
+ * two in a row, or contains a character that cannot be seen. Such a name is put in double quotes.
+ * Inside the quotes, " and \ are escaped with a backslash, an invisible character is written like
+ * \u{200b}, and an invalid UTF-8 byte like \xff. */
 #ifndef CMD_CHANGEAGENT_PRINT_NAME_H
 #define CMD_CHANGEAGENT_PRINT_NAME_H
 

@@ -1,4 +1,4 @@
-/* print_status.c - the state of nodes and the leader, as tables and as JSON. */
+/* print_status.c - prints the status of nodes and the current leader, as tables or as JSON. */
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/grid.h"

@@ -42,7 +42,7 @@ static uint32_t distance(const char *one, size_t one_size, const char *other)
     return row[size];
 }
 
-/* The nearest name so far. */
+/* The best match so far, and its edit distance from the user's word. */
 struct nearest {
     const char *name;
     uint32_t distance;

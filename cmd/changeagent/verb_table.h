@@ -75,8 +75,8 @@ const struct verb_row *verb_find_action(const struct verb_row *verb, const char 
 const struct verb_row *verb_find_flag(const struct verb_row *verb, const struct verb_row *action,
                                       const char *name, size_t size);
 
-/* Like verb_find_flag, but searches all commands. A given flag takes a value either in every
- * command or in none. */
+/* Like verb_find_flag, but searches all commands. Any match is enough to tell whether the flag
+ * takes a value, because that is the same in all commands. */
 const struct verb_row *verb_find_any_flag(const char *name, size_t size);
 
 #endif

@@ -1,4 +1,4 @@
-/* version.c - the command version. */
+/* version.c - the `version` command. */
 #include "common/version.h"
 
 #include "cmd/changeagent/print.h"

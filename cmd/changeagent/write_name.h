@@ -1,5 +1,5 @@
-/* write_name.h - the text form of a write id, which `put --write` takes: the txid in hex, a dot,
- * and `born` in decimal. */
+/* write_name.h - formats and parses write ids, as used by `put --write`. The text consists of the
+ * two fields of struct ca_write: `txid` in hex, a dot, and `born` in decimal. */
 #ifndef CMD_CHANGEAGENT_WRITE_NAME_H
 #define CMD_CHANGEAGENT_WRITE_NAME_H
 

@@ -1,4 +1,4 @@
-"""The command line: options, messages on stderr, and the lines on stdout."""
+"""The command-line interface: parses options, prints messages on stderr, and writes the changes to stdout."""
 import getopt
 import os
 import re
@@ -12,7 +12,7 @@ from .scanner import Scanner, Unusable
 
 
 def convert(name: str, path: str, options: dict[str, str]) -> list[bytes] | None:
-    """Returns the lines, or None after an error. Reports on stderr."""
+    """Converts an export to JSON lines, one per change. Returns None on error. Prints errors and warnings on stderr."""
     text = ""
 
     def say(message: str, at: int | None = None, detail: str = "") -> None:

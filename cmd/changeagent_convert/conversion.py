@@ -47,8 +47,8 @@ def check_limits(change: Change) -> None:
 
 class Format:
     """Converts one export. A subclass describes the records of a source system."""
-    array_name = ""  # the member of a page that holds its records
-    required: tuple[str, ...] = ()  # the members of every record
+    array_name = ""  # the name of the JSON array that holds the records in a page of the export
+    required: tuple[str, ...] = ()  # the JSON members that every record must have
     known: tuple[str, ...] = ()  # optional members, which are converted or have no meaning outside the source system
 
     def __init__(self, text: str, options: dict[str, str]) -> None:
@@ -82,7 +82,7 @@ class Format:
         self.report(row, "warning: " + message)
 
     def reject(self, row: Row | None, cause: str, option: str, effect: str) -> None:
-        """Reports an error, which `option` turns into a warning."""
+        """Reports an error, or only a warning if the user gave the command-line option `option`."""
         if option in self.options:
             self.report(row, "%s: %s" % ("skipped" if row else "warning", cause))
         else:
@@ -107,7 +107,7 @@ class Format:
         return text
 
     def headers(self, row: Row, pairs: list[tuple[Any, Any]]) -> Change:
-        """Converts headers that may repeat and hold any bytes into the unique strings that a change has."""
+        """Converts a record's headers, which may repeat or be binary, to headers with unique names and text values."""
         found: dict[str, list[bytes]] = {}
         for name, values in pairs:
             for value in values if isinstance(values, list) else [values]:

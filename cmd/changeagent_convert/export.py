@@ -14,7 +14,7 @@ def check_size(size: int) -> None:
 
 
 def read_url(url: str) -> bytearray:
-    """Fetches all changes of the earlier Go program, page by page."""
+    """Fetches all changes from a server of the earlier Go implementation of changeagent, page by page."""
     import http.client  # imported late, because loading these modules takes longer than converting a small file
     import urllib.request
     since, data = 0, bytearray()

@@ -194,7 +194,7 @@ class Nats(Format):
             operation = headers.pop("KV-Operation", ["PUT"])
             if operation not in (["PUT"], ["DEL"], ["PURGE"]):
                 raise Invalid("the header KV-Operation is not PUT, DEL or PURGE; correct it")
-            if operation != ["PUT"] or "Nats-Marker-Reason" in headers:  # the server marks a key that has expired
+            if operation != ["PUT"] or "Nats-Marker-Reason" in headers:  # NATS sets this header on expiry
                 change["delete"] = True
         else:
             change["tags"] = [subject.replace(".", "/")]
@@ -207,7 +207,8 @@ class Nats(Format):
 
 
 class ChangeagentGo(Format):
-    """Converts /changes of the earlier Go program. The gateway serves the same route, with more members per change."""
+    """Converts replies to GET /changes from the earlier Go implementation of changeagent. This project's HTTP gateway
+    serves the same route, with additional JSON members in each change."""
     array_name, required = "changes", ("_id",)
     known = ("_ts", "tags", "tenant", "collection", "key", "data", "data_text", "data_base64", "delete", "type",
              "ctype", "headers", "writer", "unchecked")

@@ -16,7 +16,7 @@ class Unusable(Exception):
 
 
 class Invalid(Exception):
-    """One record cannot become a change."""
+    """A single record cannot be converted to a change. The rest of the export is still readable."""
 
 
 @dataclasses.dataclass

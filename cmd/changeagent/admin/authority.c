@@ -1,4 +1,5 @@
-/* authority.c - the command authority: signs the credentials of servers, clients and operators. */
+/* authority.c - the `authority` command: signs the credentials of servers, clients and
+ * operators. */
 #include "cmd/changeagent/admin/authority_names.h"
 #include "cmd/changeagent/admin/authority_revoke.h"
 #include "cmd/changeagent/admin/authority_rights.h"

@@ -98,8 +98,9 @@ static void remove_staged(const struct authority_batch *batch, const struct auth
     }
 }
 
-/* Writes the public copy of a file, or removes the copy if the file contains a secret. Copies are
- * not staged, because an interrupted command would leave staged files that get published. */
+/* Writes the public copy of a file, or removes the copy if the file contains a secret. Unlike the
+ * main files, copies are not staged as NAME.cred.new, because an interrupted command would leave
+ * such files in public/, where they would get published. */
 static bool update_copy(const struct batch_file *file, const char *folder, const char *path,
                         bool syncs)
 {
@@ -108,7 +109,7 @@ static bool update_copy(const struct batch_file *file, const char *folder, const
     if ((mkdir(folder, 0755) != 0 && errno != EEXIST) ||
         file_replace(path, bytes_span(&file->text), 0644, syncs ? 0 : FILE_NO_SYNC) != ERR_NONE)
         return complain(path);
-    (void)chmod(path, 0644); /* whatever the umask is */
+    (void)chmod(path, 0644); /* make the copy world-readable regardless of the umask */
     return true;
 }
 

@@ -10,15 +10,20 @@
 struct authority_batch {
     struct string_table names, keys;
     struct bytes files; /* array of struct batch_file, indexed like `names` */
-    /* For each key, the index in `names` of the first name that has the key. */
+    /* Maps each public key in `keys` to the index in `names` of the first name that uses it. */
     struct bytes holders;
-    /* Names whose previous file, with the secret key, is no longer in the directory. */
+    /* The number of names whose previous credentials file is no longer in the directory, so that
+     * their new file lacks the secret key. */
     size_t moved_count;
-    /* Files without a secret key that expire before the previous certificate. */
+    /* The number of files that have no secret key and whose certificate expires earlier than the
+     * certificate it replaces. */
     size_t shortened_count;
-    /* Files without a secret key that add a trusted authority or cluster key. */
+    /* The number of files that have no secret key and that trust an additional authority or cluster
+     * key. */
     size_t widened_count;
-    size_t narrowed_count; /* files that drop a trusted authority or cluster key */
+    /* The number of files that have no secret key and that stop trusting an authority or cluster
+     * key. */
+    size_t narrowed_count;
 };
 
 /* Adds a copy of the credentials to the batch, replacing any with the same name. */
@@ -27,13 +32,15 @@ void authority_batch_close(struct authority_batch *batch);
 
 bool authority_batch_has(const struct authority_batch *batch, struct span name);
 
-/* Returns the first name with this key, or an empty span. It is borrowed until the next add. Keys
- * are compared as in issued.h. */
+/* Returns the first name in the batch that has this public key, or an empty span. The result is
+ * valid until the next authority_batch_add. Only the first 16 bytes of the keys are compared (see
+ * issued.h). */
 struct span authority_batch_find_key(const struct authority_batch *batch,
                                      const uint8_t key[KEY_SIZE]);
 
-/* Saves `issued`, durably writes each NAME.cred, writes or removes its public copy, and prints its
- * path. Returns false after reporting an error on stderr. */
+/* Saves the authority's list of issued certificates. Then, for each name, durably writes NAME.cred,
+ * writes or removes the copy public/NAME.cred, and prints the path of NAME.cred. Returns false
+ * after reporting an error on stderr. */
 bool authority_batch_write(const struct authority_batch *batch, struct authority *authority);
 
 #endif

@@ -50,7 +50,7 @@ static bool write_file(const char *path, struct span text)
     return file_replace(path, text, 0600, 0) == ERR_NONE || complain(path, strerror(errno), "");
 }
 
-/* The first line is the key. */
+/* Returns the encoded key at the start of a key file: the text up to the first whitespace. */
 static struct span first_line(const struct bytes *text)
 {
     size_t size = 0;
@@ -86,7 +86,7 @@ static bool read_cluster_key(struct authority *authority, const char *path)
 {
     SCOPED(keys) keys = {0};
     if (keys_read_file(&keys, path) != ERR_NONE)
-        return false; /* the log says why */
+        return false; /* keys_read_file has logged the reason */
     memcpy(authority->cluster_public, keys.public_key, KEY_SIZE);
     memcpy(authority->cluster_secret, keys.secret_key, KEY_SIZE);
     return true;

@@ -20,7 +20,7 @@ struct authority {
     struct signing_keys keys;
     uint8_t cluster_public[KEY_SIZE], cluster_secret[KEY_SIZE];
     struct issued issued;
-    int lock; /* the descriptor of the locked directory, plus 1 */
+    int lock; /* the descriptor of the locked directory plus 1, so that 0 means none */
 };
 
 /* Reads the directory of an authority. A certificate of this authority that is in a NAME.cred but
@@ -35,12 +35,13 @@ bool authority_make(struct authority *authority, const char *dir, const char *cl
 
 void authority_close(struct authority *authority);
 
-/* Removes the files of a name, and then marks its lines for removal by issued_save. If a file
- * cannot be removed, the lines stay, because authority_open would restore them. */
+/* Removes the credentials files of a name, and marks the name's lines in `issued` so that
+ * issued_save drops them. If a file cannot be removed, the lines are kept, because authority_open
+ * would rebuild them from the remaining file. */
 void authority_forget(struct authority *authority, struct span name);
 
-/* Returns the number of seconds for which the newest certificate of a name was signed, or 0 if that
- * is not known. `until` is the expiry time of the certificate. */
+/* Returns the lifetime in seconds of the certificate in `line`, which is the newest line of its
+ * name, or 0 if the lifetime is not known. `until` is the expiry time of the certificate. */
 uint64_t authority_lifetime_s(const struct authority *authority, const struct issued_line *line,
                               uint64_t until);
 

@@ -19,7 +19,7 @@ static struct span take_word(struct span *rest)
     return word;
 }
 
-/* Returns another name that has this key, or an empty span. */
+/* Returns a name other than `name` that already uses the public key `text`, or an empty span. */
 static struct span find_other_holder(const struct signing *signing, struct span name,
                                      struct span text)
 {
@@ -73,8 +73,9 @@ static int sign_line(const struct signing *signing, enum certificate_role role, 
                                                 : EXIT_USAGE;
 }
 
-/* Warns if one name in the batch, followed by a dot, is a prefix of another. A machine that calls
- * itself `edge` could report for every `edge.HOST`. */
+/* Warns if one name in the batch, followed by a dot, is a prefix of another. A client may use any
+ * consumer name that begins with its own name and a dot, so a machine named `edge` could send
+ * reports in the name of every `edge.HOST`. */
 static void warn_about_owners(const struct signing *signing)
 {
     const struct authority_batch *batch = signing->batch;

@@ -1,4 +1,5 @@
-/* authority_names.h - the file of `authority sign --file`, with a name and a key on each line. */
+/* authority_names.h - reads and signs the input file of `authority sign --file`, which has a name
+ * and a public key on each line. */
 #ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_NAMES_H
 #define CMD_CHANGEAGENT_ADMIN_AUTHORITY_NAMES_H
 
@@ -7,7 +8,7 @@
 /* Reads the file. Returns false after reporting a usage error. */
 bool authority_names_read(const struct args *args, struct bytes *lines);
 
-/* Signs each line, and returns an exit code. */
+/* Signs a certificate for each line, and returns an exit code. */
 int authority_names_sign(const struct signing *signing, enum certificate_role role,
                          struct span lines);
 

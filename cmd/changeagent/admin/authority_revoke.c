@@ -60,8 +60,9 @@ static int send_all(struct ca *ca, const struct revoked_keys *revoked)
     return EXIT_OK;
 }
 
-/* Adds a line for the key `text` if `issued` has none. The expiry time of its certificate is
- * unknown, so the maximum lifetime is assumed. */
+/* Adds a placeholder line to `issued` if the public key `text` is not recorded there, so that the
+ * key can be revoked. The expiry time of its certificate is unknown, so the maximum lifetime is
+ * assumed. */
 static void add_if_lost(struct authority *authority, struct span name, struct span text)
 {
     uint8_t key[KEY_SIZE];
@@ -76,8 +77,8 @@ static void add_if_lost(struct authority *authority, struct span name, struct sp
                     now_s + AUTHORITY_FOR_MAX_S + AUTHORITY_SAME_END_S);
 }
 
-/* Returns the first line with the key `only`, searching from `line` towards older lines, or NULL.
- * If `only` is empty, returns `line`. */
+/* Returns the first line whose public key equals `only`, searching from `line` towards older lines,
+ * or NULL. If `only` is empty, returns `line`. */
 static const struct issued_line *with_key(const struct issued_line *line, struct span only)
 {
     while (line != NULL && only.size > 0 && !span_equal(line->key, only))

@@ -4,7 +4,8 @@
 
 #include "cmd/changeagent/args.h"
 
-/* Opens a handle like args_open, with DIR/operator.cred unless the user gave other credentials. */
+/* Opens a client handle as args_open does. Authenticates with operator.cred from the authority's
+ * directory, unless the user gave other credentials. */
 bool authority_connect(const struct args *args, const struct ca_options *base, struct ca **ca);
 
 /* Runs `authority revoke`, or `authority resend`, and returns the exit code. */

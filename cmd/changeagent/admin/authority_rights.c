@@ -97,9 +97,9 @@ bool authority_rights_has_key_flags(const struct args *args)
     return args->read_keys.count + args->write_keys.count > 0;
 }
 
-/* Settings without a flag keep their previous values. The exception is a revoked name, which is
- * signed again in order to reduce its permissions: if any permission flag is given, all its
- * previous permissions are dropped. */
+/* Settings without a flag keep their previous values. The exception is a name whose certificate was
+ * revoked: if any permission flag is given, all its previous permissions are dropped, because the
+ * purpose of signing such a name again is to reduce its permissions. */
 bool authority_rights_set(const struct args *args, bool revoked, struct certificate *certificate)
 {
     if (revoked && (args->read_terms.count + args->write_terms.count > 0 ||

@@ -7,11 +7,13 @@
 
 bool authority_rights_has_key_flags(const struct args *args);
 
-/* Changes the permissions, rates and limits that the flags name, and warns about permissions that
- * are lost. The certificate borrows from `args`. Returns false after reporting a usage error. */
+/* Applies the permissions, rates and limits from the flags to `certificate`, and warns about each
+ * permission that the client loses as a result. The certificate borrows from `args`. Returns false
+ * after reporting a usage error. */
 bool authority_rights_set(const struct args *args, bool revoked, struct certificate *certificate);
 
-/* Warns about prefixes that probably cover other keys than intended. */
+/* Warns about values of --read-keys and --write-keys that look like mistakes, such as a prefix that
+ * contains a comma or does not end in a slash. */
 void authority_rights_warn(const struct args *args);
 
 #endif

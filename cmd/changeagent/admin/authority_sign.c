@@ -94,7 +94,8 @@ static bool trusts_more(const struct credentials *last, const struct credentials
     return credentials_add_authority(last, next) || credentials_add_server_key(last, next);
 }
 
-/* Reads the file that this authority wrote last for the same name and key. */
+/* Reads the authority's existing credentials file for the name in `next` into `former`. Returns
+ * false if the file cannot be read or has a different public key. */
 static bool read_former(const struct authority *authority, const struct credentials *next,
                         struct credentials *former)
 {
@@ -104,9 +105,9 @@ static bool read_former(const struct authority *authority, const struct credenti
            memcmp(former->public_key, next->public_key, KEY_SIZE) == 0;
 }
 
-/* Updates the batch's counts of files that add or drop a trusted authority or cluster key. While an
- * authority is being replaced, a client may have its file from either directory, so both previous
- * files are checked for additions. */
+/* Updates the batch's counts of files that add or drop a trusted authority or cluster key. While
+ * one authority is replacing another, a client may hold the file of either. An addition is
+ * therefore counted only if the new file trusts more than each of the two previous files. */
 static void compare_trust(const struct signing *signing, const struct credentials *next)
 {
     SCOPED(credentials) own = {0}, other = {0};

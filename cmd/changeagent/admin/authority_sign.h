@@ -1,5 +1,5 @@
-/* authority_sign.h - signs names, and decides which key and which expiry time each certificate
- * gets.
+/* authority_sign.h - signs certificates, and decides which public key and which expiry time each
+ * certificate gets.
  *
  * Nothing is written here; the results are added to a batch. Functions return an exit code. */
 #ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_SIGN_H
@@ -32,11 +32,13 @@ struct signing {
 int authority_sign_name(const struct signing *signing, enum certificate_role role, struct span name,
                         const struct span *key);
 
-/* Signs every name that `from` knows and has not revoked. */
+/* Signs a new certificate for every name that the authority `signing->from` has certified and not
+ * revoked. */
 int authority_sign_all(const struct signing *signing);
 
-/* Signs a finished certificate, and fills in the credentials except for the secret key. It adds
- * nothing to the batch. Returns NULL, or a constant string that says what is wrong. */
+/* Signs `certificate`, whose fields must all be set, and fills in the credentials `to`, except for
+ * their secret key. It adds nothing to the batch. Returns NULL, or a constant string that says what
+ * is wrong. */
 const char *authority_sign_certificate(const struct signing *signing,
                                        const struct certificate *certificate,
                                        struct credentials *to);

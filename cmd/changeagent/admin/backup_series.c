@@ -34,7 +34,7 @@ struct origin {
 
 struct series {
     const char *path;
-    DIR *entries; /* holds the lock */
+    DIR *entries; /* the open directory; its descriptor holds the flock */
     char incomplete[PATH_MAX];
     char added[NAME_BYTES]; /* the name of the new backup */
     struct origin origin;   /* the origin of the new backup */
@@ -65,7 +65,8 @@ static bool open_locked(struct series *series)
     return false;
 }
 
-/* Returns false unless the entry has the manifest of a backup. */
+/* Reads `origin` from the manifest of the subdirectory `name`. Returns false if there is no valid
+ * backup manifest. */
 static bool read_origin(const struct series *series, const char *name, struct origin *origin)
 {
     char path[PATH_MAX], head[HEAD_BYTES];

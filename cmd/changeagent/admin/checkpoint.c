@@ -1,5 +1,5 @@
-/* checkpoint.c - the command checkpoint: lists, downloads and removes checkpoints, which are files
- * with the newest change of each key. */
+/* checkpoint.c - the `checkpoint` command: lists, downloads and removes checkpoints, which are
+ * files with the newest change of each key. */
 #include "client/checkpoint.h"
 
 #include "cmd/changeagent/grid.h"

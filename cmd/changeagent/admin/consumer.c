@@ -1,4 +1,4 @@
-/* consumer.c - the command consumer. */
+/* consumer.c - the `consumer` command: lists, updates and removes named consumers. */
 #include "client/program/print_text.h"
 #include "cmd/changeagent/admin/print_rows.h"
 #include "cmd/changeagent/grid.h"
@@ -34,7 +34,8 @@ static void write_consumer(struct json_out *json, const void *list, uint32_t row
     json_out_end(json, '}');
 }
 
-/* The last column is empty unless the consumer is a watcher. */
+/* Adds a table row for a consumer. The prefix column is filled only for a watcher, that is, a
+ * consumer that watches a key prefix. */
 static void add_consumer(struct grid *table, const struct ca_consumer_page *page,
                          const struct ca_consumer_info *consumer)
 {
@@ -95,7 +96,8 @@ static int show_consumers(struct ca *ca, const struct args *args, const char *pa
     return show_list(&list, args);
 }
 
-/* Shows all consumers, or in a large fleet only the one that has changed. */
+/* Prints the consumers after a set or remove. If there are more than 10000, lists only the name
+ * that the command was given. */
 static int show_changed(struct ca *ca, const struct args *args)
 {
     SCOPED(consumer_list) list = {.enough = 10000};
@@ -110,8 +112,9 @@ static int list_consumers(struct ca *ca, const struct args *args)
     return show_consumers(ca, args, args->word_count > 1 ? args->words[1] : NULL);
 }
 
-/* Warns if the consumer has stored its position recently. A follower reads its position only when
- * it starts, so a running follower would overwrite this command's change. */
+/* Warns if the consumer has stored its position recently. A consumer that follows the log reads its
+ * stored position only at startup, so if it is still running, it will overwrite what this command
+ * stores. */
 static void warn_if_running(struct ca *ca, const char *name)
 {
     enum { RECENT_S = 30 };
@@ -145,8 +148,9 @@ static int set_consumer(struct ca *ca, const struct args *args)
     return show_changed(ca, args);
 }
 
-/* Removes the consumer NAME.release of each machine that matches the pattern; otherwise, staged
- * releases would still expect the machine to answer. Returns CA_NOT_FOUND if none was removed. */
+/* Removes the consumer NAME.release for each NAME that matches the pattern. A machine takes part in
+ * staged releases under that name, so if it remained, releases would still expect the machine to
+ * answer. Returns CA_NOT_FOUND if none was removed. */
 static enum ca_code remove_release_names(struct ca *ca, const char *pattern)
 {
     SCOPED(consumer_list) list = {0};
@@ -174,13 +178,15 @@ static bool is_release_name(const char *pattern)
     return span_ends_with(SPAN_TEXT(pattern), SPAN_TEXT(RELEASE_CONSUMER_SUFFIX));
 }
 
-/* Removes the watchers that match a pattern, but keeps followers. A removed watcher reappears with
- * its next report, whereas the position of a follower would be lost permanently. */
+/* Removes the matching consumers that watch a prefix (watchers), but keeps those that follow the
+ * log (followers). A removed watcher reappears with its next report, whereas the position of a
+ * follower would be lost permanently. */
 static int remove_matching(struct ca *ca, const struct args *args, const char *pattern)
 {
     SCOPED(consumer_list) list = {0};
     uint32_t removed = 0, followers = 0;
-    struct ca_error denial = {0}; /* a client also sees watchers that it does not own */
+    /* The last E_DENIED error. A client can list watchers that it is not allowed to remove. */
+    struct ca_error denial = {0};
     enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
     for (uint32_t i = 0; code == CA_OK && i < list.all.count; i++) {
         followers += list.all.at[i].prefix == NULL;
@@ -226,7 +232,8 @@ static int remove_consumer(struct ca *ca, const struct args *args)
         return args_fail(ca_last_error(ca));
     if (code == CA_OK || release_code == CA_OK || is_release_name(args->words[1]))
         return show_changed(ca, args);
-    /* A node does not tell a client with limited permissions what was not found. */
+    /* Print our own message, because the node's error does not say what was missing if the client
+     * has limited permissions. */
     print_stderr("%s: %s: no consumer has this name; `consumer list` shows them",
                  ca_code_name(CA_NOT_FOUND), err_name(ERR_NOT_FOUND));
     return EXIT_NOT_FOUND;

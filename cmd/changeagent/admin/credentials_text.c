@@ -119,7 +119,7 @@ static void add_certificate(struct json_out *json, const struct certificate *cer
     add_limits(json, &certificate->limits);
 }
 
-/* `state` may be NULL. */
+/* Writes the certificate as a JSON object. The member "state" is omitted if `state` is NULL. */
 static void add_object(struct json_out *json, const struct certificate *certificate,
                        const char *state)
 {

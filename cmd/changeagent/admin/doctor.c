@@ -1,5 +1,5 @@
-/* doctor.c - the command doctor: asks every endpoint, and prints what is wrong and what to do. It
- * only reads. */
+/* doctor.c - the `doctor` command: queries every endpoint, and prints the problems that it finds
+ * and how to fix them. It does not modify the cluster. */
 #include "client/private.h"
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
@@ -56,7 +56,9 @@ static void ask_all(struct visit *visit)
     struct doctor_facts *facts = &visit->facts;
     for (uint32_t i = 0; i < facts->count; i++) {
         ask_status(visit->handles[i], &visit->nodes[i]);
-        if (visit->nodes[i].code == CA_OK) /* the node may have replied at the other default port */
+        /* Record the endpoint actually used. If the user gave no port, the node may have replied on
+         * either of the two default ports. */
+        if (visit->nodes[i].code == CA_OK)
             visit->nodes[i].endpoint = node_list_endpoint(visit->handles[i], 0);
     }
     facts->common_id = doctor_common_id(visit->nodes, facts->count);

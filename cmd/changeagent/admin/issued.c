@@ -141,7 +141,7 @@ static void write_marks(struct issued *issued)
     issued->has_marks = false;
 }
 
-/* Applies the marks and the added lines to `text`. This invalidates the index. */
+/* Applies the pending revocations, removals and additions to `text`. This invalidates the index. */
 static void update_text(struct issued *issued)
 {
     if (issued->has_marks)

@@ -27,19 +27,19 @@ struct issued {
     /* The lookup entries for each name and key, indexed like `names` and `keys`. */
     struct bytes by_name, by_key;
     struct bytes added; /* lines that are not yet in `text` */
-    /* Lines are marked as revoked or removed, and `text` does not reflect this yet. */
+    /* True if lines were marked as revoked or removed, and `text` does not reflect that yet. */
     bool has_marks;
 };
 
-/* Reads DIR/issued. A file above the limit is rejected without being read. */
+/* Reads DIR/issued. A file of 2 GiB or more is rejected without being read. */
 bool issued_open(struct issued *issued, const char *dir);
 void issued_close(struct issued *issued);
 
 /* Returns the newest line of a name, or NULL. */
 const struct issued_line *issued_find(const struct issued *issued, struct span name);
 
-/* Each returns the first line whose key equals `key` or begins with `start`, respectively, or NULL
- * if there is none. */
+/* issued_find_key returns the first line with the public key `key`. issued_find_key_start returns
+ * the first line whose public key begins with `start`. Both return NULL if there is no match. */
 const struct issued_line *issued_find_key(const struct issued *issued, struct span key);
 const struct issued_line *issued_find_key_start(const struct issued *issued, struct span start);
 
@@ -54,7 +54,8 @@ void issued_add(struct issued *issued, const struct certificate *certificate, st
  * issued_add_lost invalidate all pointers to lines. */
 void issued_merge(struct issued *issued);
 
-/* Inserts a line for a key whose certificate is lost, so that it can be revoked until `until`. */
+/* Inserts a placeholder line for a public key whose certificate is not recorded, so that the key
+ * can be revoked. `until` is the expiry time to assume for the certificate. */
 void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[KEY_SIZE],
                      uint64_t until);
 
@@ -64,8 +65,8 @@ void issued_revoke(struct issued *issued, const struct issued_line *line);
 /* Marks all lines of a name, so that issued_save leaves them out. */
 void issued_remove(struct issued *issued, struct span name);
 
-/* Replaces DIR/issued atomically and durably, with the added lines and the marks. Afterwards,
- * `issued` is empty. */
+/* Replaces DIR/issued atomically and durably. The new file reflects all additions, revocations and
+ * removals. Afterwards, `issued` is empty. */
 bool issued_save(struct issued *issued, const char *dir);
 
 /* Prints seconds since 1970 as a date with time, in UTC. */

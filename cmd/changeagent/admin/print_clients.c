@@ -1,4 +1,5 @@
-/* print_clients.c - the clients and the revocations, as a table and as JSON. */
+/* print_clients.c - prints the lists of clients and of revoked public keys, as tables or as
+ * JSON. */
 #include "cmd/changeagent/print.h"
 
 #include "cmd/changeagent/admin/print_rows.h"

@@ -1,10 +1,11 @@
-/* selector_flags.h - the flag --prefix of rules and validators. */
+/* selector_flags.h - helpers for the --prefix flag, which selects the keys that a rule or validator
+ * applies to. */
 #ifndef CMD_CHANGEAGENT_ADMIN_SELECTOR_FLAGS_H
 #define CMD_CHANGEAGENT_ADMIN_SELECTOR_FLAGS_H
 
 #include "cmd/changeagent/args.h"
 
-/* Returns false after it has reported an invalid --prefix. */
+/* Validates --prefix. Returns false, after reporting a usage error, if it is invalid. */
 bool selector_flags_check_prefix(const struct args *args);
 
 /* Reports the failure of a request with a prefix, and returns the exit code. A server of an earlier

@@ -1,4 +1,4 @@
-/* validator.c - the command validator. */
+/* validator.c - the `validator` command: lists, sets and removes validators. */
 #include "client/program/print_text.h"
 #include "cmd/changeagent/admin/print_rows.h"
 #include "cmd/changeagent/admin/selector_flags.h"
@@ -40,7 +40,8 @@ static void write_validator(struct json_out *json, const void *list, uint32_t ro
     json_out_end(json, '}');
 }
 
-/* `leader` is the leader's status, which has the validators' counters, or NULL if unavailable. */
+/* Prints the validators. Their counters come from `leader`, the status of the leader, which is NULL
+ * if it is unavailable. */
 static void print_validators(const struct ca_validators *validators, const struct ca_status *leader,
                              enum output output)
 {

@@ -1,4 +1,5 @@
-/* bench_puts.h - generates the content and the options of the puts that the command bench sends. */
+/* bench_puts.h - generates the content and the options of the puts that the `bench` command
+ * sends. */
 #ifndef CMD_CHANGEAGENT_BENCH_BENCH_PUTS_H
 #define CMD_CHANGEAGENT_BENCH_BENCH_PUTS_H
 
@@ -15,7 +16,9 @@ struct bench_body {
 struct bench_puts {
     const struct args *args;
     struct ca_put_options options;
-    bool is_plain;             /* the bodies are encoded before the measurement, and sent in turn */
+    /* True if the puts need no keys or special options. Their bodies are then encoded before the
+     * measurement, and sent round-robin. */
+    bool is_plain;
     struct bench_body *bodies; /* used only if `is_plain` */
     uint32_t body_count;
     uint64_t next; /* number of the next put */

@@ -40,8 +40,8 @@ static bool prepare(const void *owner)
     return dup2(launch->input, STDIN_FILENO) >= 0 && fcntl(STDIN_FILENO, F_SETFD, 0) == 0;
 }
 
-/* Builds a NULL-terminated environment in `list` from `mark` and `variables`, leaving out any
- * inherited ORPHAN_VARIABLE. */
+/* Builds a NULL-terminated environment in `list` from `variables`. `mark` is the new
+ * ORPHAN_VARIABLE entry, which replaces any inherited one. */
 static void list_variables(char **variables, char *mark, struct bytes *list)
 {
     bytes_append(list, (const void *)&mark, sizeof mark);
@@ -106,7 +106,7 @@ static bool run_once(struct change_command *command, struct ca *ca, const struct
     return status == 0;
 }
 
-/* Returns false if a signal has arrived. */
+/* Sleeps for `pause_ms` while polling the client. Returns false if a stop signal has arrived. */
 static bool pause_for(struct ca *ca, uint64_t pause_ms)
 {
     uint64_t end_ms = clock_now_ms() + pause_ms;
@@ -117,9 +117,9 @@ static bool pause_for(struct ca *ca, uint64_t pause_ms)
     return !stop_signal_received();
 }
 
-/* Waits until the commands that an earlier run of this consumer left behind have exited. An orphan
- * that finished last would overwrite the effect of newer changes. Returns false if a signal has
- * arrived. */
+/* Waits until the commands that an earlier run of this consumer left behind have exited. If such a
+ * command finished after ours, it would overwrite the effect of newer changes. Returns false if a
+ * signal has arrived. */
 static bool wait_for_orphans(const char *consumer, struct ca *ca)
 {
     for (pid_t pid, announced = 0; (pid = orphan_find(consumer)) != 0; announced = pid) {
@@ -146,7 +146,8 @@ enum change_command_result change_command_run(struct change_command *command, st
     for (uint64_t attempts = 1;; attempts++) {
         if (run_once(command, ca, row, variables.at, input))
             return CHANGE_COMMAND_DONE;
-        /* systemd sends SIGTERM to the command too, which is not a failure of the change. */
+        /* Do not report a failure after a stop signal: systemd sends SIGTERM to the command too, so
+         * its exit status says nothing about the change. */
         if (attempts == command->attempts_max && !stop_signal_received())
             return CHANGE_COMMAND_FAILED;
         if (!pause_for(ca, pause_ms))

@@ -12,8 +12,8 @@ struct change_command {
     const char *const *words; /* the NULL-terminated argv; borrowed */
     const char *consumer;     /* the consumer name, or NULL; borrowed */
     uint64_t attempts_max;    /* the maximum number of attempts per change; 0 means no limit */
-    /* SIGINT was ignored at startup, as in a script's background job, so the command ignores it
-     * too. */
+    /* True if this process started with SIGINT ignored, as a script's background job does. The
+     * command then ignores SIGINT too. */
     bool ignores_sigint;
     bool has_run;
 };
@@ -33,7 +33,8 @@ bool change_command_open(struct change_command *command);
 /* Runs the command for one change, with `input` as its stdin, and keeps the connections of `ca`
  * alive meanwhile. A failure is retried after 1 s, and the delay doubles up to a minute. The first
  * stop signal lets a running command finish; a second one sends it SIGTERM. The first call waits
- * until the consumer's orphans (orphan.h) have exited. */
+ * for the exit of any command that an earlier, killed run of the same consumer left running (see
+ * orphan.h). */
 enum change_command_result change_command_run(struct change_command *command, struct ca *ca,
                                               const struct ca_row *row, const char *cursor,
                                               struct ca_bytes input);

@@ -5,14 +5,15 @@
 #include "cmd/changeagent/data/dump_parse.h"
 #include "protocol/log/change.h"
 
-/* A change has at most 1 MiB, and JSON escaping can expand each byte to six. */
+/* The maximum length of a line. It leaves room for the largest change (1 MiB), even if JSON
+ * escaping expands each byte to six. */
 enum { CHANGE_LINE_MAX_BYTES = 8 << 20 };
 
 /* Owns the memory that a parsed change points to. A zeroed struct is safe to close. */
 struct change_line {
     struct dump_record record;
     const char *tags[CHANGE_TAGS_MAX];
-    struct bytes headers; /* names and values, each with a NUL */
+    struct bytes headers; /* header names and values, each NUL-terminated */
     const char **pairs;
     size_t size; /* the encoded size of the change in a put */
 };

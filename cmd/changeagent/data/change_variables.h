@@ -6,7 +6,8 @@
 #include "client/changeagent.h"
 #include "common/bytes.h"
 
-/* Our environment and the variables of a change. A zeroed struct is safe to close. */
+/* The environment for the command: this process's environment, plus the variables that describe one
+ * change. A zeroed struct is safe to close. */
 struct change_variables {
     char **at;         /* ends with NULL */
     struct bytes text; /* storage for the variables that describe the change */

@@ -1,4 +1,4 @@
-/* delete.c - the command delete: deletes the given keys, or all keys under a prefix. */
+/* delete.c - the `delete` command: deletes the given keys, or all keys under a prefix. */
 #include "client/condition_history.h"
 #include "cmd/changeagent/confirm.h"
 #include "cmd/changeagent/data/put_headers.h"
@@ -28,7 +28,7 @@ struct deletion {
     struct put_headers headers;
     struct put_terms terms;
     struct ca_change template;
-    struct bytes keys; /* each ends with a NUL */
+    struct bytes keys; /* the keys to delete, each NUL-terminated */
     size_t count, count_per_put, ttl_count;
     struct string_table locks; /* the keys that are not deleted because they are locks */
     struct prefix_needs needs;
@@ -73,8 +73,9 @@ static int write_puts(struct deletion *deletion)
         if (exit != EXIT_OK)
             return exit;
         print_put(&result, output);
-        /* Update the conditions so that the next put does not conflict with this put, which may
-         * also have deleted a key named by --if-key. */
+        /* Keep the next put from conflicting with the put just written: advance the prefix
+         * condition past it, and drop the other conditions, because it may have deleted a key named
+         * by --if-key. */
         deletion->terms.prefixes[0].id = result.last_id;
         deletion->terms.options.expect_count = 0;
     }

@@ -1,4 +1,5 @@
-/* follow_error.h - reports why `follow` has ended, with advice that fits how it was started. */
+/* follow_error.h - reports the error that stopped the `follow` command, with advice that depends on
+ * the command's flags. */
 #ifndef CMD_CHANGEAGENT_DATA_FOLLOW_ERROR_H
 #define CMD_CHANGEAGENT_DATA_FOLLOW_ERROR_H
 

@@ -1,4 +1,4 @@
-/* get.c - the command get: reads one change, by id or by key. */
+/* get.c - the `get` command: reads one change, by id or by key. */
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/parts_hint.h"
 #include "cmd/changeagent/print.h"

@@ -1,4 +1,4 @@
-/* import.c - the command import: writes each line of a file as a new change, in order and exactly
+/* import.c - the `import` command: writes each line of a file as a new change, in order and exactly
  * once. */
 #include "cmd/changeagent/data/change_line.h"
 #include "cmd/changeagent/data/import_input.h"
@@ -163,8 +163,9 @@ static int save(const struct import *import)
     return EXIT_SYSTEM;
 }
 
-/* Returns true if the error means that this attempt was rejected. For a put with an explicit write
- * id, the library still reports an unknown outcome, because an earlier call may have sent it. */
+/* Returns true if the error means that this attempt was rejected. The error's name is checked
+ * rather than its code: for a put with an explicit write id, the library reports even a rejection
+ * as an unknown outcome, because an earlier call may have sent the same put. */
 static bool is_rejection(const struct ca_error *error)
 {
     enum err err = err_by_name(error->name, strlen(error->name));
@@ -279,7 +280,7 @@ static int run(struct import *import)
         return code;
     if (import->line_count == 0 && import->input.is_stream) {
         print_stderr("import: %s is empty; check the command that writes it", import->path);
-        return EXIT_REFUSED; /* fail the pipeline, in case the command before us has failed */
+        return EXIT_REFUSED; /* fail the pipeline, because the producer may have failed */
     }
     if (import->line_count == 0 && !was_checked) {
         print_stderr("import: warning: %s is empty; 0 changes imported", import->path);
@@ -289,7 +290,8 @@ static int run(struct import *import)
     code = import_resume_open(&resume, import->ca, &import->state);
     if (code != EXIT_OK || import->state.done)
         return code;
-    /* The earlier validation may have covered other contents, imported into another cluster. */
+    /* Validation was skipped above because a state file exists. Do it now, since that file may be
+     * from an import of different contents into another cluster. */
     if (resume.is_new && was_checked)
         code = rewind_file(import) ? check_file(import, true, digest) : EXIT_SYSTEM;
     if (code == EXIT_OK && !rewind_file(import))

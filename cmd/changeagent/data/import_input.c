@@ -28,8 +28,9 @@ static enum encoding encoding_of(const uint8_t *start, ssize_t size)
     return (start[0] == 0xfe && start[1] == 0xff) || start[0] == 0 ? UTF16_BE : UTF8;
 }
 
-/* `*high` carries the first half of a surrogate pair from block to block. An unpaired surrogate or
- * an odd byte becomes invalid UTF-8, which the parser reports with its line. */
+/* Converts a block of UTF-16 to UTF-8, and appends it to `out`. `*high` carries the first half of a
+ * surrogate pair from block to block. An unpaired surrogate or an odd byte becomes invalid UTF-8,
+ * which the parser reports with its line. */
 static void append_utf16(struct bytes *out, struct span block, enum encoding encoding,
                          uint32_t *high)
 {
@@ -48,7 +49,8 @@ static void append_utf16(struct bytes *out, struct span block, enum encoding enc
         bytes_append(out, "\xff", 1);
 }
 
-/* Returns fewer than BLOCK_BYTES only at the end of the input, and -1 on an error. */
+/* Reads one block and returns its size, which is below BLOCK_BYTES only at the end of the input.
+ * Returns -1 on an error. */
 static ssize_t read_block(int fd, uint8_t block[BLOCK_BYTES])
 {
     ssize_t size = 0, got = 1;

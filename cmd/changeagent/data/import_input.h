@@ -1,4 +1,4 @@
-/* import_input.h - opens the input of an import as a file of UTF-8 that can be read twice.
+/* import_input.h - opens the input of an import as a UTF-8 file that can be read twice.
  *
  * A pipe, and any input in UTF-16, is first copied to a temporary file. */
 #ifndef CMD_CHANGEAGENT_DATA_IMPORT_INPUT_H

@@ -25,10 +25,10 @@ struct import_state {
     char cluster[33], history[17];
 };
 
-/* Opens, locks and reads the state file of an earlier import into `cluster`. The file is `path`, or
- * `path`.`cluster` if `path` belongs to another cluster. Returns ERR_NOT_FOUND if the file is
- * missing or empty, ERR_LOCKED if another import is using it, ERR_CORRUPT if it is not a state
- * file, or ERR_IO with errno set. */
+/* Opens, locks and reads the state file of an earlier import into `cluster`. The file is normally
+ * `path`. If `path` belongs to another cluster, a dot and the cluster id are appended to the name.
+ * Returns ERR_NOT_FOUND if the file is missing or empty, ERR_LOCKED if another import is using it,
+ * ERR_CORRUPT if it is not a state file, or ERR_IO with errno set. */
 MUST_USE enum err import_state_open(struct import_state *state, const char *path,
                                     const char *cluster);
 

@@ -25,7 +25,7 @@ struct line_reader {
     struct bytes buffer;
     size_t from;      /* where the next line begins */
     size_t searched;  /* no newline was found up to here */
-    uint64_t dropped; /* bytes of the next line that were not kept */
+    uint64_t dropped; /* bytes discarded so far from a line that is too long */
     bool has_ended;
 };
 

@@ -15,7 +15,8 @@ static FILE *open_proc_file(pid_t pid, const char *name)
     return fopen(path, "re");
 }
 
-/* Reads the start of the next variable, and skips its rest. Returns false at the end. */
+/* Reads the next variable from a /proc/PID/environ file, truncating it to fit the buffer. Returns
+ * false at the end of the file. */
 static bool read_variable(FILE *file, char variable[ORPHAN_MARK_SIZE])
 {
     size_t size = 0;
@@ -27,7 +28,8 @@ static bool read_variable(FILE *file, char variable[ORPHAN_MARK_SIZE])
     return byte != EOF;
 }
 
-/* Returns the PARENT in the mark of this process, or 0 if it is not a command of the consumer. */
+/* Returns the PARENT field of the CHANGEAGENT_RUN variable of process `pid`, or 0 if that process
+ * is not a command that was run for `consumer`. */
 static long read_marked_parent(pid_t pid, const char *consumer)
 {
     char start[ORPHAN_MARK_SIZE], variable[ORPHAN_MARK_SIZE], *end = NULL;
@@ -47,7 +49,8 @@ static long read_marked_parent(pid_t pid, const char *consumer)
     return parent;
 }
 
-/* The line is "PID (NAME) STATE PARENT ...". Returns false if the process has exited. */
+/* Reads the parent's pid from /proc/PID/stat, which has the form "PID (NAME) STATE PARENT ...".
+ * Returns false if the process has exited. */
 static bool read_parent(pid_t pid, long *parent)
 {
     char line[256] = "";

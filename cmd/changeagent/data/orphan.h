@@ -1,8 +1,10 @@
 /* orphan.h - finds the command that a killed `follow` has left running.
  *
- * The command of a named consumer has the variable CHANGEAGENT_RUN=CONSUMER:PARENT:PID. It is an
- * orphan if its parent is no longer PARENT. Its own children inherit the variable, but do not have
- * that PID, so a daemon that it has started does not count. */
+ * When `follow` runs a command for a named consumer, it sets the environment variable
+ * CHANGEAGENT_RUN=CONSUMER:PARENT:PID, where PARENT is the pid of `follow` and PID is the pid of
+ * the command. The command is an orphan if its parent is no longer PARENT. The command's children
+ * inherit the variable, but their pids differ from PID, so a daemon that the command started is not
+ * mistaken for an orphan. */
 #ifndef CMD_CHANGEAGENT_DATA_ORPHAN_H
 #define CMD_CHANGEAGENT_DATA_ORPHAN_H
 
@@ -12,10 +14,12 @@
 
 enum { ORPHAN_MARK_SIZE = 192 };
 
-/* Writes the variable for the calling process, whose parent is `parent`. */
+/* Formats the CHANGEAGENT_RUN=... entry for the calling process into `mark`. `parent` is the pid of
+ * `follow`. */
 void orphan_mark(const char *consumer, pid_t parent, char mark[ORPHAN_MARK_SIZE]);
 
-/* Returns an orphan of this consumer among the processes of the caller's user, or 0. */
+/* Returns the pid of an orphaned command of this consumer, or 0 if there is none. Only processes of
+ * the current user are searched. */
 pid_t orphan_find(const char *consumer);
 
 #endif

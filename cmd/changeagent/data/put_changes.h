@@ -11,9 +11,9 @@ struct put_changes {
     struct change_line *lines; /* owns the memory that the changes point to */
 };
 
-/* Reads the file of --changes, or stdin if that is "-". Each line is one change in the format of
- * dump_parse.h. Returns EXIT_OK, or the exit code of an error that it has reported, with the number
- * of the line. The caller closes the changes in either case. */
+/* Reads the file named by --changes, or stdin if the name is "-". Each line is one change in the
+ * format of dump_parse.h. Returns EXIT_OK, or an exit code after reporting an error, including the
+ * line number for an invalid line. The caller must close `changes` in either case. */
 int put_changes_read(struct ca *ca, const struct args *args, struct put_changes *changes);
 void put_changes_close(struct put_changes *changes);
 

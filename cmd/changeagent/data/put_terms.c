@@ -82,7 +82,8 @@ static int read_ack(const struct args *args, enum ca_ack *ack)
         const char *name;
         enum ca_ack ack;
     } levels[] = {{"quorum", CA_ACK_QUORUM},
-                  {"leader", CA_ACK_QUORUM}, /* an alias, because quorum is no slower */
+                  /* "leader" is an alias for "quorum", which is no slower. */
+                  {"leader", CA_ACK_QUORUM},
                   {"sent", CA_ACK_SENT},
                   {"all", CA_ACK_ALL}};
     for (size_t i = 0; i < COUNT_OF(levels) && args->ack != NULL; i++)
@@ -182,9 +183,9 @@ enum ca_code put_terms_begin(const struct put_terms *terms, struct ca *ca,
                                 list_cursors(terms, &cursors), changes, count, token, NULL);
 }
 
-/* Returns true if the failed condition has a cursor, and a restore may have caused the failure. In
- * an ordinary conflict, `error->current` would be a different id for a key, or a later id for a
- * prefix. */
+/* Returns true if the failed condition has a cursor, and a restore may have caused the failure.
+ * This is inferred from `error->current`: after an ordinary conflict, it would differ from the
+ * expected id (for a key), or be greater than that id (for a prefix). */
 static bool is_of_other_history(const struct put_terms *terms, const struct ca_error *error)
 {
     const struct cursor cursor = cursor_of(terms, error->unmet - 1);
@@ -192,7 +193,7 @@ static bool is_of_other_history(const struct put_terms *terms, const struct ca_e
     return cursor.history != 0 && error->current == (is_prefix ? 0 : cursor.id);
 }
 
-/* Returns NULL unless the error is about a condition on a prefix. */
+/* Returns the prefix condition that failed, or NULL if the error has another cause. */
 static struct ca_expect_prefix *unmet_prefix(struct put_terms *terms, const struct ca_error *error)
 {
     uint32_t count = terms->options.expect_count;

@@ -1,4 +1,4 @@
-/* write.c - the command write: creates a write id, looks up the outcome of a write, or aborts
+/* write.c - the `write` command: creates a write id, looks up the outcome of a write, or aborts
  * it. */
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"

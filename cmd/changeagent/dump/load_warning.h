@@ -1,8 +1,9 @@
 /* load_warning.h - warns if the retention settings of a cluster will remove changes that are loaded
  * from a dump.
  *
- * The age of a change that is loaded counts from its arrival, so old changes stay for
- * retention.min_age_s at first, and are then removed together. */
+ * Retention measures the age of a loaded change from the time of loading, not from its original
+ * timestamp. Old changes are therefore kept for retention.min_age_s after the load, and are then
+ * all removed together. */
 #ifndef CMD_CHANGEAGENT_DUMP_LOAD_WARNING_H
 #define CMD_CHANGEAGENT_DUMP_LOAD_WARNING_H
 

@@ -53,7 +53,7 @@ static void follow_deadlines(timer_t timer, struct lease_deadlines deadlines)
 }
 
 /* The main function of the guard process. The exit code is an errno. Exiting is always safe,
- * because it kills the command. */
+ * because the kernel then kills the command. */
 static _Noreturn void run_guard(int socket, const struct launch *launch,
                                 struct lease_deadlines deadlines)
 {
@@ -76,7 +76,7 @@ static _Noreturn void run_guard(int socket, const struct launch *launch,
         pause();
 }
 
-/* Returns 0 once the timer of the guard is running, or an errno. */
+/* Forks the guard process. Returns 0 once its SIGKILL timer is running, or an errno on failure. */
 static int start_guard(struct guard *guard, const struct launch *launch,
                        struct lease_deadlines deadlines)
 {
@@ -122,9 +122,10 @@ static bool pass_terminal(pid_t from, pid_t to)
     return is_passed;
 }
 
-/* Handles a wait status of the command. The command gets the terminal only after it was stopped for
- * accessing it, because a pager in our own process group may need the terminal. After Ctrl-Z the
- * command is resumed, because the shell would not notice the stop and the terminal would hang. */
+/* Handles a wait status of the command. The command is moved to the foreground only once the kernel
+ * has stopped it for accessing the terminal. Until then we keep the terminal, because a pager in
+ * our own process group may need it. After Ctrl-Z the command is resumed, because the shell would
+ * not notice the stop and the terminal would hang. */
 static void note_status(struct guard *guard, int status)
 {
     if (!WIFSTOPPED(status)) {

@@ -1,9 +1,10 @@
 /* guard.h - runs a command in its own process group, which cannot outlive a deadline.
  *
- * A second process, the guard, holds the triggers of two tripwires (tripwire.h) that are directed
- * at the group. At the first deadline it closes the SIGTERM trigger. The SIGKILL trigger is closed
- * when the guard dies, and the kernel kills the guard at the second deadline or when its parent
- * dies. So the group is killed in time even if the guard and its parent are stopped or killed. */
+ * A helper process, the guard, holds two descriptors (see tripwire.h). Closing the first makes the
+ * kernel send SIGTERM to the group, and closing the second sends SIGKILL. The guard closes the
+ * first at the SIGTERM deadline. The second is closed when the guard dies, and the kernel kills the
+ * guard at the SIGKILL deadline or when its parent dies. So the group is killed in time even if the
+ * guard and its parent are stopped or killed. */
 #ifndef CMD_CHANGEAGENT_KEYS_GUARD_H
 #define CMD_CHANGEAGENT_KEYS_GUARD_H
 
@@ -14,23 +15,24 @@
 /* A zeroed struct is safe to close. */
 struct guard {
     pid_t pid;   /* the pid of the guard process, or 0 once it has exited */
-    pid_t group; /* the pid of the command */
-    /* Carries deadlines to the guard, which shuts it down before it signals the group. */
+    pid_t group; /* the pid of the command, which is also its process group id */
+    /* The socket for sending new deadlines to the guard. The guard shuts the socket down just
+     * before it signals the group. */
     int socket;
     int status; /* the wait status of the command */
     bool has_exited, wants_terminal;
 };
 
-/* Starts the command with CHANGEAGENT_FENCE in its environment. The caller must block SIGTTOU, and
- * must have no other children. Returns 0 or an errno, which is ETIME if the first deadline passed
- * before the command could start. */
+/* Starts the command with the fencing token `fence` in the environment variable CHANGEAGENT_FENCE.
+ * The caller must block SIGTTOU, and must have no other children. Returns 0 or an errno, which is
+ * ETIME if the SIGTERM deadline passed before the command could start. */
 int guard_open(struct guard *guard, const char *const *words, uint64_t fence,
                struct lease_deadlines deadlines);
 
 /* Kills what is left of the group, and waits until it is gone. */
 void guard_close(struct guard *guard);
 
-/* Replaces the deadlines. This has no effect once the guard has fired. */
+/* Replaces the deadlines. This has no effect once the guard has begun to stop the command. */
 void guard_set_deadlines(const struct guard *guard, struct lease_deadlines deadlines);
 
 /* Returns true if the guard has begun to stop the command. */
@@ -38,8 +40,9 @@ bool guard_has_fired(const struct guard *guard);
 
 void guard_signal(const struct guard *guard, int signal_number);
 
-/* Call this after SIGCHLD. Returns false once the command has exited. If the guard has fired, the
- * rest of the group must have exited too, so that it gets its time to handle SIGTERM. */
+/* Call this after SIGCHLD. Returns false once the command has exited. If the guard has begun to
+ * stop the command, this keeps returning true until the rest of the group has exited too, so that
+ * those processes have time to handle SIGTERM. */
 bool guard_poll(struct guard *guard);
 
 #endif

@@ -10,7 +10,9 @@ enum {
     TERM_PERCENT = 80,
     KILL_PERCENT = 95,
     RETRY_MS = 100,
-    REPEAT_MAX_MS = 300000, /* the cluster does not remember outcomes forever */
+    /* How long a write with an unknown outcome is retried with the same write id. The limit is
+     * needed because the cluster does not remember outcomes forever. */
+    REPEAT_MAX_MS = 300000,
 };
 
 static uint64_t share_ms(const struct lease *lease, uint64_t percent)

@@ -16,8 +16,8 @@
 
 struct lease {
     uint64_t trusted_ms;
-    /* The change id of the last acknowledged write, which the next write expects; 0 if the lock is
-     * not held. */
+    /* The change id of the last acknowledged write, or 0 if the lock is not held. The next write is
+     * conditional on the key still having this id. */
     uint64_t id;
     uint64_t fence;    /* id of the write that acquired the lock */
     uint64_t since_ms; /* when the write with `id` was first sent */
@@ -45,7 +45,8 @@ void lease_acknowledged(struct lease *lease, uint64_t id);
 void lease_ended(struct lease *lease);
 void lease_failed(struct lease *lease, bool is_unknown, uint64_t now_ms);
 
-/* Returns true if the lock is held, and enough time is left to renew it while a command runs. */
+/* Returns true if the lock is held, and less than half of the trusted time has passed, which leaves
+ * enough time to renew the lock after the command starts. */
 bool lease_may_start(const struct lease *lease, uint64_t now_ms);
 
 /* Returns when the command must be stopped, unless the lock is renewed first. */

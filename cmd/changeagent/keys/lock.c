@@ -1,4 +1,4 @@
-/* lock.c - the command lock: runs a command while it holds a key with a TTL.
+/* lock.c - the `lock` command: runs a command while holding a lock, which is a key with a TTL.
  *
  * When to write and when to stop the command is decided in lease.h, and enforced in guard.h. */
 #include "client/private.h"
@@ -23,9 +23,10 @@ enum {
     TTL_DEFAULT_S = 10,
     PATIENCE_MAX_MS = 1500,
     TICK_MS = 1000,
-    RECHECK_MS = 30000, /* a waiting client tries again even if it has seen no deletion */
-    GRACE_MS = 2000,    /* how long to wait for the last reply after --wait has expired */
-    EXIT_SIGNAL = 128,  /* plus the number of the signal, as in a shell */
+    /* How often a waiting client retries the lock even if it has not seen the key being deleted. */
+    RECHECK_MS = 30000,
+    GRACE_MS = 2000,   /* how long to wait for the last reply after --wait has expired */
+    EXIT_SIGNAL = 128, /* after a signal, exit with this plus its number, as a shell does */
 };
 
 struct lock {
@@ -59,7 +60,8 @@ static bool is_stop_signal(int number)
            number == SIGABRT;
 }
 
-/* A signal that the parent ignores, as nohup does, stays ignored. */
+/* Adds a signal to the set, unless this process was started with the signal ignored, as under
+ * nohup. */
 static void add_unless_ignored(sigset_t *signals, int number)
 {
     struct sigaction action;
@@ -118,9 +120,9 @@ static void wait_until(struct lock *lock, uint64_t until_ms)
     }
 }
 
-/* Returns when the key was deleted after change `id`, or when it is time to try again anyway. A
- * client that may read only some tags may not see the deletion, so the wait is extended to
- * RECHECK_MS only after a change by the lock holder was seen. */
+/* Waits until the lock's key is deleted after change `id`, or until a timeout. A client that may
+ * read only some tags might never see the deletion, so the timeout starts at TICK_MS. It is
+ * extended to RECHECK_MS once this client has seen a change by the lock holder. */
 static void wait_for_deletion(struct lock *lock, uint64_t id)
 {
     const struct ca_follow_options options = {.since = id - 1};
@@ -202,8 +204,8 @@ static enum ca_code finish_write(struct lock *lock)
     return code;
 }
 
-/* Writes the key if that is due, and waits for one event. Returns the outcome of a write, or
- * CA_AGAIN. */
+/* Starts a write to acquire or renew the lock if one is due; otherwise waits for the next event.
+ * Returns the outcome of a write, or CA_AGAIN. */
 static enum ca_code keep_writing(struct lock *lock)
 {
     if (clock_now_ms() >= lease_write_ms(&lock->lease))
@@ -214,7 +216,7 @@ static enum ca_code keep_writing(struct lock *lock)
 
 /* ---- the three phases ------------------------------------------------------------------------ */
 
-/* Returns EXIT_OK when the command may start, or the exit code. */
+/* Acquires the lock. Returns EXIT_OK when the command may start, or an exit code on failure. */
 static int acquire(struct lock *lock)
 {
     const struct ca_error *error = &lock->result.error;
@@ -273,7 +275,8 @@ static int hold(struct lock *lock, struct guard *guard)
 
 /* Releases the lock by deleting its key. A write with an unknown outcome is finished first, because
  * the deletion needs its id. A signal ends the attempt. Returns false if another client has changed
- * the key: a conflict within the trusted time cannot be an expiry. */
+ * the key. That is the case if the write conflicts within `lease->trusted_ms` of the last renewal,
+ * because the key cannot have expired that early. */
 static bool release(struct lock *lock)
 {
     const struct lease *lease = &lock->lease;
@@ -295,7 +298,8 @@ static bool release(struct lock *lock)
     return true;
 }
 
-/* When this returns, no process of the command's group is left. */
+/* Acquires the lock and runs the command. When this returns, no process of the command's group is
+ * left. */
 static int acquire_and_run(struct lock *lock)
 {
     const char *const *command = lock->args->words + 1;

@@ -106,7 +106,7 @@ static void print_json(FILE *file, const struct difference *difference, const st
 
 /* ---- the two forms of a table ---------------------------------------------------------------- */
 
-/* What is printed about one key. */
+/* An in-memory stream that collects the output for one key. */
 struct entry {
     FILE *file;
     char *text;
@@ -131,7 +131,8 @@ static void release_held(struct difference_printer *printer)
     difference_printer_close(printer);
 }
 
-/* Returns where the entry is to be printed. */
+/* Returns the stream for one key's output: a new in-memory stream while output is being buffered,
+ * and otherwise the printer's file. */
 static FILE *begin_entry(struct difference_printer *printer, struct entry *entry)
 {
     if (is_holding(printer) && (entry->file = open_memstream(&entry->text, &entry->size)) == NULL) {

@@ -1,4 +1,4 @@
-/* print_difference.h - prints how a key differs between two points. */
+/* print_difference.h - prints how a key differs between two points in the log. */
 #ifndef CMD_CHANGEAGENT_KEYS_PRINT_DIFFERENCE_H
 #define CMD_CHANGEAGENT_KEYS_PRINT_DIFFERENCE_H
 
@@ -31,7 +31,8 @@ void print_difference(struct difference_printer *printer, const struct differenc
 /* Prints the buffered output. In the --stat format, also prints the totals. */
 void print_difference_totals(struct difference_printer *printer);
 
-/* Reports a large file as repaired: some of its parts change, but its index does not. */
+/* Reports a large file as repaired. A large file is stored as several part keys and an index key,
+ * and a repair changes some parts but not the index. */
 void print_difference_repair(struct difference_printer *printer, struct span name);
 
 /* Discards the buffered output. This call is not needed after print_difference_totals. */

@@ -9,17 +9,17 @@
 
 /* Both descriptors are closed on exec. A zeroed struct is safe to close. */
 struct tripwire {
-    int trigger; /* closing the last copy sends the signal */
+    int trigger; /* closing the last duplicate of this descriptor sends the signal */
     int sensor;  /* needed only for tripwire_arm */
 };
 
-/* Returns false with errno set. */
+/* Creates both descriptors. On failure, returns false with errno set. */
 bool tripwire_open(struct tripwire *wire);
 void tripwire_close_trigger(struct tripwire *wire);
 void tripwire_close(struct tripwire *wire);
 
-/* Directs the signal at the process group of the caller. Returns false with errno set, which is
- * ETIME if the trigger is already closed. */
+/* Arranges for `signal_number` to be sent to the caller's process group when the trigger is closed.
+ * On failure, returns false with errno set; ETIME means that the trigger is already closed. */
 bool tripwire_arm(const struct tripwire *wire, int signal_number);
 
 #endif

@@ -11,7 +11,8 @@
 
 enum { MESSAGE_SHOWN = 200 };
 
-/* Returns the first deletion of the marker after `id`, or 0. */
+/* Returns the id of the change that ends the large publish in progress at `id`, or 0 if none is
+ * found. That change is the next deletion of the prefix's marker key (see prefix_marker.h). */
 static uint64_t find_end(const struct differences *differences, uint64_t id)
 {
     SCOPED(bytes) key = {0};

@@ -11,8 +11,9 @@ enum { VERSION_NOTE_SIZE = 256 };
 void version_note_name(const struct differences *differences, uint64_t id,
                        char name[VERSION_NOTE_SIZE]);
 
-/* If change `id` lies in the middle of a large publish (see prefix_marker.h), prints the versions
- * before and after that publish on stderr. Prints nothing if the marker cannot be read. */
+/* If change `id` lies in the middle of a publish that spans several puts (see prefix_marker.h),
+ * prints the versions before and after that publish on stderr. Prints nothing if the marker key
+ * that identifies such a publish cannot be read. */
 void version_note_inside(const struct differences *differences, uint64_t id, bool is_rollback);
 
 #endif

@@ -1,4 +1,4 @@
-/* watch.c - the command watch: prints the current state of a prefix, and then every change. */
+/* watch.c - the `watch` command: prints the current state of a prefix, and then every change. */
 #include "client/private.h"
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
@@ -13,7 +13,7 @@ enum { TIMEOUT_DEFAULT_MS = 30000 };
 
 struct watch_output {
     enum output format;
-    bool is_synced, is_stale; /* the state after the last event */
+    bool is_synced, is_stale; /* whether the last event was "synced", and whether it was stale */
 };
 
 static void print_json(const struct ca_watch_event *event)

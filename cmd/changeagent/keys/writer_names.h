@@ -1,7 +1,7 @@
 /* writer_names.h - finds the name of the client that wrote a change.
  *
- * The log has only the key id of a writer (writer_key_id). The names come from the cluster, and
- * otherwise from the certificates that an authority has issued. */
+ * The log identifies a writer only by part of its public key (see writer_key_id). The name is
+ * looked up in the cluster first, and then in the certificates that an authority has issued. */
 #ifndef CMD_CHANGEAGENT_KEYS_WRITER_NAMES_H
 #define CMD_CHANGEAGENT_KEYS_WRITER_NAMES_H
 
@@ -14,8 +14,8 @@ struct writer_names {
     struct writer_cache cache;
 };
 
-/* Reads the names in the folder of an authority, but none of its secret keys. Returns false after
- * reporting an error on stderr. */
+/* Loads the list of issued certificates from an authority's directory. No secret key is read.
+ * Returns false after reporting an error on stderr. */
 bool writer_names_read_authority(struct writer_names *names, const char *dir);
 void writer_names_close(struct writer_names *names);
 

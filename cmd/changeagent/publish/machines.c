@@ -1,4 +1,4 @@
-/* machines.c - the command machines: shows the state and the version of each machine. */
+/* machines.c - the `machines` command: shows the state and the version of each machine. */
 #include "client/program/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/verbs.h"
@@ -10,7 +10,8 @@
 
 enum {
     MESSAGE_BYTES_SHOWN = 40,
-    /* More rows would push the machines that are not ok out of the terminal's scrollback. */
+    /* The row limit on a terminal. Machines with problems are listed first, and more rows would
+     * push them out of the scrollback. */
     TERMINAL_ROWS_MAX = 1000,
 };
 

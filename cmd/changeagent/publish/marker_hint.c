@@ -20,7 +20,7 @@ static void restore_signals(void)
         (void)sigaction(signals[i], &previous[i], NULL);
 }
 
-/* The first newline ends the line of the progress bar. */
+/* Prints the hint and re-raises the signal. The leading newline moves past the progress bar. */
 static void on_signal(int number)
 {
     if (write(STDERR_FILENO, "\n", 1) > 0 && write(STDERR_FILENO, hint, strlen(hint)) > 0)
@@ -57,8 +57,9 @@ void marker_hint_end(void)
     is_catching = false;
 }
 
-/* A conflict before the first change removes the marker that claims the prefix. After any other
- * failure, that marker may remain. */
+/* A large write first claims the prefix by creating a marker key. If the write hits a conflict
+ * before it has changed any key, it removes the marker again. After any other failure, the marker
+ * may remain. */
 void marker_hint_print(const struct prefix_write *write, const struct prefix_outcome *outcome)
 {
     enum ca_code code = outcome->result.error.code;

@@ -5,13 +5,15 @@
 
 #include "delivery/publish/prefix_write.h"
 
-/* If the write needs a marker, SIGINT, SIGTERM and SIGHUP between these two calls print that the
- * prefix may be incomplete, and then have their usual effect. `remedy` completes the phrase "to
- * finish it, ". */
+/* Call these two functions around a write. If the write marks the prefix as incomplete while it
+ * runs, they catch SIGINT, SIGTERM and SIGHUP: the handler prints a hint that the prefix may be
+ * incomplete, and then re-raises the signal. The hint ends with "to finish it, " followed by
+ * `remedy`. */
 void marker_hint_begin(const struct prefix_write *write, const char *command, const char *remedy);
 void marker_hint_end(void);
 
-/* Prints the hint of the last write if its failure may have left the marker. */
+/* After a failed write, prints the hint prepared by marker_hint_begin if the prefix may still be
+ * marked as incomplete. */
 void marker_hint_print(const struct prefix_write *write, const struct prefix_outcome *outcome);
 
 #endif

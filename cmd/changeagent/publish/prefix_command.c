@@ -113,8 +113,9 @@ static bool check_markers(struct prefix_command *command)
     return true;
 }
 
-/* Rejects a --large write of several puts if the cluster's feature level is too low. The condition
- * on the prefix could then reach its key limit halfway through the puts. */
+/* Rejects a --large write of several puts if the cluster's feature level is too low. At such a
+ * level, a put's condition on a prefix can cover only a limited number of keys, and the write could
+ * hit that limit halfway through. */
 static bool check_level(struct prefix_command *command)
 {
     const struct prefix_write write = publication_writer(command->target, NULL);
@@ -261,9 +262,9 @@ void prefix_command_close(struct prefix_command *command)
     *command = (struct prefix_command){0};
 }
 
-/* Prints the pending large file as repaired, unless `next_name` is the same file. The diff normally
- * shows a large file through its index key, which follows the parts, but a repair changes only
- * parts. */
+/* Adds `unshown_file` to the diff as repaired, unless the next difference (`next_name`) belongs to
+ * the same file. A large file normally appears in the diff when its index key changes, which comes
+ * after its parts. A repair changes only parts, so the file would otherwise not appear. */
 static void show_repair(struct prefix_command *command, struct span next_name)
 {
     struct span name = bytes_span(&command->unshown_file);

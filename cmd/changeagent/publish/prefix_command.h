@@ -26,24 +26,26 @@ struct prefix_command {
     bool has_diff_file;
     char *diff;
     size_t diff_size;
-    /* The changes determine every key under the prefix, so they may replace an unfinished
-     * publish. */
+    /* True if the command sets the state of every key under the prefix, which allows it to replace
+     * an unfinished large publish. */
     bool takes_over;
 };
 
 /* Checks the shared flags. It needs no cluster. */
 int prefix_command_read_flags(struct prefix_command *command);
 
-/* Connects, and opens the target. */
+/* Connects to the cluster, and opens `command->target`. */
 int prefix_command_open(struct prefix_command *command);
 void prefix_command_close(struct prefix_command *command);
 
-/* Adds the change that resolves a difference. See print_difference for `looks_secret`. */
+/* Adds `change` to the batch to be written, and the corresponding `difference` to the diff. See
+ * print_difference for `looks_secret`. */
 void prefix_command_add(struct prefix_command *command, const struct difference *difference,
                         const struct change *change, bool looks_secret);
 
-/* Checks the markers, the limits and the files that are split into parts, and then prints the
- * diff. */
+/* Checks for an unfinished large publish, for puts that exceed the cluster's limits, and for files
+ * that a validator cannot check because they are split into parts. If the checks pass, prints the
+ * diff to `file`. */
 int prefix_command_show(struct prefix_command *command, FILE *file);
 
 /* With --validate, asks the cluster whether it would accept the changes. Otherwise does nothing. */
@@ -58,8 +60,9 @@ int prefix_command_write(struct prefix_command *command, uint32_t part,
 int prefix_command_write_large(struct prefix_command *command, const struct prefix_needs *needs,
                                struct ca_result *result);
 
-/* Flushes stdout and, with --wait-for, waits until the consumers have the target's id. Returns
- * EXIT_CONFLICT instead if an edit by another client has kept a change from being written. */
+/* Flushes stdout and, with --wait-for, waits until the consumers have reached the change
+ * `target->id`. Returns EXIT_CONFLICT instead if an edit by another client has kept a change from
+ * being written. */
 int prefix_command_wait(struct prefix_command *command);
 
 #endif

@@ -1,4 +1,4 @@
-/* print_consumer_states.h - prints which consumers have a change. */
+/* print_consumer_states.h - prints which consumers have applied a given change. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_PRINT_CONSUMER_STATES_H
 #define CMD_CHANGEAGENT_PUBLISH_PRINT_CONSUMER_STATES_H
 

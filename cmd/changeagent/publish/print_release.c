@@ -66,8 +66,8 @@ static void print_pause(const struct prefix_command *command, const struct relea
                  needs_approval ? "approve" : "promote", prefix, plan->id);
 }
 
-/* Prints advice if the release was aborted because machines went away or were stopped, which the
- * change may not have caused. */
+/* Prints advice if the release was aborted because machines went away or were stopped. The released
+ * change may not be at fault in that case. */
 static void advise_on_lost_machines(const struct release_plan *plan)
 {
     if (plan->cause == RELEASE_CAUSE_SHRUNK || plan->cause == RELEASE_CAUSE_SILENT)

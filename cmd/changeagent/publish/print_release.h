@@ -10,8 +10,9 @@ enum { RELEASE_DURATION_SIZE = 64 };
 
 /* What this publisher has observed about the machines. A zeroed struct has no findings. */
 struct release_findings {
-    bool has_printed_id;           /* the release id was already printed on stdout */
-    struct release_notes machines; /* notes on the machines that have not passed */
+    bool has_printed_id; /* the release id was already printed on stdout */
+    /* Notes on the machines that failed, went away or did not try the change. */
+    struct release_notes machines;
     /* How the machines reverted after this publisher's release was aborted. */
     struct release_notes reverts;
     /* How many known machines had and had not tried the change when it was promoted. */
@@ -21,8 +22,9 @@ struct release_findings {
 };
 
 /* Prints how the release of `plan` has ended, and returns the exit code. After a promotion,
- * `command->target` must be positioned at the promotion's last change. With RELEASE_OUTCOME_OTHER,
- * `plan` is the other release. `findings` may be NULL. */
+ * `command->target` must be positioned at the promotion's last change. RELEASE_OUTCOME_OTHER means
+ * that the prefix has a different release than expected, and `plan` then describes the release that
+ * was found. `findings` may be NULL. */
 int print_release_result(const struct prefix_command *command, enum release_outcome outcome,
                          const struct release_plan *plan, const struct release_findings *findings);
 

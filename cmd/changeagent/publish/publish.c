@@ -1,4 +1,5 @@
-/* publish.c - the command publish: makes the keys under a prefix equal to the files of a directory.
+/* publish.c - the `publish` command: makes the keys under a prefix equal to the files of a
+ * directory.
  *
  * All files are read before the first put, so a file that cannot be published leaves the prefix
  * untouched. */
@@ -38,7 +39,8 @@ struct publish {
     struct publication target;
     struct prefix_command command;
     struct rollout_args rollout; /* the rollout flags, except those that only --stages uses */
-    struct release_plan release; /* the flags of --stages, and the fingerprint */
+    /* The draft plan of a staged release: its flags, and a fingerprint of the existing keys. */
+    struct release_plan release;
     /* The position given by --base; its history is 0 unless a cursor was given. */
     struct cursor base;
     uint64_t base_ns;       /* the value of --base if it is a time, or 0 */
@@ -62,8 +64,8 @@ struct publish {
     struct progress progress;
 };
 
-/* Returns true if a file or a planned change has this key. Concurrent changes to locks with other
- * keys do not affect the publish. */
+/* Returns true if a source file or a planned change has this key. The conflict check uses this to
+ * ignore concurrent changes to locks that the publish does not touch. */
 static bool is_needed(const void *owner, struct span key)
 {
     const struct publish *publish = owner;
@@ -85,8 +87,8 @@ static bool read_base(struct publish *publish)
                        "--base takes a cursor, the id of a change or a time, not '%s'", text);
 }
 
-/* Converts a --base time to a change id, capped at publish->target.id. The condition of the put
- * covers later changes. */
+/* Converts a --base time to a change id, capped at publish->target.id. Changes after that id are
+ * detected by the put's prefix condition. */
 static int find_base(struct publish *publish)
 {
     struct ca_point point = {.time = publish->base_ns};
@@ -113,7 +115,8 @@ static int report_unusable_base(const struct publish *publish, const char *reaso
     return EXIT_CONFLICT;
 }
 
-/* Checks the changes up to publish->target.id. The condition of the put covers the later ones. */
+/* Checks that the prefix has not changed between --base and publish->target.id. Later changes are
+ * detected by the put's prefix condition. */
 static int check_base(struct publish *publish)
 {
     struct cursor head = {0}, base = publish->base;
@@ -172,8 +175,9 @@ static void add_difference(void *owner, const struct difference *difference, boo
     prefix_command_add(&publish->command, &shown, &change, looks_secret);
 }
 
-/* Returns why a file looks secret, or NULL. If no file is world-readable, the umask may be the
- * cause, so a file that its group can read does not count as secret. */
+/* Returns why a file looks secret, or NULL. A file that only its owner and group can read looks
+ * secret only if some other file is world-readable; otherwise its mode may just reflect the
+ * umask. */
 static const char *sign_of_secret(const struct source_tree *tree, const struct source_file *file,
                                   const struct ca_row *row)
 {
@@ -212,7 +216,7 @@ static bool key_matches(const struct publish *publish, const struct source_list 
     return path_pattern_any_matches(patterns, name + strlen(publish->prefix));
 }
 
-/* Returns true if --delete does not delete this key. */
+/* Returns true if the key is exempt from --delete, because it is a lock or matches --exclude. */
 static bool is_spared(const struct publish *publish, const struct ca_row *row)
 {
     return row_is_lock(row) || key_matches(publish, &publish->options.excluded, SPAN_OF(row->key));
@@ -260,8 +264,9 @@ static enum ca_code look_ahead(struct publish *publish, const char *after)
     return code;
 }
 
-/* Returns true if the content may have been moved from another key: the file is new or, with
- * --delete, it is a link whose content has changed, so that its target may be a new file. */
+/* Returns true if the file's content may have been moved from another key. This holds for a new
+ * file. With --delete, it also holds for a link whose content has changed, because the link may now
+ * point to a new file. */
 static bool may_be_moved(const struct publish *publish, const struct source_file *file,
                          const struct ca_row *current)
 {
@@ -292,8 +297,8 @@ static enum ca_code find_target_mark(struct publish *publish, const struct sourc
     return private_history_of_target(&publish->private_history, keys, count, is_private);
 }
 
-/* Decides whether a file is private. Unless --private or --public applies, a file keeps the private
- * mark of its key, even if the file was moved, and a link inherits the mark of its target. */
+/* Decides whether a file is private. Unless --private or --public applies, a file that was private
+ * stays private, even if it was moved, and a link is private if its target is. */
 static enum ca_code find_mark(struct publish *publish, const struct source_file *file,
                               const struct ca_row *current, bool *is_private)
 {
@@ -310,8 +315,9 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
     return find_target_mark(publish, file, is_private);
 }
 
-/* Returns true for an authority.key that is next to a cluster.key. Publishing `ca` instead of
- * `ca/public` would let every machine sign certificates. */
+/* Returns true for an authority.key that is next to a cluster.key. This catches a user who
+ * publishes an authority's whole directory instead of its subdirectory `public`, which would let
+ * every machine sign certificates. */
 static bool is_authority_key(const struct publish *publish, const struct source_file *file)
 {
     const struct span key = SPAN_TEXT(file->key), name = SPAN_TEXT("/authority.key");
@@ -430,9 +436,9 @@ static int plan_large_files(struct publish *publish)
                                                                                      : EXIT_REFUSED;
 }
 
-/* Reports an error if a private large file is replaced by a small file that would lose the private
- * mark. The small file is planned before the old index is read, so it gets the mark from the log,
- * which fails if that part of the log is trimmed. */
+/* Reports an error if a private large file is replaced by a small file that would no longer be
+ * private. The small file is planned before the large file's index key is read, so the earlier
+ * private flag has to be looked up in the log. That lookup finds nothing if the log was trimmed. */
 static void check_lost_mark(struct publish *publish, const struct ca_row *index)
 {
     char key[CHANGE_KEY_MAX + 1];
@@ -502,8 +508,9 @@ static void plan_key_without_file(struct publish *publish, const struct ca_row *
     }
 }
 
-/* Prefetches the earlier private marks of the files, starting at `first`, that have no current key.
- * It looks no further than the current page of keys. */
+/* For a batch of files that have no current key, starting at index `first`, prefetches whether
+ * their keys were private in the past. It looks no further than the current page of existing
+ * keys. */
 static enum ca_code prefetch_marks(struct publish *publish, size_t first, bool has_keys)
 {
     const struct ca_page *page = publish->keys.from.page;
@@ -524,7 +531,8 @@ static enum ca_code prefetch_marks(struct publish *publish, size_t first, bool h
     return private_history_prefetch(&publish->private_history, keys, count);
 }
 
-/* Merges the files with the keys, and collects the changes. */
+/* Walks the sorted files and the sorted existing keys together, and collects the changes to
+ * write. */
 static int plan_keys(struct publish *publish)
 {
     const struct source_tree *tree = &publish->tree;
@@ -778,8 +786,9 @@ int verb_publish(const struct args *args)
         release_flags_check(args, &publish.rollout) != EXIT_OK ||
         prefix_command_read_flags(&publish.command) != EXIT_OK)
         return EXIT_USAGE;
-    /* Report invalid flags before invalid files. Connect first only if the flags depend on the
-     * policy, so that invalid files are otherwise reported without a cluster. */
+    /* Report invalid flags before invalid files. Connect before reading the files only if the flags
+     * cannot be checked without the prefix's release policy. In all other cases, invalid files are
+     * reported even if no cluster is reachable. */
     int exit = release_flags_need_policy(publish.flags) ? open_target(&publish) : EXIT_OK;
     if (exit != EXIT_OK)
         return exit;

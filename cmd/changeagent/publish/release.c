@@ -1,4 +1,4 @@
-/* release.c - the command release: shows, continues or ends the staged release of a prefix, and
+/* release.c - the `release` command: shows, continues or ends the staged release of a prefix, and
  * sets its policy. */
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"

@@ -241,7 +241,8 @@ static int write_policy(const struct prefix_command *command, const struct stage
 
 /* ---- the policies of other prefixes ---------------------------------------------------------- */
 
-/* Returns false if the policy of `other` forbids the change. */
+/* Checks the publish against `other`, another prefix that has a policy. Returns false if the
+ * publish would change keys under `other` without stages. */
 static bool check_other(const struct publication *target, struct span other, bool has_stages)
 {
     if (!prefix_batch_has_key_under(&target->batch, other))
@@ -293,9 +294,9 @@ static bool check_release_key(const struct publication *target, struct span key,
            check_other(target, SPAN(key.data + root_size, key.size - affixes_size), has_stages);
 }
 
-/* Writes the key after which the scan resumes to `after`, and returns its length. The stored
- * changes of an open release can be large, so the scan skips ahead to just before that prefix's
- * policy key. */
+/* Chooses the key after which the scan for policies resumes, stores it in `after`, and returns its
+ * length. The data of an open release can be large, so the scan skips it by resuming after
+ * "//polic", which sorts just before the "//policy" key of the same prefix. */
 static size_t choose_next_page(struct span last_key, char after[AFTER_SIZE])
 {
     memcpy(after, last_key.data, last_key.size);

@@ -13,17 +13,18 @@
  * --wait-for into `rollout`. */
 int release_flags_check(const struct args *args, struct rollout_args *rollout);
 
-/* Returns true if --stages is absent but other flags need stages, so the prefix must have a
- * policy. */
+/* Returns true if a flag that requires stages, such as --bake, is given without --stages. The
+ * stages must then come from the policy of the prefix. */
 bool release_flags_need_policy(const struct publish_args *flags);
 
-/* Stores the flags of publish, or else the policy of the opened target, in a zeroed plan. Its
- * `stages` remain empty if the change is not staged. */
+/* Fills the zeroed `plan` from the flags of publish. Without --stages or --no-stages, the prefix's
+ * policy supplies the flags that were not given. `command` must be open. `plan->stages` remains
+ * empty if the publish is not staged. */
 int release_flags_resolve(const struct prefix_command *command, struct release_plan *plan);
 
-/* Checks the planned change against the policies of shorter and longer prefixes that the client may
- * read. If the change touches keys under such a policy, an unstaged change is rejected, and a
- * staged change causes a warning. */
+/* Checks the publish against the policies of the prefixes that contain the target prefix or lie
+ * under it, skipping policies that the client may not read. If the publish changes a key that such
+ * a policy covers, it is rejected if it has no stages, and causes a warning otherwise. */
 int release_flags_check_others(const struct prefix_command *command, bool has_stages);
 
 /* Runs `release policy`, which shows, replaces or removes the policy of the prefix. */

@@ -11,7 +11,8 @@
 
 #include <inttypes.h>
 
-/* A successful query for ready machines has usually ended within this time. */
+/* How long to wait for machines to report that they are ready before explaining the delay to the
+ * user. When all goes well, that phase usually ends sooner. */
 enum { EXPLAIN_AFTER_MS = RELEASE_QUIET_MS + 1000 };
 
 struct monitor {
@@ -36,8 +37,8 @@ static void monitor_close(struct monitor *monitor)
 
 /* ---- machines -------------------------------------------------------------------------------- */
 
-/* Looks up machines and their reports by name. The reports are not sorted by machine name, because
- * their consumer names have a suffix. */
+/* An index of the machines and their reports by machine name. It is needed because the reports are
+ * ordered by consumer name, which has a suffix and so sorts differently. */
 struct roster {
     /* The machines with a report, in report order, followed by the machines without one. */
     struct string_table names;
@@ -67,8 +68,9 @@ static void roster_close(struct roster *roster)
     string_table_close(&roster->names);
 }
 
-/* Returns the standing of a machine in the `previous` plan. For machines that went away or are not
- * affected, uses the `next` plan, which records the publisher's verdict on them. */
+/* Returns a machine's status in the release, normally according to the `previous` plan. If the
+ * `next` plan records that the machine went away or is not affected by the change, uses `next`
+ * instead. */
 static enum release_standing standing_of(const struct release_plan *previous,
                                          const struct release_plan *next, const char *name,
                                          const struct release_report *report)
@@ -81,7 +83,8 @@ static enum release_standing standing_of(const struct release_plan *previous,
 }
 
 /* Returns true if machines that are still trying the change should now be reported as silent. They
- * are not at fault if the release is aborted for another reason during their bake time. */
+ * are not reported if the release is aborted for another reason, because they may simply not have
+ * finished their observation period (--bake). */
 static bool gives_up_on_silent(const struct release_plan *previous, const struct release_plan *next)
 {
     if (next->state == RELEASE_STATE_ABORTED)
@@ -178,8 +181,8 @@ static void show_reverts(struct monitor *monitor)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* Counts the machines of the stages from `first_stage` to the current stage, including those that
- * still wait for their round. */
+/* Counts the machines of the stages from `first_stage` to the current stage, including machines
+ * that --at-once is still holding back. */
 static uint64_t count_members(const struct release_plan *plan, uint32_t first_stage)
 {
     uint64_t count = 0;
@@ -211,7 +214,8 @@ static void print_stage(const struct release_plan *plan)
                  count_members(plan, plan->stage) == 0 ? "; this stage adds no machine" : "");
 }
 
-/* Prints the progress of a stage that runs in rounds, at most ten times per stage. */
+/* Prints the progress of a stage that admits its machines in batches (--at-once), at most ten times
+ * per stage. */
 static void print_round(struct monitor *monitor, const struct release_plan *plan)
 {
     uint64_t admitted = release_plan_count(plan, RELEASE_ROLE_ADMITTED);
@@ -223,7 +227,8 @@ static void print_round(struct monitor *monitor, const struct release_plan *plan
                  plan->stage, admitted, members);
 }
 
-/* `previous` is NULL for the first plan that this publisher writes. */
+/* Prints the progress that the release made from the plan `previous` to `next`. `previous` is NULL
+ * for the first plan that this publisher writes. */
 static void print_step(struct monitor *monitor, const struct release_plan *previous,
                        const struct release_plan *next)
 {
@@ -275,8 +280,8 @@ static void show_wait(struct monitor *monitor)
     progress_show(&monitor->step, tally.passed, tally.total, what);
 }
 
-/* Reports a new plan, and sets the message for a stop signal. The release stays open if its
- * publisher is interrupted, so that a CI job can be repeated. */
+/* Reports a new plan, and sets the message to print if a signal interrupts the command. The release
+ * stays open if its publisher is interrupted, so that a CI job can be repeated. */
 static void show_new_plan(struct monitor *monitor)
 {
     const struct release_driver *driver = &monitor->driver;

@@ -35,8 +35,8 @@ struct release_notes {
 void release_notes_set(struct release_notes *notes, const char *name, enum release_note kind,
                        const char *reason);
 
-/* Prints the new notes on stderr. Notes that do not get their own line stay pending until a call
- * with `summarizes` set prints their counts. */
+/* Prints the new notes on stderr. Only the first few of each kind are printed individually. The
+ * rest stay pending, and are printed as counts when `summarizes` is true. */
 void release_notes_print(struct release_notes *notes, bool summarizes);
 
 /* Prints `text`, followed by the names of the machines with this kind of note. Prints nothing if

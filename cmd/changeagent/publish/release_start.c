@@ -40,8 +40,9 @@ int release_start_remove_claim(struct publication *target)
     return EXIT_OK;
 }
 
-/* Encodes the changes only to describe the resulting body in the plan. The plan is written before
- * the body, so the changes are encoded again later. */
+/* Stores the slice count and the SHA-256 of the release body (the encoded changes) in the plan. The
+ * encoded data is discarded: the plan is written before the body, and the changes are encoded again
+ * when the body is written. */
 static bool describe_body(const struct prefix_changes *changes, struct release_plan *plan)
 {
     SCOPED(prefix_changes_walk) walk = {0};
@@ -105,8 +106,9 @@ static void sign_plan(const struct prefix_command *command, struct release_plan 
             "the release, and reverts are not confirmed");
 }
 
-/* If the prefix is marked as incomplete, no new release can start. This function then allows only
- * an open release to continue, or a promoted release of the same tree to resume. */
+/* Decides whether to start or resume a release. While an unfinished large publish marks the prefix
+ * as incomplete, no new release can start. The command can then only continue an open release, or
+ * finish the promotion of a release of the same files. */
 static int choose_intent(const struct publication *target, const struct release *stored,
                          struct release_run *run)
 {
@@ -124,8 +126,9 @@ static int choose_intent(const struct publication *target, const struct release 
     return EXIT_CONFLICT;
 }
 
-/* Aborts the open release if its prefix has changed, because it can no longer be promoted. If no
- * publisher is running to notice this, it would otherwise block new releases until it expires. */
+/* Aborts the open release if keys under its prefix have changed, because such a release can no
+ * longer be promoted. Otherwise, with no publisher running to abort it, the release would block new
+ * releases until it expires. */
 static int abort_outdated(const struct publication *target, const struct release_plan *draft,
                           struct release *stored)
 {

@@ -9,22 +9,23 @@
 #include "delivery/source/source_tree.h"
 #include "delivery/format/release_plan.h"
 
-/* Deletes a leftover claim marker (see prefix_marker.h) if no release is open, because it would
- * keep machines from becoming ready. Call it before reading the prefix, because it may advance
- * `target->id`. */
+/* If no release is open, deletes any leftover marker key with which a writer claimed the prefix
+ * (see prefix_marker.h). Such a marker would keep machines from becoming ready for a release. Call
+ * this function before reading the prefix, because it may advance `target->id`. */
 int release_start_remove_claim(struct publication *target);
 
-/* Releases the changes of the target in stages, or resumes the release of the same tree, and prints
- * the result. `draft` has the flags, and the fingerprint of the prefix at the target's id. If there
- * is nothing to write, it aborts an open release, and sets `*is_needless`. */
+/* Releases the changes of the target in stages, or resumes an existing release of the same files,
+ * and prints the result. `draft` holds the release flags and the fingerprint of the prefix's keys
+ * as of `command->target->id`. If there is nothing to write, aborts any open release and sets
+ * `*is_needless`. */
 int release_start_run(struct prefix_command *command, const struct source_tree *tree,
                       const struct release_plan *draft, bool *is_needless);
 
 /* Aborts an open release of the prefix, unless the client lacks the permission. */
 int release_start_supersede(const struct publication *target, const char *command);
 
-/* Copies the target's prefix to `prefix`, and appends a slash if it has none, as is possible for a
- * rollback. Returns false if the prefix is too long to have releases. */
+/* Copies the target's prefix to `prefix`, and appends a slash if it does not end in one (rollback
+ * accepts such prefixes). Returns false if the prefix is too long to have releases. */
 bool release_start_prefix(const struct publication *target, char prefix[RELEASE_PREFIX_MAX + 2]);
 
 #endif

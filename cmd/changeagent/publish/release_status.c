@@ -19,7 +19,8 @@ struct status {
     bool is_current;
     uint64_t age_s; /* the time since the plan was last written */
     struct difference_printer printer;
-    /* Whether the diff so far has deleted a private key, and has shown an added key before that. */
+    /* `deletes_private`: the diff so far includes the deletion of a private key. `has_shown_added`:
+     * an added key was printed before such a deletion was found. */
     bool deletes_private, has_shown_added;
     char *diff;
     size_t diff_size;
@@ -55,8 +56,9 @@ struct losses {
     uint64_t lost, remaining;
 };
 
-/* Counts the losses of a release that waits for a manual approval or promotion. No publisher is
- * running then to notice that machines go away. */
+/* Counts the lost and remaining machines of a release that is paused for a manual approval or
+ * promotion. They are counted here because no publisher is running during the pause to notice lost
+ * machines. */
 static struct losses count_losses(const struct status *status)
 {
     const struct release *release = &status->release;
@@ -196,8 +198,9 @@ static void add_difference(void *owner, const struct difference *difference)
     print_difference(&status->printer, &shown, false);
 }
 
-/* Prints the diff into memory. An added file may be a private file that was moved, so if a private
- * key is deleted after an added file was shown, prints the diff again with added data hidden. */
+/* Prints the diff into memory. An added file may be a private file under a new name. So if the
+ * deletion of a private key turns up after an added file was printed, the diff is printed again
+ * with the data of added files hidden. */
 static enum ca_code print_diff(struct status *status, bool *is_available)
 {
     const struct publication *target = status->command->target;

@@ -1,4 +1,4 @@
-/* rollback.c - the command rollback: restores the keys under a prefix to an earlier point. */
+/* rollback.c - the `rollback` command: restores the keys under a prefix to an earlier point. */
 #include "delivery/publish/rollback.h"
 #include "cmd/changeagent/confirm.h"
 #include "cmd/changeagent/keys/version_note.h"
@@ -24,15 +24,16 @@ enum { SKIPPED_KEYS_SHOWN = 10 };
 struct rollback {
     const struct args *args;
     struct plan_args flags;
-    bool is_previous; /* --to previous, or --undo with a state to restore */
+    /* True if the command restores the version before a publish, for --to previous or --undo. */
+    bool is_previous;
     struct undo undo;
     struct differences differences; /* from the current state to the earlier one */
     struct publication target;
     struct prefix_command command;
     uint64_t skipped_count;
     struct bytes secrets; /* the names of the private keys that are restored, one per line */
-    /* Among the subdirectories that were incomplete at the earlier point, the marker with the
-     * lowest base. */
+    /* If large publishes of subdirectories were in progress at the rollback point, the marker
+     * (prefix_marker.h) with the lowest `base`, which is the last change before they began. */
     struct prefix_marker unfinished;
     bool leaves_a_key; /* at least one key other than a lock remains after the rollback */
 };
@@ -82,9 +83,9 @@ static void imply_large(struct rollback *rollback)
         rollback->flags.is_large = rollback->target.batch.is_large = true;
 }
 
-/* Sets the rollback point to just before a publish. The point is a time, because the id before the
- * publish's first change may belong to the same put, and would then refer to the end of that
- * put. */
+/* Sets the rollback point to just before a publish. A time is used instead of the preceding change
+ * id. That id could belong to the same put as the publish's first change, and an id inside a put
+ * selects the state after the whole put. */
 static void go_before(struct rollback *rollback, uint64_t last_id, uint64_t first_ts)
 {
     char name[VERSION_NOTE_SIZE];
@@ -151,7 +152,7 @@ static int find_undone(struct rollback *rollback)
 /* ---- planning -------------------------------------------------------------------------------- */
 
 /* Adds the key to `secrets` if an earlier private or secret value is restored. A large file is
- * listed once, for its index. */
+ * listed only once, not for each of its parts. */
 static void note_secret(struct rollback *rollback, const struct difference *difference)
 {
     struct span name = difference->key;

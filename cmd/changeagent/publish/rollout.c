@@ -1,4 +1,4 @@
-/* rollout.c - the command rollout: shows which consumers have a change. */
+/* rollout.c - the `rollout` command: shows which consumers have applied a given change. */
 #include "client/private.h"
 #include "cmd/changeagent/point.h"
 #include "client/program/print_text.h"

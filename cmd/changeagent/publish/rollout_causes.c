@@ -35,7 +35,8 @@ static int by_count(const void *left, const void *right)
     return one->count == other->count ? by_text(left, right) : one->count < other->count ? -1 : 1;
 }
 
-/* Merges equal causes, sorts the rest by frequency, and returns their number. */
+/* Merges equal causes, sorts the resulting groups by ascending frequency, and returns the number of
+ * groups. */
 static size_t group(struct cause *causes, size_t count)
 {
     size_t last = 0;

@@ -1,5 +1,5 @@
-/* rollout_conditions.h - shows what else is wrong with the machines of a rollout, such as silence
- * or edited files. None of this changes the result of the rollout. */
+/* rollout_conditions.h - reports problems of a rollout's machines that the rollout result does not
+ * show, such as lost contact or locally edited files. These problems do not affect the result. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CONDITIONS_H
 #define CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CONDITIONS_H
 
@@ -7,8 +7,9 @@
 
 #include <stdio.h>
 
-/* Returns the state of a machine if it adds information to the machine's rollout state. Returns
- * MACHINE_OK otherwise, and for consumers that are not machines. */
+/* Returns the state of a machine, such as MACHINE_SILENT. Returns MACHINE_OK instead if the state
+ * would only repeat what the rollout shows (that the machine is behind or has failed), or if the
+ * consumer is not a machine (see machine_is_one). */
 enum machine_state rollout_conditions_of(const struct consumer_states *states,
                                          const struct presence_map *presence,
                                          const struct ca_consumer_info *info);

@@ -152,7 +152,7 @@ static int report(const struct rollout_wait *wait, const struct consumer_states 
 }
 
 /* Reports an error and returns the exit code. A change that does not exist yields EXIT_USAGE, so
- * that it cannot be mistaken for a failed consumer. */
+ * that scripts can tell this error from the failure of a consumer. */
 static int report_error(const struct rollout_wait *wait, const struct ca_error *error)
 {
     print_unconfirmed(wait);

@@ -1,4 +1,5 @@
-/* rollout_wait.h - waits until consumers have a change, for rollout and for publish --wait-for. */
+/* rollout_wait.h - waits until consumers have applied a given change. It is used by the `rollout`
+ * command and by --wait-for. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_ROLLOUT_WAIT_H
 #define CMD_CHANGEAGENT_PUBLISH_ROLLOUT_WAIT_H
 
@@ -10,10 +11,11 @@ struct rollout_wait {
     const char *writer; /* the command that has written the change; may be NULL */
     uint64_t change;
     const char *pattern; /* NULL: all consumers */
-    /* Count only the consumers of this prefix; if NULL, count all, and warn about unaffected
-     * ones. */
+    /* Only consumers of this prefix are counted. If it is NULL, all consumers are counted, with a
+     * warning if the change is outside the prefix of some of them. */
     const char *prefix;
-    /* Patterns for the clients whose rejected reports are ignored, or NULL. */
+    /* Comma-separated patterns of client names, or NULL. If the cluster has rejected the reports of
+     * a matching client, the rollout ignores those rejections. */
     const char *ignored_clients;
     uint64_t wait_s; /* how long to wait; 0 checks only once */
     uint64_t expected, seen_within_s;

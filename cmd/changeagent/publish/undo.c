@@ -70,15 +70,16 @@ static int report_later_write(const struct publication *target, const char *id, 
 
 /* ---- a publish of another client ------------------------------------------------------------- */
 
-/* The client that runs this command. Writers are compared by name, because a job may get a new key
- * with each certificate. */
+/* The client that runs this command. Writers are compared by name, because an automated job may get
+ * a new public key with each certificate. */
 struct caller {
     struct writer_names names;
     char name[CA_WRITER_FULL_NAME_SIZE];
     char key_id[WRITER_KEY_ID_SIZE]; /* the key id of the writer that was looked up last */
 };
 
-/* Returns the writer's name as the command history shows it. It is borrowed until the next call. */
+/* Returns the writer's name as `changeagent history` shows it. The name is borrowed until the next
+ * call. */
 static struct span name_of_writer(struct caller *caller, struct ca_bytes writer)
 {
     writer_key_id(writer, caller->key_id);
@@ -86,7 +87,7 @@ static struct span name_of_writer(struct caller *caller, struct ca_bytes writer)
 }
 
 /* Stores the client's name in `caller`. Returns false for an operator, and for a client without a
- * key, which has the same permissions. */
+ * key pair, which has the permissions of an operator. */
 static bool identify(const struct args *args, struct ca *ca, struct caller *caller)
 {
     const char *key_file = args->key_file != NULL ? args->key_file : getenv("CHANGEAGENT_KEY_FILE");
@@ -106,8 +107,9 @@ static bool is_caller(struct caller *caller, struct ca_bytes writer)
     return writer.size > 0 && span_is(name_of_writer(caller, writer), caller->name);
 }
 
-/* Finds out whether the caller has written keys under the prefix, but none that `put` has changed.
- * Rollbacks do not count, so that a colleague on call can undo one publish after another. */
+/* Sets `*result` to true if the calling client has written keys under the prefix, and none of them
+ * is among the keys that `put` changed. Keys written by rollbacks are ignored, so that an on-call
+ * engineer can undo several publishes of other clients in a row. */
 static enum ca_code writes_other_keys(const struct publication *target, struct caller *caller,
                                       const struct put_summary *put, bool *result)
 {
@@ -132,9 +134,10 @@ static enum ca_code writes_other_keys(const struct publication *target, struct c
     return code;
 }
 
-/* Rejects the undo if the caller has written keys under the prefix, but none that `put` changed. A
- * publish that writes nothing prints the id of the head of the log, and that id may refer to a
- * publish by another client that shares the prefix. */
+/* Rejects the undo if the caller has written keys under the prefix, but none that `put` changed.
+ * This protects the publishes of other clients that share the prefix: a publish with nothing to
+ * write prints the newest id of the log, and passing that id to --undo could select another
+ * client's publish. */
 static int check_writer(const struct args *args, const struct publication *target,
                         const struct put_summary *put)
 {
@@ -158,8 +161,9 @@ static int check_writer(const struct args *args, const struct publication *targe
 
 /* ---- a publish in parts ---------------------------------------------------------------------- */
 
-/* Returns true if the put that begins with `next` could continue the `earlier` put, which ends with
- * `last`. --in-parts writes keys in ascending order, and begins another put when one is full. */
+/* Returns true if two consecutive puts could belong to one publish with --in-parts. `last` is the
+ * last change of the `earlier` put, and `next` is the first change of the later put. --in-parts
+ * writes keys in ascending order, and begins another put when one is full. */
 static bool may_continue(const struct publication *target, const struct put_summary *earlier,
                          const struct ca_row *last, const struct ca_row *next)
 {
@@ -171,9 +175,9 @@ static bool may_continue(const struct publication *target, const struct put_summ
            span_compare(SPAN_OF(last->key), SPAN_OF(next->key)) < 0;
 }
 
-/* Rejects the undo if `put` could be a later put of a publish with --in-parts. The log does not
- * record which puts belong to one run, so the user has to choose the point. `put` must be the last
- * result of `history`. */
+/* Rejects the undo if `put` could be the second or a subsequent put of a publish with --in-parts.
+ * The log does not record which puts belong to one run, so the user has to choose the point. `put`
+ * must be the last result of `history`. */
 static int check_parts(const struct publication *target, struct put_history *history,
                        const struct put_summary *put)
 {
@@ -199,8 +203,8 @@ static int check_parts(const struct publication *target, struct put_history *his
 /* ---- what an id stands for ------------------------------------------------------------------- */
 
 /* Finds the publish at or before `change`. Fails if any write other than an earlier run of the same
- * undo has followed it. `args` is NULL for a release, whose id is unambiguous; the checks of the
- * writer and for --in-parts are then skipped. */
+ * undo has followed it. `args` is NULL for a release, whose id is unambiguous; check_writer and
+ * check_parts are then skipped. */
 static int find_publish(const struct args *args, const struct publication *target, const char *id,
                         uint64_t change, struct undo *undo)
 {

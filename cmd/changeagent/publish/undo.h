@@ -10,10 +10,12 @@
 
 struct undo {
     enum {
-        UNDO_RESTORE,  /* restore the state before the publish */
-        UNDO_CONTINUE, /* like UNDO_RESTORE, but an earlier run has already aborted any release */
-        UNDO_ABORT,    /* abort the release, which is still open */
-        UNDO_NOTHING,  /* an earlier run has completed the undo */
+        UNDO_RESTORE, /* restore the state before the publish */
+        /* Like UNDO_RESTORE, but continues an undo that an earlier run began. That run has already
+         * aborted any open release. */
+        UNDO_CONTINUE,
+        UNDO_ABORT,   /* abort the release, which is still open */
+        UNDO_NOTHING, /* an earlier run has completed the undo */
     } action;
     uint64_t first_id, last_id, first_ts; /* the id range and start time of the publish to undo */
 };
@@ -24,7 +26,7 @@ bool undo_is_id(const char *id);
 /* Looks up the id given with --undo, and stores what to do in `undo`. The target must be open. */
 int undo_find(const struct args *args, const struct publication *target, struct undo *undo);
 
-/* Performs UNDO_ABORT. */
+/* Aborts the open release `id`. Call it when undo_find has chosen UNDO_ABORT. */
 int undo_abort(const struct publication *target, const char *id);
 
 /* Says on stderr which publish is live, and how to undo it. */

@@ -1,4 +1,4 @@
-/* consumer_name.h - PURE: the name under which sync reports with a given certificate. */
+/* consumer_name.h - PURE: chooses a consumer name for `sync` that its certificate permits. */
 #ifndef CMD_CHANGEAGENT_SYNC_CONSUMER_NAME_H
 #define CMD_CHANGEAGENT_SYNC_CONSUMER_NAME_H
 
@@ -6,14 +6,19 @@
 
 enum { CONSUMER_NAME_SIZE = 121 }; /* leaves room for ".release" */
 
-/* Adapts a consumer name to a certificate, which may only use names that begin with the
- * certificate's name. `given` is SERVICE.HOST or SERVICE.HOST.DOMAIN.
+/* Adapts a consumer name to a certificate. A client may only use consumer names that begin with the
+ * name in its certificate. `given` is SERVICE.HOST or SERVICE.HOST.DOMAIN.
  *
- * If the certificate may not use `given` but is named after the same host, writes a permitted name
- * and returns true: GROUP.HOST.SERVICE for the certificate GROUP.HOST, or HOST.SERVICE for the
- * certificate HOST. If the certificate is not named after the host, and `given` is the systemd
- * unit's default, the name is CERTIFICATE.HOST.SERVICE. A name that is too long is truncated and
- * ends in a checksum. */
+ * If `given` is not permitted and one of the cases below applies, stores a permitted name in `name`
+ * and returns true. Otherwise returns false.
+ *
+ * If the certificate is named GROUP.HOST or HOST, with the same HOST as in `given`, the result is
+ * CERTIFICATE.SERVICE. It is just CERTIFICATE if that name's first component equals SERVICE.
+ *
+ * If the certificate is not named after the host, and `given` is the systemd unit's default
+ * (`is_default`), the result is CERTIFICATE.HOST.SERVICE, where HOST includes any DOMAIN.
+ *
+ * If appending makes the name too long, it is truncated and ends in a checksum. */
 bool consumer_name_adapt(const char *given, bool is_default, const char *certificate,
                          char name[CONSUMER_NAME_SIZE]);
 

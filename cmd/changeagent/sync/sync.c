@@ -1,4 +1,4 @@
-/* sync.c - the command sync: checks its arguments, locks the target, and starts the loop. */
+/* sync.c - the `sync` command: checks its arguments, locks the target, and starts the loop. */
 #include "client/private.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
@@ -36,7 +36,8 @@ struct settings {
     uint64_t audit_interval_ms;
 };
 
-/* Executables and directories get the execute bit wherever files have the read bit. */
+/* Derives the file modes from the value of --mode. Executables and directories get the execute bit
+ * wherever files have the read bit. */
 static bool parse_modes(const char *text, struct file_modes *modes)
 {
     unsigned long mode = text != NULL ? strtoul(text, NULL, 8) : MODE_DEFAULT;
@@ -148,8 +149,9 @@ static int read_settings(const struct args *args, struct settings *settings)
     return read_health_settings(args, settings);
 }
 
-/* Returns true if SQLite's journal will belong to the group for private files. SQLite creates the
- * journal with the mode of the database, but copies the group only when it runs as root. */
+/* Returns true if SQLite's journal will belong to the group given by --private-group. SQLite
+ * creates the journal with the mode of the database, but copies the group only when it runs as
+ * root. */
 static bool can_share_journal(const struct state_dir *state)
 {
     struct stat info;
@@ -272,9 +274,10 @@ static int run(const struct args *args, const struct settings *settings, struct 
     return sync_loop_run(&options);
 }
 
-/* Reverts a staged release that an earlier process was trying, even though this process cannot
- * start, and returns `exit`. Any setting may be invalid, so only the reload settings are used. The
- * reload needs a client handle, so it gets a dummy that sends no request. */
+/* Called when sync cannot start. If an earlier sync process was trying out a staged release,
+ * reverts that release. Always returns `exit`. Only the settings for the reload command are used,
+ * because any other setting may be invalid. The reload needs a client handle, so it gets a dummy
+ * handle that sends no requests. */
 static int revert_and_fail(const struct args *args, const struct settings *settings, int exit)
 {
     static const char *const nowhere[] = {"ipc:///dev/null"};
@@ -329,7 +332,8 @@ static int check_and_run(const struct args *args)
         exit = check_urls(args);
     if (exit != EXIT_OK || group_exit != EXIT_OK)
         return revert_and_fail(args, &settings, EXIT_USAGE);
-    /* sh does not set $HOSTNAME, and machines that share a name count as one in a rollout. */
+    /* A trailing dot suggests that $HOSTNAME was empty, as it is in sh. Warn about it, because
+     * machines that end up with the same name count as one machine in a rollout. */
     if (flags->consumer != NULL && flags->consumer[strlen(flags->consumer) - 1] == '.')
         print_stderr("sync: warning: the consumer name '%s' ends in a dot; if the host name is "
                      "missing, use $(hostname)",
@@ -343,8 +347,9 @@ static int check_and_run(const struct args *args)
     return exit;
 }
 
-/* Expands %H in --consumer here and, as a systemd unit, waits for unknown hosts to resolve. A unit
- * may start before the machine has its host name, or before DNS knows the servers. */
+/* Replaces %H in --consumer with the host name, and runs sync. When started by the systemd unit,
+ * sync also waits for the servers' names to resolve instead of failing. Both are needed because the
+ * unit may start before the machine has its host name, or before DNS knows the servers. */
 int verb_sync(const struct args *args)
 {
     struct args own = *args;
