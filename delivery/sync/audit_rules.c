@@ -73,8 +73,8 @@ static void schedule_health(struct audit_rules *rules, uint64_t now_ms)
     }
 }
 
-/* Records the health after a start or a change. This result is reported with the acknowledgment, so
- * it is never held back. */
+/* Records the health of the service after `sync` has started or the files have changed. The result
+ * is sent with the acknowledgment of the change, so it bypasses the rate limit on reports. */
 static void finish_verifying(struct audit_rules *rules, const char *failure, uint64_t now_ms)
 {
     note_result(&rules->health, failure, true);
@@ -186,8 +186,9 @@ void audit_rules_note_delay(struct audit_rules *rules, uint64_t now_ms)
         postpone(rules, now_ms);
 }
 
-/* The pause depends on the cheaper of the last two comparisons, so that a single expensive
- * comparison, which had to read touched files, does not lengthen the pause. */
+/* Schedules the next comparison of the files. The pause depends on the cheaper of the last two
+ * comparisons, so that a single expensive comparison, which had to read touched files, does not
+ * lengthen the pause. */
 void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint64_t now_ms)
 {
     uint64_t pause_ms = min_u64(cost_us, rules->files_cost_us) * AUDIT_COST_FACTOR / 1000;

@@ -1,8 +1,8 @@
-/* audit_rules.h - PURE: decides when `sync` runs its health command and compares its files, and
- * which results may be reported yet.
+/* audit_rules.h - PURE: schedules the audits of `sync`, which run the health command and check the
+ * synced files for local edits. It also limits how often changed results are reported.
  *
- * The caller passes what it sees to audit_rules_see whenever that may have changed, performs the
- * step of audit_rules_next, and passes the result back. The steps are performed in audit.h. */
+ * The caller calls audit_rules_see whenever the facts may have changed, performs the step that
+ * audit_rules_next returns, and passes the result back. audit.h performs the steps. */
 #ifndef DELIVERY_SYNC_AUDIT_RULES_H
 #define DELIVERY_SYNC_AUDIT_RULES_H
 
@@ -18,8 +18,9 @@ enum {
     /* This many reports of edits may be sent without waiting for AUDIT_REPORT_MS. */
     AUDIT_EDIT_BURST = 4,
     AUDIT_COST_FACTOR = 200, /* comparing the files takes at most 0.5 % of the time */
-    /* Once changes have postponed the health run more than AUDIT_STARVED_COUNT times and for
-     * AUDIT_STARVED_MS, further changes wait up to AUDIT_HOLD_MS for the health run. */
+    /* If updates of the files have postponed the health command more than AUDIT_STARVED_COUNT times
+     * and for at least AUDIT_STARVED_MS, further updates wait up to AUDIT_HOLD_MS so that the
+     * command can run. */
     AUDIT_STARVED_COUNT = 3,
     AUDIT_STARVED_MS = 30000,
     AUDIT_HOLD_MS = 15000,
@@ -59,7 +60,9 @@ struct audit_rules {
     struct audit_options options;
     struct audit_facts facts;
     struct health health;
-    /* The results that may be reported, and the times that limit how soon they change again. */
+    /* `shown_health` and `shown_edits` are the results to report to the cluster. They can lag
+     * behind the actual results, because `health_report_ms` and `edits_report_ms` limit how often
+     * they are updated. */
     struct health shown_health;
     struct edits shown_edits;
     uint64_t health_report_ms, edits_report_ms;
@@ -89,10 +92,11 @@ void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint6
 void audit_rules_note_delay(struct audit_rules *rules, uint64_t now_ms);
 
 /* Records the result of a health run during a trial, or during the readiness check before the
- * trial. A failure is not reported, because the machine reverts. */
+ * trial. A failure is not reported, because the machine then reverts to its previous version. */
 void audit_rules_note_trial(struct audit_rules *rules, bool has_passed, uint64_t now_ms);
 
-/* Returns true if updates should wait for the health command, because they keep putting it off. */
+/* Returns true if updates should wait for the health command, because earlier updates have
+ * postponed it for too long. */
 bool audit_rules_holds_states(const struct audit_rules *rules, uint64_t now_ms);
 
 #endif

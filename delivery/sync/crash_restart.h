@@ -1,7 +1,7 @@
 /* crash_restart.h - re-executes `sync` in the same process if an assertion fails during a trial.
  *
- * The restarted `sync` reverts the unfinished trial, as any start does. Without this, the service
- * would keep running the candidate until someone starts `sync`. */
+ * The restarted `sync` reverts the unfinished trial, as `sync` always does at startup. Without the
+ * restart, the service would keep running the version on trial until someone starts `sync`. */
 #ifndef DELIVERY_SYNC_CRASH_RESTART_H
 #define DELIVERY_SYNC_CRASH_RESTART_H
 

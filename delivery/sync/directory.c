@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* One attempt to bring the directory to a state. */
+/* One attempt to make the directory match the local copy. */
 struct update {
     struct directory *directory;
     struct local_copy *copy;
@@ -24,7 +24,7 @@ struct update {
     uint64_t keys;                     /* the number of keys that become files */
     struct state_digest source_digest; /* digest of the copy with its overlay */
     struct version candidate;
-    bool is_unchanged; /* the live version was built from these keys */
+    bool is_unchanged; /* the live version was built from the current keys */
     bool differs;      /* the live version differs from the candidate */
     bool is_trial;
     bool has_manifest; /* the live version has a manifest */
@@ -43,8 +43,8 @@ static struct hook_call call_for(const struct directory *directory, const char *
 
 /* ---- edits ----------------------------------------------------------------------------------- */
 
-/* The caller must have filled in the records of `live` (see version_set_read_records), unless it is
- * the live version already. */
+/* Records `live` as the live version. If it is not the current one, the caller must first have
+ * called version_set_read_records on it. */
 static void set_live(struct directory *directory, const struct version *live)
 {
     if (strcmp(live->path, directory->live.path) == 0)
@@ -91,8 +91,9 @@ static enum err compare_keys(struct update *update)
 {
     struct directory *directory = update->directory;
     const struct version *live = &directory->live;
-    /* A manifest reveals every foreign entry except an empty directory, which may hold ignored
-     * files later. */
+    /* Decide whether to search for entries that `sync` did not create. The comparison with the
+     * manifest finds all of them except empty directories. Those are tolerated if there are ignore
+     * patterns, because they may hold ignored files later. */
     bool looks_for_entries =
         !update->has_manifest || (!directory->is_compared && directory->ignored.count == 0);
     update->candidate.files = update->keys;
@@ -154,7 +155,8 @@ static enum err render_and_compare(struct update *update)
     struct tree_size size;
     char name[32];
     path_join(update->source, sizeof update->source, directory->state->temporary, "source");
-    /* The children of a killed `sync` may still write to the path that they were given. */
+    /* Use a random name, because the children of a killed `sync` may still write to the path that
+     * they were given. */
     snprintf(name, sizeof name, "output-%016" PRIx64, random_u64());
     path_join(update->output, sizeof update->output, directory->state->temporary, name);
     TRY(version_tree_write(update->copy, &update->modes, update->source));

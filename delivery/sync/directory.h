@@ -1,5 +1,6 @@
-/* directory.h - brings a synced directory to the state of the local copy: build or render, check,
- * switch and reload. When to do that, and when to retry, is decided in sync_rules.h. */
+/* directory.h - updates a synced directory to match the local copy of the keys (local_copy.h). An
+ * update builds or renders a new version of the files, runs the check command, and makes that
+ * version live; the service is then reloaded. sync_rules.h decides when to update or retry. */
 #ifndef DELIVERY_SYNC_DIRECTORY_H
 #define DELIVERY_SYNC_DIRECTORY_H
 
@@ -16,18 +17,22 @@ struct directory {
     struct new_connection connection;
     bool allow_empty, check_at_dir, no_hard_links;
     bool looks_for_edits;        /* audits are on */
-    uint64_t keep_s;             /* how long a replaced version stays */
+    uint64_t keep_s;             /* how long a replaced version is kept on disk */
     struct source_list ignored;  /* changes to these files are not edits */
     struct hook_poll poll;       /* called while a command runs */
     struct keepalive *keepalive; /* activated during disk work */
     struct version live;         /* the live version, as of the last call */
-    bool is_compared;   /* an update has succeeded since the start, or since DIR was lost */
+    /* An update has succeeded since startup, or since another program last removed or replaced the
+     * directory. */
+    bool is_compared;
     struct edits edits; /* the edits in `live`, as of the last update or comparison */
-    /* wall time at which all files of `live` were known to equal their keys */
+    /* The wall-clock time at which all files of `live` were known to match their keys' values. */
     uint64_t verified_ns;
-    /* The candidate of a trial. Its path is empty if the live version has the same files. */
+    /* The version that was built for a trial. Its path is empty if the live version has the same
+     * files. */
     struct version prepared;
-    struct version before_trial; /* the good version of the last trial that this process began */
+    /* The version that was live before the last trial that this process began. */
+    struct version before_trial;
 };
 
 /* Returns true unless the live version is known to have been built from the current keys of the
@@ -37,10 +42,11 @@ bool directory_is_changed(const struct directory *directory, const struct local_
 /* Returns a number that identifies the live version, or 0 if there is none. */
 uint64_t directory_version(const struct directory *directory);
 
-/* Switches to a new version if the keys of the copy, which is at change `id`, have changed, unless
- * the new version would equal the live one. The first update of a process also undoes edits.
- * Returns ERR_CONFIG if the keys cannot go live, so that a retry is pointless; ERR_REJECTED if a
- * command has failed; ERR_ABORTED after a stop signal; or another error, which may be temporary. */
+/* If the keys in `copy` have changed, builds a new version and makes it live, unless it would equal
+ * the live version. `id` is the change id that `copy` has reached. The first update after startup
+ * also undoes local edits. Returns ERR_CONFIG if the keys cannot go live, so that a retry is
+ * pointless; ERR_REJECTED if a command has failed; ERR_ABORTED after a stop signal; or another
+ * error, which may be temporary. */
 MUST_USE enum err directory_update(struct directory *directory, struct local_copy *copy,
                                    uint64_t id, struct failure *failure);
 
@@ -71,8 +77,8 @@ bool directory_lacks_files(const struct directory *directory);
 void directory_find_edits(struct directory *directory);
 
 /* Before a trial, runs the check command on the live files if they were edited, because a revert
- * would load the edits. Returns ERR_REJECTED if the edited files fail the check or need a check
- * command and there is none, or the errors of hook_run. */
+ * would load the edits. Returns ERR_REJECTED if the check fails, or if the edits require a check
+ * but no check command is configured. Also returns the errors of hook_run. */
 MUST_USE enum err directory_check_edits(struct directory *directory, struct failure *failure);
 
 /* Returns true if there is a reload command, and it has not succeeded for the live version. */

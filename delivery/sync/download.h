@@ -1,8 +1,9 @@
-/* download.h - saves the staged events of a large download, so that a restart continues it.
+/* download.h - saves the progress of a large download, so that it can resume after a restart.
  *
- * STATE/download.db has these events, the position of the watch after them, and the cursor of the
- * state that they apply to. It is only a cache: if it cannot be written or read, or if the disk is
- * short of space, it is removed. */
+ * The file download.db in the state directory holds the watch events that are staged (received but
+ * not yet committed to the local copy), the position of the watch after these events, and the
+ * cursor of the local copy that they apply to. The file is only a cache: it is removed if it cannot
+ * be written or read, or if the disk is short of space. */
 #ifndef DELIVERY_SYNC_DOWNLOAD_H
 #define DELIVERY_SYNC_DOWNLOAD_H
 
@@ -19,7 +20,7 @@ struct download {
 void download_note(struct download *download, const struct local_copy *copy,
                    const struct ca_watch_event *event);
 
-/* Returns true if enough has arrived to be worth the delay of download_save. */
+/* Returns true if enough unsaved data has arrived to be worth the delay of download_save. */
 bool download_is_due(const struct download *download);
 
 /* Saves the staged events and `place`, the position of the watch after the last of them. Returns
@@ -27,9 +28,9 @@ bool download_is_due(const struct download *download);
 MUST_USE enum err download_save(struct download *download, struct local_copy *copy,
                                 const struct watch_place *place);
 
-/* If events were saved for the state of the newly opened copy, stages them and sets `place`.
- * Returns false if the file is unusable; it is then removed, and the caller must reopen the
- * copy. */
+/* Resumes a saved download, if there is one: stages its events in `copy`, which must be newly
+ * opened, and sets `place` to the saved position of the watch. Returns false if the file is
+ * unusable; it is then removed, and the caller must reopen the copy. */
 MUST_USE bool download_load(struct download *download, struct local_copy *copy,
                             struct watch_place *place);
 

@@ -1,4 +1,4 @@
-/* edits.h - how the files of a version differ from what `sync` has written. */
+/* edits.h - a summary of the changes that users or other programs made to the synced files. */
 #ifndef DELIVERY_SYNC_EDITS_H
 #define DELIVERY_SYNC_EDITS_H
 

@@ -1,4 +1,4 @@
-/* failure.h - why a state could not be used, as text for the log and for the cluster. */
+/* failure.h - an error message of `sync`, which is logged and reported to the cluster. */
 #ifndef DELIVERY_SYNC_FAILURE_H
 #define DELIVERY_SYNC_FAILURE_H
 
@@ -8,8 +8,8 @@ struct failure {
     char text[1000]; /* one line of UTF-8; empty if nothing has failed */
 };
 
-/* Replaces the text, and returns `err`. The cluster keeps only the first 200 bytes, so the reason
- * belongs in front of a path or a key. */
+/* Replaces the text, and returns `err`. The cluster keeps only the first 200 bytes, so put the
+ * reason before any path or key in the message. */
 enum err failure_set(struct failure *failure, enum err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -88,8 +88,8 @@ static bool is_equal_file(const struct pair *pair)
            next->st_size == live->st_size && tree_walk_equal_files(pair->next, pair->live);
 }
 
-/* Sets the time of one entry, unless it is a hard link to the live file. An older, replaced version
- * may share the file, and then shows the same bytes with another time. */
+/* Sets the time of one entry, unless it is a hard link to the live file. If the file is also
+ * hard-linked into an older version, its time changes there too, but its content does not. */
 static void visit_name(struct pass *pass, const char *name)
 {
     struct pair pair;

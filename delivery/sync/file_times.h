@@ -1,10 +1,13 @@
-/* file_times.h - sets the modification times of a version just before it goes live.
+/* file_times.h - sets the modification times of a version's files just before it goes live.
  *
- * BIND loads a zone only if its file is newer than the last one, and the ETag of nginx and the
- * Last-Modified of every web server count whole seconds. So a file that differs from the live one
- * gets a time in a later second than any file of this directory has had, even if that is in the
- * future. The last such time is the modification time of the empty file STATE/times. If it is more
- * than a day ahead, a wrong clock has set it, and only the time of the replaced file counts. */
+ * Services detect changes by these times: BIND reloads a zone only if its file is newer, and
+ * nginx's ETag and the HTTP Last-Modified header have a resolution of one second. A changed file
+ * therefore gets a time in a later second than any time assigned before, even if that is in the
+ * future.
+ *
+ * The last assigned time is stored as the modification time of the empty file `times` in the state
+ * directory. If it is more than a day in the future, it came from a wrong clock and is ignored. A
+ * changed file is then only guaranteed to be newer than the file that it replaces. */
 #ifndef DELIVERY_SYNC_FILE_TIMES_H
 #define DELIVERY_SYNC_FILE_TIMES_H
 
@@ -22,10 +25,10 @@ static inline bool file_time_is_before(struct timespec time, uint64_t wall_ns)
     return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec + LAG_NS < wall_ns;
 }
 
-/* Gives each file of the tree `next` a new time, unless it equals its counterpart in the tree
- * `live`, whose time it then gets. `live` may be missing. Directories always get a new time. This
- * needs no free space, and can be repeated after a crash. A failure must not prevent a revert, so
- * it is only logged. `touched` may be NULL. */
+/* Sets the modification times in the tree `next`. A file that equals its counterpart in the tree
+ * `live` gets the time of that counterpart, and any other file gets a new time. `live` may be
+ * missing. Directories always get a new time. This needs no free space, and can be repeated after a
+ * crash. A failure must not prevent a revert, so it is only logged. `touched` may be NULL. */
 void file_times_set(const struct state_dir *state, const char *next, const char *live,
                     const struct touched_names *touched);
 

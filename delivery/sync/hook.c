@@ -50,7 +50,7 @@ static void close_fd(int *fd)
 
 /* ---- in the child ---------------------------------------------------------------------------- */
 
-/* A minimal root file system may have no /dev/null. */
+/* Opens /dev/null, or else an empty memfd, because a minimal root file system may lack it. */
 static int open_empty_input(void)
 {
     int fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -132,8 +132,9 @@ static bool is_interrupted(const struct process *process)
     return process->is_canceled || stop_signal_count() > process->call->ignored_stops;
 }
 
-/* Reaps exited children other than the command, which may be waiting for an orphan to disappear.
- * The command itself is left a zombie, so that its process id is not reused. */
+/* Reaps exited children other than the command, because the command may be waiting for an orphaned
+ * process to disappear. The command itself is left a zombie, so that its process id is not
+ * reused. */
 static void reap_others(const struct process *process)
 {
     for (;;) {

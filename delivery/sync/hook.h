@@ -21,8 +21,8 @@ struct hook {
     bool posts;    /* if the command is a URL: the method is POST, not GET */
 };
 
-/* What the caller does while a command runs. `call` is called at least ten times a second, may use
- * the client handle, and returns false to terminate the command. */
+/* A callback that lets the caller work while a command runs. `call` is called at least ten times a
+ * second, may use the client handle, and returns false to terminate the command. */
 struct hook_poll {
     bool (*call)(void *owner);
     void *owner;
@@ -34,19 +34,20 @@ struct hook_call {
     const char *directory;           /* CHANGEAGENT_DIR */
     const char *source;              /* CHANGEAGENT_SOURCE, or NULL */
     uint64_t id;                     /* CHANGEAGENT_ID */
-    const struct private_view *view; /* the view in which the command runs, or NULL */
+    const struct private_view *view; /* the mount namespace to run the command in, or NULL */
     const char *live;                /* a directory that the command must not read, or NULL */
-    int ignored_stops;               /* this many stop signals do not interrupt the command */
+    /* The command is interrupted only if `sync` has received more stop signals than this. */
+    int ignored_stops;
 };
 
 /* Returns ERR_REJECTED if the command fails or times out, with a summary of its output in
  * `failure`; ERR_SYSTEM if it cannot be started; or ERR_ABORTED if it was interrupted by a stop
- * signal or by its poll. */
+ * signal or by the poll callback. */
 MUST_USE enum err hook_run(const struct hook *hook, const struct hook_call *call,
                            struct failure *failure);
 
-/* Collects the children that have exited. As the first process of a container, `sync` also inherits
- * every orphan. */
+/* Reaps all child processes that have exited. These include orphans, which `sync` inherits when it
+ * runs as PID 1 in a container. */
 void hook_reap(void);
 
 #endif

@@ -13,7 +13,8 @@ bool hook_url_is_meant(const char *command);
 /* Returns true for http://HOST[:PORT][/PATH] with at most 2048 printable ASCII characters. */
 bool hook_url_is_valid(const char *command);
 
-/* Like hook_run. The status must be 2xx, or for a GET also 3xx, as for a probe of Kubernetes. */
+/* Like hook_run. The hook succeeds if the HTTP status is 2xx. As in a Kubernetes probe, a GET also
+ * succeeds with 3xx. */
 MUST_USE enum err hook_url_run(const struct hook *hook, const struct hook_call *call,
                                struct failure *failure);
 

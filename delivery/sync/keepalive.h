@@ -1,7 +1,8 @@
 /* keepalive.h - polls the client handle from a second thread while the main one works on the disk.
  *
- * A build, or a single fsync, can take so long that the cluster would count the machine as silent.
- * Only one thread uses the handle at a time. */
+ * Writing a new version of the files, or even a single fsync, can take so long that the cluster
+ * would otherwise report this machine as unresponsive. Only one thread uses the handle at a
+ * time. */
 #ifndef DELIVERY_SYNC_KEEPALIVE_H
 #define DELIVERY_SYNC_KEEPALIVE_H
 

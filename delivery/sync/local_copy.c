@@ -42,8 +42,8 @@ static const char all_rows_sql[] = "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FRO
 static const char staged_rows_sql[] =
     "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FROM changes WHERE key IN (SELECT key FROM staged)";
 
-/* Without OR FAIL, SQLite copies reused pages, with their old values, to a statement journal. That
- * file stays open for as long as the database is locked. */
+/* OR FAIL keeps old values out of a statement journal. Without it, SQLite would copy reused pages,
+ * with their old values, to that file, which stays open for as long as the database is locked. */
 static const char insert_sql[] =
     "INSERT OR FAIL INTO changes SELECT " CHECKPOINT_COLUMNS " FROM staged WHERE rowid = ?";
 
@@ -389,8 +389,9 @@ enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *
     }
     struct ca_row row = *event->row;
     if (prefix_marker_is_key(SPAN_OF(row.key))) {
-        /* Treat a claim (a marker without a base) as a removal. It does not make the state
-         * incomplete, and a release on trial must not mistake it for a change. */
+        /* A marker without a base id only reserves the prefix for a writer (see prefix_marker.h).
+         * Stage it as a removal, because the keys are still complete, and a running trial must not
+         * conclude that the prefix has changed. */
         row.removes = row.removes || !prefix_marker_decode(SPAN_OF(row.data)).has_base;
         TRY(note_marker(copy, &row));
     }

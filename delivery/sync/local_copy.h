@@ -1,9 +1,11 @@
-/* local_copy.h - the keys under a prefix, in an SQLite file with the tables of a checkpoint.
+/* local_copy.h - stores the keys under a prefix in an SQLite file that has the same schema as a
+ * checkpoint.
  *
- * The file always holds a complete state and its cursor. Events of a watch are collected in a
- * temporary table, which locks nothing and spills to disk, and become visible in one transaction. A
- * new file is renamed into place only when it holds its first state. A database without tables, as
- * an application creates by opening the path, is filled in place.
+ * The file always holds a complete state and its cursor. Watch events are first staged, that is,
+ * collected in a temporary table, which locks nothing and spills to disk, and become visible in one
+ * transaction. A new file is renamed into place only when it holds its first state. If an
+ * application has already created an empty database by opening the path, that database is filled in
+ * place instead.
  *
  * Errors are those of sqlite_file.h. After an error, the caller must close the copy. */
 #ifndef DELIVERY_SYNC_LOCAL_COPY_H
@@ -32,8 +34,9 @@ struct local_copy {
     struct sqlite_file database;
     sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about, *all_rows, *staged_rows;
     sqlite3_stmt *overlay, *mark_key; /* for overlay.h */
-    /* `each_marker` returns the key and the value of the markers that would exist after a commit,
-     * and possibly other keys. */
+    /* Statements for the marker keys that show an unfinished large publish (see prefix_marker.h).
+     * `each_marker` returns the key and value of each marker that would exist after a commit. It
+     * may also return keys that are not markers. */
     sqlite3_stmt *each_marker, *put_marker, *drop_marker;
     sqlite3_stmt *find_value;
     struct bytes tags, headers, value;
@@ -60,7 +63,8 @@ struct local_copy {
 /* Returns ERR_DENIED if something other than a regular file has this path. */
 MUST_USE enum err local_copy_check_path(const char *path, struct failure *failure);
 
-/* Also returns ERR_DENIED if the file was not created by `sync`, or ERR_VERSION. */
+/* Opens or creates the copy. Besides the errors of sqlite_file.h, returns ERR_DENIED if the file
+ * was not created by `sync`, or ERR_VERSION if it has an unsupported format version. */
 MUST_USE enum err local_copy_open(struct local_copy *copy, const struct local_copy_options *options,
                                   struct failure *failure);
 void local_copy_close(struct local_copy *copy);
@@ -75,8 +79,8 @@ MUST_USE enum err local_copy_stage(struct local_copy *copy, const struct ca_watc
  * call it again. */
 MUST_USE enum err local_copy_commit(struct local_copy *copy, const char *cursor);
 
-/* Erases old values, and sets `is_erased`. After an error, the copy must be closed only if its
- * database has failed. */
+/* Erases the remains of replaced and deleted values from the file, and sets `is_erased`. After an
+ * error, the copy must be closed only if `database.has_failed` is set. */
 MUST_USE enum err local_copy_erase(struct local_copy *copy);
 
 /* Adds the rows of a query to `digests`, or subtracts them if `sign` is negative. The query must

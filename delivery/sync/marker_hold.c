@@ -11,8 +11,9 @@
 
 enum { OVERDUE_MS = 60000 };
 
-/* Finds the marker with the oldest base. Claims (markers without a base) hold nothing back, and are
- * ignored. */
+/* Finds the marker with the lowest `base`, which is the id of the last complete state before its
+ * publish. Markers without a base are ignored, because their writers have not changed any key
+ * yet. */
 static enum err find_marker(struct local_copy *copy, struct prefix_marker *oldest)
 {
     size_t own_size = strlen(copy->options.prefix) + strlen(PREFIX_MARKER_NAME);
@@ -54,8 +55,9 @@ static enum err stage_base(struct local_copy *copy, struct differences *scan)
     return ERR_ABORTED;
 }
 
-/* Replaces the staged events with the state at `base`, and commits it. The staged events are kept
- * if not even the first page can be read, as after a trim. */
+/* Replaces the staged events with the state at `base`, and commits it. If the first page of that
+ * state cannot be read, for example because the log was trimmed, the staged events are left
+ * unchanged. */
 static enum err rewind_to(struct marker_hold *hold, struct local_copy *copy, struct ca *ca,
                           const struct cursor *base, bool *has_rewound)
 {

@@ -41,8 +41,8 @@ static void give_up_handle(struct probe *probe)
     probe_close(probe);
 }
 
-/* Opens a new handle and a watch, which serves as a non-blocking read. No file has the watched key,
- * so the reply is small. */
+/* Opens a new handle and a watch, which serves as a non-blocking read. It watches a key that cannot
+ * belong to a synced file, so that the reply is small. */
 static void probe_open(struct probe *probe, const struct new_connection *connection)
 {
     const struct ca_options options = {.log = note_reason, .log_owner = probe};

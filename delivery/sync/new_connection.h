@@ -1,7 +1,7 @@
 /* new_connection.h - finds out whether this machine can still connect to the cluster.
  *
- * The connection in use proves nothing: a firewall usually spares it, and it needs neither a name
- * lookup nor the credentials again. */
+ * A working connection does not prove this: new firewall rules usually do not affect an established
+ * connection, and it does not repeat the DNS lookup or the authentication. */
 #ifndef DELIVERY_SYNC_NEW_CONNECTION_H
 #define DELIVERY_SYNC_NEW_CONNECTION_H
 
@@ -16,7 +16,8 @@ struct new_connection {
 };
 
 /* Tries for `wait_ms` to get a reply from any node through a new handle. Returns ERR_UNREACHABLE
- * with the reason in `failure`, or ERR_ABORTED after a stop signal or if `poll` ends it. */
+ * with the reason in `failure`, or ERR_ABORTED after a stop signal or if the `poll` callback
+ * returns false. */
 MUST_USE enum err new_connection_check(const struct new_connection *connection,
                                        struct hook_poll poll, uint64_t wait_ms,
                                        struct failure *failure);

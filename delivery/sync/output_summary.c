@@ -9,7 +9,7 @@ static const char *const error_words[] = {"error",   "failed", "failure", "fail"
                                           "invalid", "cannot", "denied",  "alert", "panic", NULL};
 static const char *const harmless_words[] = {"warn", "warning", "notice", "success", NULL};
 
-/* A name such as logs/error.log is one word. */
+/* Path characters count as part of a word, so that logs/error.log does not match "error". */
 static bool is_word_byte(uint8_t byte)
 {
     return isalnum(byte) || byte == '/' || byte == '.' || byte == '_' || byte == '-';
@@ -26,7 +26,8 @@ static bool is_one_of(struct span word, const char *const words[])
     return false;
 }
 
-/* The first known word decides, so "warning: the lookup failed" is not an error. */
+/* The first word found in `error_words` or `harmless_words` decides, so "warning: the lookup
+ * failed" is not an error. */
 static bool looks_like_error(struct span line)
 {
     for (size_t begin = 0, end = 0; end <= line.size; end++) {
@@ -51,7 +52,8 @@ static size_t hidden_size(const struct output_summary *summary, struct span text
     return 0;
 }
 
-/* Appends the line without the hidden directories, and with single spaces. */
+/* Appends the current line to `kept`, removing the `hidden` directories from paths and collapsing
+ * whitespace. */
 static void keep_line(struct output_summary *summary)
 {
     size_t begin = summary->kept.size;

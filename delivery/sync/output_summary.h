@@ -19,8 +19,8 @@ struct output_summary {
 void output_summary_add(struct output_summary *summary, struct span output);
 
 /* Returns one line, which is borrowed until the summary is closed. Short output is returned in
- * full. Longer output begins at the first line that looks like an error, or else has only the last
- * lines. */
+ * full. For longer output, the result begins at the first line that looks like an error. If there
+ * is no such line, the result consists of the last lines. */
 const char *output_summary_finish(struct output_summary *summary);
 
 void output_summary_close(struct output_summary *summary);

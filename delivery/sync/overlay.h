@@ -1,4 +1,4 @@
-/* overlay.h - changes that lie on top of the local copy without being stored in it.
+/* overlay.h - temporary changes to keys, layered over the local copy without modifying it.
  *
  * The functions of version_tree.h see the copy with its overlay. The overlay is a temporary table,
  * which spills to disk and disappears when the copy is closed. It does not affect the file, the
@@ -18,7 +18,8 @@
  * ERR_CONFIG if the key is outside the prefix; the copy then stays usable. */
 MUST_USE enum err overlay_add(struct local_copy *copy, const struct ca_row *row);
 
-/* Computes the secret digest of the copy with its overlay. */
+/* Computes the digest of the copy with the overlay applied. The digest covers private values, so it
+ * must be kept secret (see state_digest.h). */
 MUST_USE enum err overlay_digest(struct local_copy *copy, struct state_digest *digest);
 
 /* Removes all changes of the overlay. Every key of the copy then counts as changed. */

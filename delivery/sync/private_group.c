@@ -50,7 +50,9 @@ static bool grant(const char *path, bool replaces, mode_t mode, mode_t granted)
     return false;
 }
 
-/* Returns true if the walk has stopped at an entry that only the directories above it protect. */
+/* Advances the walk to the first entry that other users could access if they could enter its parent
+ * directories: a world-readable file, or a world-writable file or directory. Returns false if there
+ * is none. */
 static bool find_unprotected(struct sorted_walk *walk)
 {
     while (sorted_walk_next(walk))

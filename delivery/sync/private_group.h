@@ -11,14 +11,15 @@
 /* Sets the private group by name or number. Returns false if there is no such group. */
 bool private_group_set(const char *name);
 
-/* Returns the mode of a private file that would otherwise have `mode`. */
+/* Converts the `mode` of an ordinary file to the mode for a private file. Only the owner's
+ * permissions are kept, and the private group, if set, gets the owner's read and execute bits. */
 mode_t private_group_mode(mode_t mode);
 
 /* Returns true if no private group is set, or if the file belongs to that group. */
 bool private_group_owns(const struct stat *info);
 
 /* Returns the mode of a file, without the group permissions if it belongs to the private group and
- * is not world-readable. The result tells whether the file is private. */
+ * is not world-readable. A file is therefore private if the result lets only the owner read it. */
 mode_t private_group_public_mode(const struct stat *info);
 
 /* Lets the group read a file that only its owner can read. Returns false with errno set. */
@@ -30,18 +31,20 @@ bool private_group_share_tree(const char *root);
 /* Returns true if a private group is set, and this process is neither root nor a member of it. */
 bool private_group_is_foreign(void);
 
-/* Returns true if `mode` would keep the private group out of the state directory at `path`, and the
- * directory has no foreign ACL (see directory_acl.h). After a true result, directories keep their
- * owning group, and the following functions admit the private group with an ACL instead. Each
- * function prints a warning if it cannot admit the group. */
+/* Returns true if the private group needs an ACL entry to enter the state directory at `path`:
+ * `mode` would keep the group out, and the directory has no inherited or manually set ACL (see
+ * directory_acl.h). From then on, this module gives the group access to directories through ACLs,
+ * instead of changing their owning group, and prints a warning if it cannot set an ACL. */
 bool private_group_needs_acl(const char *path, mode_t mode);
 
-/* Lets the group search one directory. For `replaces`, see directory_acl.h. */
+/* Gives the private group search (execute) permission on one directory. For `replaces`, see
+ * directory_acl.h. */
 bool private_group_admit(const char *path, bool replaces, mode_t mode);
 
-/* Lets the group search all directories of a version. If a file is protected from other users only
- * by those directories, the group is kept out instead, with a warning if `warns` is set. Returns
- * false with errno set if the version cannot be read or the group cannot be kept out. */
+/* Gives the private group search permission on all directories under `root`. If that would expose a
+ * file that only the permissions of those directories protect, the group is denied access to `root`
+ * instead, with a warning if `warns` is set. Returns false with errno set if the version cannot be
+ * read or the group cannot be kept out. */
 bool private_group_admit_tree(const char *root, bool warns);
 
 #endif

@@ -13,7 +13,8 @@
 
 enum { RUN_BYTES = 6, FILE_RUNS_MAX = KiB(64), RUNS_MAX = MiB(1), FILTER_SIZE = 1048573 };
 
-/* Reads the runs of a file. Set `fd`, and zero the rest. */
+/* Iterates over the runs of a file, that is, over all its sequences of RUN_BYTES bytes. Set `fd`,
+ * and zero the rest. */
 struct run_reader {
     int fd;
     uint8_t buffer[KiB(16)];
@@ -103,7 +104,7 @@ void private_text_open(struct private_text *search, mode_t readers, const char *
     search->is_public = bytes_zeroed(RUNS_MAX, sizeof *search->is_public);
     search->filter = bytes_zeroed(FILTER_SIZE, sizeof *search->filter);
     for (size_t i = 0; i < count; i++) {
-        char inside[PATH_MAX]; /* a root may be a link */
+        char inside[PATH_MAX]; /* "ROOT/.", because a root may be a symbolic link */
         if (roots[i] != NULL)
             tree_walk_read(path_join(inside, sizeof inside, roots[i], "."), add_private, search);
     }

@@ -27,8 +27,9 @@ void private_text_close(struct private_text *search);
  * asterisks, except for newlines. */
 void private_text_mask(struct private_text *search, uint8_t *data, size_t size);
 
-/* Warns of each file in `output` that leaks private text. Such a file is as readable to other users
- * as `plain_mode` allows, and contains a run that, in `source`, only private files have. */
+/* Prints a warning for each file under `output` that leaks private text. A file leaks if it has the
+ * group and other read permissions of `plain_mode`, and contains a run that occurs in a private
+ * file under `source` but in no public file there. */
 void private_text_warn(const char *source, const char *output, mode_t plain_mode);
 
 #endif

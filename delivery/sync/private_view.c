@@ -31,9 +31,9 @@ static bool unshare_mounts(void)
            write_text("/proc/self/gid_map", groups);
 }
 
-/* DIR is a symbolic link, on which nothing can be mounted, so the view replaces the directory of
- * versions. The candidate is first mounted elsewhere, because mounting over the directory of
- * versions hides the candidate. */
+/* The synced directory is a symbolic link into versions/, and nothing can be mounted on a link. So
+ * this mounts a tmpfs over versions/, and mounts the candidate at the link's target inside it. The
+ * tmpfs hides the candidate's own path, so the candidate is first mounted at a temporary path. */
 bool private_view_enter(const struct private_view *view)
 {
     char versions[PATH_MAX];

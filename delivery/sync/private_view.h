@@ -1,6 +1,7 @@
-/* private_view.h - lets one process and its children see a candidate at DIR, while all other
- * processes still see the live version. It uses a mount namespace. A process without the privilege
- * to create one also creates a user namespace, in which the user and the group keep their ids. */
+/* private_view.h - lets one process and its children see a candidate version of the files at the
+ * path of the synced directory (DIR), while all other processes still see the live version. It uses
+ * a mount namespace. A process without the privilege to create one also creates a user namespace,
+ * in which the user and the group keep their ids. */
 #ifndef DELIVERY_SYNC_PRIVATE_VIEW_H
 #define DELIVERY_SYNC_PRIVATE_VIEW_H
 

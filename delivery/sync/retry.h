@@ -1,4 +1,4 @@
-/* retry.h - work of `sync` that is attempted until it succeeds, with growing pauses. */
+/* retry.h - schedules retries of a failed operation of `sync`, with exponential backoff. */
 #ifndef DELIVERY_SYNC_RETRY_H
 #define DELIVERY_SYNC_RETRY_H
 
@@ -9,21 +9,23 @@
 enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 30000 };
 
 enum retry_state {
-    RETRY_IDLE,     /* nothing is scheduled */
-    RETRY_WANTED,   /* the first attempt for the last state is scheduled */
-    RETRY_DEFERRED, /* an attempt is scheduled, but no report waits for it */
+    RETRY_IDLE,   /* nothing is scheduled */
+    RETRY_WANTED, /* the first attempt for the newest data is scheduled */
+    /* An attempt is scheduled, but the report to the cluster does not wait for its result. */
+    RETRY_DEFERRED,
 };
 
 /* A zeroed retry is not scheduled, and has not failed. */
 struct retry {
     enum retry_state state;
     uint64_t due_ms, pause_ms;
-    bool is_rejected;       /* the state or a command caused the failure, not the system */
+    /* The published data or a hook command caused the failure, not a system error. */
+    bool is_rejected;
     struct failure failure; /* why the last attempt failed */
 };
 
-/* Logs the failure for the state `id`, and schedules the next attempt. `is_last` says that the
- * process will exit instead. */
+/* Logs the failure to apply change `id`, and schedules the next attempt. If `is_last` is set, the
+ * process is about to exit, so the message does not announce a retry. */
 void retry_later(struct retry *retry, const struct failure *failure, uint64_t id, bool is_last);
 
 static inline bool retry_has_failed(const struct retry *retry)

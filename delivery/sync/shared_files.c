@@ -12,7 +12,7 @@
 
 enum { FILE_BYTES_MAX = MiB(1), COPIED_BYTES_MAX = MiB(64), SPARE_SHARE = 10 };
 
-/* Returns the bytes that the copies may take, which is a small share of what is free. */
+/* Returns how many bytes of disk space the copies may use: a small fraction of the free space. */
 static uint64_t find_budget(const struct sorted_walk *walk)
 {
     struct statvfs disk;

@@ -1,5 +1,6 @@
-/* shared_files.h - replaces the hard links of a version with copies, so that an edit during a trial
- * cannot change the version to go back to. */
+/* shared_files.h - replaces the hard links in a new version of a synced directory with copies.
+ * Otherwise, editing a file during a trial would also change the previous version, which a revert
+ * restores. */
 #ifndef DELIVERY_SYNC_SHARED_FILES_H
 #define DELIVERY_SYNC_SHARED_FILES_H
 

@@ -27,8 +27,9 @@ void sorted_walk_close(struct sorted_walk *walk);
 /* Returns false at the end. Entries that cannot be read are left out. */
 bool sorted_walk_next(struct sorted_walk *walk);
 
-/* The two halves of sorted_walk_next: the first sets `name`, and the second sets `info` and
- * `enters`, or returns false. A directory is entered only after the second. */
+/* These functions split sorted_walk_next into two steps. sorted_walk_next_name advances and sets
+ * `name`. sorted_walk_stat sets `info` and `enters`, or returns false if stat fails. The walk
+ * descends into a directory only if sorted_walk_stat was called for it. */
 bool sorted_walk_next_name(struct sorted_walk *walk);
 bool sorted_walk_stat(struct sorted_walk *walk);
 

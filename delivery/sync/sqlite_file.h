@@ -9,7 +9,8 @@
 #include "delivery/sync/failure.h"
 #include "delivery/format/row_header.h"
 
-/* An SQL expression for a header of a row. Headers that JSON cannot represent are msgpack. */
+/* An SQL expression for the value of the header `name` of a row. The `headers` column holds JSON
+ * text, or a msgpack blob if JSON cannot represent the headers. */
 #define DATABASE_HEADER(name)                                                         \
     "(CASE typeof(headers) WHEN 'text' THEN"                                          \
     " CASE WHEN json_valid(headers) THEN json_extract(headers, '$.\"" name "\"') END" \
@@ -21,7 +22,8 @@
 #define DATABASE_HAS_PRIVATE(rows) \
     "SELECT EXISTS (SELECT 1 FROM " rows " WHERE " DATABASE_IS_PRIVATE ")"
 
-/* A query for the checksum of all rows. It is a sum, so a write needs only the rows it replaces. */
+/* A query for the checksum of all rows. It is the sum of per-row checksums, so it can be updated
+ * after a write by reading only the affected rows. */
 #define DATABASE_CHECKSUM "SELECT sum(row_checksum(" CHECKPOINT_COLUMNS ")) FROM changes"
 
 /* Zeroed is closed. */

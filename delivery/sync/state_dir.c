@@ -35,7 +35,8 @@ static enum err create(const struct state_dir *state, struct failure *failure)
     return ERR_NONE;
 }
 
-/* Unlike flock, this lock is not shared with a child between fork and exec. */
+/* Locks the state directory with fcntl. A lock taken with flock would be shared with a child
+ * process between fork and exec. */
 static enum err lock(struct state_dir *state, struct failure *failure)
 {
     char path[PATH_MAX];
@@ -71,8 +72,9 @@ static bool set_mode(const char *path, mode_t mode)
     return chmod(path, mode | (info.st_mode & S_ISGID)) == 0;
 }
 
-/* Admits the private group to the state directory. Existing versions are handled first, because
- * they may rely on the state directory to keep the group out. */
+/* Lets the group of --private-group enter the state directory. The permissions of existing versions
+ * are adjusted first, because they may contain files that only the state directory protects from
+ * that group. */
 static bool admit_private_group(const struct state_dir *state, mode_t mode)
 {
     SCOPED(sorted_walk) walk = {0};

@@ -1,7 +1,8 @@
 /* state_dir.h - the directory in which `sync` keeps its own files.
  *
- * For the target PARENT/NAME, a directory or an SQLite file, it is PARENT/.NAME.sync. It contains
- * `lock`, which admits one process, and `tmp/`, which is emptied at each start. */
+ * If the synced directory or SQLite file is PARENT/NAME, the state directory is PARENT/.NAME.sync.
+ * It contains the file `lock`, which keeps a second `sync` from using it, and `tmp/`, which is
+ * emptied at each start. */
 #ifndef DELIVERY_SYNC_STATE_DIR_H
 #define DELIVERY_SYNC_STATE_DIR_H
 
@@ -15,10 +16,13 @@ struct state_dir {
     char parent[PATH_MAX], target[PATH_MAX], path[PATH_MAX], temporary[PATH_MAX];
     const char *name; /* the last component of `path` */
     mode_t mode;      /* 0 if the directory exists and should keep its permissions */
-    mode_t allowed;   /* the permissions that a default ACL leaves to new files */
+    /* The permission bits that new files can have, as limited by any default ACL. */
+    mode_t allowed;
     int lock_fd;
     bool is_locked;
-    bool has_versions; /* the directory holds versions, which the private group must reach */
+    /* The directory holds the versions of a synced directory, so --private-group needs access to
+     * it. */
+    bool has_versions;
 };
 
 /* Fills in the paths, and writes nothing. Returns ERR_CONFIG or ERR_IO. */

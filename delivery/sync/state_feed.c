@@ -9,11 +9,12 @@
 
 enum {
     CURSOR_SAVE_MS = 60000, /* how often the cursor is saved while no key changes */
-    STALE_QUIET_MS = 10000, /* a stale node that stands still for this long is not catching up */
-    HOLD_MAX_MS = 60000,    /* a node that stays stale for this long is not catching up */
-    COMPARE_SHARE = 50,     /* looking for edits takes at most 1/50 of the time */
-    ERASE_SHARE = 10,       /* erasing old values takes at most about 1/10 of the time */
-    ERASE_DELAY_MS = 1000,  /* erasing is delayed so that the new values go live first */
+    /* Stop waiting for a stale node to catch up if it makes no progress for this long. */
+    STALE_QUIET_MS = 10000,
+    HOLD_MAX_MS = 60000,   /* the longest total wait for a stale node to catch up */
+    COMPARE_SHARE = 50,    /* looking for edits takes at most 1/50 of the time */
+    ERASE_SHARE = 10,      /* erasing old values takes at most about 1/10 of the time */
+    ERASE_DELAY_MS = 1000, /* erasing is delayed so that the new values go live first */
 };
 
 /* ---- the local copy -------------------------------------------------------------------------- */
@@ -181,8 +182,8 @@ static void note_history(struct state_feed *feed, const char *text)
     feed->history = cursor.history;
 }
 
-/* Warns if the cluster has no changes. Servers that have lost all their data create a new cluster,
- * which only a machine with a stored state can tell from the old one. */
+/* Warns if the cluster has no changes. Servers that have lost all their data create a new, empty
+ * cluster, and a machine without a stored cursor would otherwise not notice the loss. */
 static void warn_of_empty_cluster(const struct state_feed *feed, const struct ca_watch_event *event)
 {
     if (event->id == 0 && !event->stale && !feed->is_synced)

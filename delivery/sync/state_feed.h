@@ -1,7 +1,9 @@
-/* state_feed.h - follows the watch of `sync`, and stores each complete state in the local copy.
+/* state_feed.h - reads the watch events for the synced prefix, and stores them in the local copy.
  *
- * It holds back the states of a node that is catching up, and those of an unfinished large publish.
- * What becomes of a stored state is decided in sync_rules.h. */
+ * A state is the content of all keys under the prefix at one change id. The watch marks the end of
+ * each state with a synced event (CA_WATCH_SYNCED). A state is held back, that is, not committed to
+ * the copy, while the node is catching up or a large publish is unfinished. sync_rules.h decides
+ * when a committed state is applied to the directory. */
 #ifndef DELIVERY_SYNC_STATE_FEED_H
 #define DELIVERY_SYNC_STATE_FEED_H
 
@@ -19,43 +21,49 @@ struct state_feed {
     struct keepalive *keepalive;
     uint64_t give_up_ms; /* when to stop waiting for a state; 0 means never */
     int exit;            /* SYNC_RUNNING, or the exit code after a permanent error */
-    struct retry open;   /* when to open the copy and the watch; the caller clears its failure */
+    /* The schedule for reopening the local copy and the watch. The caller clears `open.failure`. */
+    struct retry open;
 
     struct ca_watch *watch;
     struct local_copy copy;
-    struct failure failure; /* the copy describes its errors here */
+    struct failure failure; /* the last error message of the local copy */
     struct download download;
     struct marker_hold marker;
     uint64_t id;      /* change id of the last synced event that was not held back */
     uint64_t history; /* history of the last cursor that was seen; 0 if none yet */
     struct {
         uint64_t history, id;
-        struct release_fingerprint fingerprint; /* only for a directory */
+        struct release_fingerprint fingerprint; /* set only when syncing a directory */
     } stored;                                   /* the last synced event stored in the copy */
-    uint64_t save_ms; /* when to store a cursor that has moved without a change */
+    /* The earliest time at which an advanced cursor is saved even though no key has changed. */
+    uint64_t save_ms;
     uint64_t held_id; /* change id of the last synced event of a stale node */
-    uint64_t held_ms; /* since when the node has been at held_id; 0: nothing is held back */
+    /* The time at which the node reached `held_id`, or 0 if no state is being held back. */
+    uint64_t held_ms;
     uint64_t hold_began_ms;
-    uint64_t erase_ms;          /* when to erase old values; 0: it is not scheduled */
+    /* When to erase replaced private values from the file, or 0 if no erase is scheduled. */
+    uint64_t erase_ms;
     uint64_t erase_rest_end_ms; /* no erase is scheduled before this time */
     bool has_erase_failed;
     struct edits edits; /* edits to the --sqlite file by other programs */
-    /* The data version of the --sqlite file at the last check for edits; 0 if there was no check
-     * since the file was opened. */
+    /* SQLite's data_version of the --sqlite file at the last check for edits; 0 if there was no
+     * check since the file was opened. */
     uint64_t data_version;
     uint64_t compare_ms; /* the next check for edits is not before this time */
     bool must_refetch;   /* fetch all keys again as soon as the node is current */
     bool is_refetching;  /* the watch is opened without a cursor */
     uint64_t resets;     /* the number of reset events so far */
-    bool is_continued;   /* this watch began at a saved download, and has had no event */
-    bool is_synced;      /* this watch has had a synced event */
-    bool is_current;     /* the last accepted synced event was not stale */
-    bool is_resetting;   /* the watch has had a reset, and no synced event since */
-    /* The first report has been flushed. Cleared when the watch is opened or reset. */
+    /* The watch resumes a saved download (download.h), and has not delivered an event yet. */
+    bool is_continued;
+    bool is_synced;    /* this watch has had a synced event */
+    bool is_current;   /* the last accepted synced event came from a node that was up to date */
+    bool is_resetting; /* the watch has had a reset, and no synced event since */
+    /* This machine's first status report has been sent to the cluster. Cleared when the watch is
+     * opened or reset. */
     bool is_announced;
 };
 
-/* Opens the copy and the watch, also after either has failed. */
+/* Opens the local copy and the watch, or reopens them after a failure. */
 void state_feed_open(struct state_feed *feed);
 void state_feed_close(struct state_feed *feed);
 
@@ -66,16 +74,19 @@ bool state_feed_read(struct state_feed *feed);
  * it regularly. A failure is only logged, and a later call tries again. */
 void state_feed_erase(struct state_feed *feed, bool is_last);
 
-/* Closes the copy after the error in `failure`, and schedules `open`. The watch continues until
- * then, so that the failure can be reported for its states. */
+/* Closes the local copy after the error `err`, whose message is in `feed->failure`, and schedules
+ * an attempt to reopen it. The watch stays open in the meantime, so that `sync` can report to the
+ * cluster that it cannot apply the changes it receives. A permanent error sets `feed->exit`. */
 void state_feed_drop_copy(struct state_feed *feed, enum err err);
 
 bool state_feed_has_copy(const struct state_feed *feed);
 
-/* Returns true if the copy has a complete state, and then sets `id` to the id of that state. */
+/* Returns true if the copy has a complete state, and then sets `feed->id` to the change id of that
+ * state. */
 bool state_feed_use_stored(struct state_feed *feed);
 
-/* Returns true if programs can read some state, even if it is outdated. */
+/* Returns true if the synced directory or SQLite file is available to applications, even if its
+ * content is outdated. */
 bool state_feed_has_state_in_use(const struct state_feed *feed);
 
 bool state_feed_has_timed_out(const struct state_feed *feed);

@@ -16,7 +16,8 @@
 #include <inttypes.h>
 
 enum {
-    /* If no state arrives this long after a start, the stored state is rendered. */
+    /* If the cluster has sent no data this long after startup, the render command runs on the keys
+     * in the local copy. */
     OFFLINE_RENDER_MS = 3000,
     ANNOUNCE_WAIT_MS = 1000,
     EXPIRY_WARNING_MS = 86400000,
@@ -40,9 +41,9 @@ struct sync_loop {
     uint64_t prune_ms, warn_ms, flush_ms;
     uint64_t rest_end_ms;       /* no update or reload happens before this time */
     uint64_t busy_ms;           /* time spent on updates and reloads since the last wait */
-    struct state_digest wanted; /* the keys for which `update` was last scheduled */
+    struct state_digest wanted; /* digest of the keys for which an update was last scheduled */
     bool has_wanted;            /* `wanted` was set since the copy was opened */
-    uint64_t linked_id;         /* the newest state that the directory was brought to, or 0 */
+    uint64_t linked_id;         /* id of the newest change applied to the directory, or 0 */
     uint64_t version;           /* the live version, as of the last step */
     /* Whether a stop signal was seen, and whether the consumer name is removed on exit. */
     bool is_stopped, signs_off;
@@ -144,7 +145,8 @@ static void note_service(struct sync_loop *loop)
     loop->has_reverted &= owes_reload(loop) || loop->audit.rules.is_verifying;
 }
 
-/* The only place that reports for the prefix. It is called after each step, and during commands. */
+/* Reports this machine's status to the cluster. All reports on the watch of the synced prefix are
+ * made here. It is called after each step, and while a command runs. */
 static void report(const struct sync_loop *loop)
 {
     const struct state_feed *feed = &loop->feed;
@@ -201,8 +203,8 @@ static void flush_report(struct sync_loop *loop)
 
 /* ---- states ---------------------------------------------------------------------------------- */
 
-/* Schedules an update. After a slow command the update is delayed briefly, because newer states may
- * be waiting, and they belong in the same version. */
+/* Schedules an update. After a slow command the update is delayed briefly, so that changes that
+ * were published in the meantime go into the same version. */
 static void want_update(struct sync_loop *loop)
 {
     if (loop->update.state != RETRY_WANTED)
@@ -249,7 +251,7 @@ static void read_prefix(struct sync_loop *loop)
     note_linked(loop);
 }
 
-/* The hook_poll of every command. */
+/* The callback that is polled while any command runs. It keeps sending status reports. */
 static bool poll_command(void *owner)
 {
     struct sync_loop *loop = owner;
@@ -263,7 +265,8 @@ static bool poll_command(void *owner)
     return true;
 }
 
-/* The hook_poll of a health run outside a trial. It updates the facts, and takes no step. */
+/* The callback that is polled while the health command runs outside a trial. It also reads new
+ * watch events, without applying them to the directory. Returns false to interrupt the command. */
 static bool poll_audit(void *owner)
 {
     read_prefix(owner);
@@ -396,7 +399,8 @@ static void wait_for_work(struct sync_loop *loop, const struct sync_facts *facts
                                min_u64(ca_wait_ms(ca), WAIT_MAX_MS));
     loop->busy_ms = 0;
     hook_reap();
-    /* Reading one watch, or sending a report, may have received an event. */
+    /* Sleep only if nothing is pending: the client may already have received an event for one watch
+     * while it read the other watch or sent a report. */
     if (ca_poll(ca, 0) == 0)
         stop_signal_wait(ca_fd(ca), (int)min_u64(wait_ms, ca_wait_ms(ca)));
 }
@@ -452,8 +456,9 @@ static void warn_of_expiry(struct sync_loop *loop)
     loop->warn_ms = clock_now_ms() + EXPIRY_WARNING_MS;
 }
 
-/* Records a stop signal, and decides whether to sign off. A systemd unit signs off only at system
- * shutdown: if just the unit is stopped, as for an upgrade, the machine still serves its files. */
+/* Records a stop signal, and decides whether to sign off, that is, to remove this machine's
+ * consumer name from the cluster. A systemd unit signs off only at system shutdown: if just the
+ * unit is stopped, as for an upgrade, the machine still serves its files. */
 static void note_stop(struct sync_loop *loop)
 {
     const struct hook question = {.name = "systemctl",

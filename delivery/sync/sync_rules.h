@@ -1,7 +1,8 @@
 /* sync_rules.h - PURE: decides the next step of `sync`.
  *
- * Events only update the facts. The next step is given by the first matching row of the table in
- * docs/internals/delivery.md. sync_loop.h performs the step. */
+ * Watch events trigger no work directly; they only update struct sync_facts. The next step is given
+ * by the first matching row of the table in docs/internals/delivery.md. sync_loop.h performs the
+ * step. */
 #ifndef DELIVERY_SYNC_SYNC_RULES_H
 #define DELIVERY_SYNC_SYNC_RULES_H
 
@@ -9,13 +10,16 @@
 
 #define SYNC_NEVER UINT64_MAX
 
-/* An update waits at most this long for further states, which belong in the same version. */
+/* An update waits at most this long for further changes, so that they go into the same version of
+ * the directory. */
 enum { SYNC_CATCH_UP_MAX_MS = 200 };
 
 enum sync_step {
-    SYNC_STEP_TRIAL,              /* perform `trial_step` */
-    SYNC_STEP_OPEN,               /* open the local copy and the watch */
-    SYNC_STEP_RELOAD_AFTER_TRIAL, /* reload, despite --min-interval and one stop signal */
+    SYNC_STEP_TRIAL, /* perform `trial_step` */
+    SYNC_STEP_OPEN,  /* open the local copy and the watch */
+    /* Run the reload command after a trial, ignoring --min-interval. One stop signal does not
+     * interrupt it. */
+    SYNC_STEP_RELOAD_AFTER_TRIAL,
     SYNC_STEP_EXIT,
     SYNC_STEP_RELOAD,
     SYNC_STEP_READ,   /* read the watches, up to the next complete state */

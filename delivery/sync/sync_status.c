@@ -51,16 +51,17 @@ static const char *failure_of(const struct sync_observation *seen)
     return failed != NULL ? failed->failure.text : seen->certificate;
 }
 
-/* During a trial, a pending health run does not delay the acknowledgment, because it tests the
- * candidate, not the state being acknowledged. */
+/* Returns true if the newest received change can be acknowledged. During a trial, this does not
+ * wait for the health command, which then tests the version on trial rather than that change. */
 static bool can_acknowledge(const struct sync_observation *seen)
 {
     return !sync_progress_is_pending(&seen->progress) && !seen->progress.is_behind_marker &&
            (!seen->is_verifying || seen->release == SYNC_RELEASE_OPEN);
 }
 
-/* Returns true if the earlier state `linked_id` can be acknowledged. This is needed because the
- * newest state is always pending while states keep arriving. */
+/* Returns true if `linked_id`, the last change applied to the directory, can be acknowledged
+ * although a newer change is pending. Otherwise a steady stream of changes would prevent any
+ * acknowledgment. */
 static bool can_acknowledge_earlier(const struct sync_observation *seen)
 {
     return seen->linked_id != 0 && !seen->progress.owes_reload && !seen->is_verifying &&

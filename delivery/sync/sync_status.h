@@ -7,8 +7,10 @@
 
 enum sync_release {
     SYNC_RELEASE_NONE,
-    SYNC_RELEASE_OPEN,     /* the candidate of an open release is live, or about to be */
-    SYNC_RELEASE_PROMOTED, /* the live candidate will stay */
+    /* The version on trial (the candidate) is live or about to be, and its release is in
+     * progress. */
+    SYNC_RELEASE_OPEN,
+    SYNC_RELEASE_PROMOTED, /* the release was promoted, so the candidate stays live */
     SYNC_RELEASE_ENDED,    /* the live candidate must be reverted */
     /* The candidate was reverted, but the following reload or health run has not finished. */
     SYNC_RELEASE_REVERTED,
@@ -21,7 +23,7 @@ struct sync_observation {
     struct sync_progress progress;
     uint64_t linked_id;      /* see sync_progress_linked_id */
     const char *overdue;     /* a large publish has been incomplete for too long */
-    const char *certificate; /* why the handle has rejected its credentials file */
+    const char *certificate; /* why the client library has rejected its credentials file */
     bool is_verifying;       /* see audit_rules.h */
     const struct health *health;
     const struct edits *edits;
@@ -32,10 +34,11 @@ struct sync_observation {
 enum sync_answer { SYNC_NO_ANSWER, SYNC_ACKNOWLEDGE, SYNC_ACKNOWLEDGE_EARLIER, SYNC_FAIL };
 
 struct sync_status {
-    enum sync_answer answer; /* what to report for the last state */
-    const char *failure;     /* with SYNC_FAIL: the reason, borrowed from the observation */
-    uint64_t flags;          /* bits of enum ca_report_flag */
-    char detail[256];        /* explains the most serious flag; the library truncates it */
+    /* Whether to acknowledge the newest received change, or to report a failure. */
+    enum sync_answer answer;
+    const char *failure; /* with SYNC_FAIL: the reason, borrowed from the observation */
+    uint64_t flags;      /* bits of enum ca_report_flag */
+    char detail[256];    /* explains the most serious flag; the library truncates it */
 };
 
 struct sync_status sync_status_of(const struct sync_observation *seen);

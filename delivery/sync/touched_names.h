@@ -1,4 +1,5 @@
-/* touched_names.h - the entries of a new version that its build creates or compares.
+/* touched_names.h - lists the files and directories that were written or compared while a new
+ * version of a synced directory was built.
  *
  * Every other entry is a hard link to an unchanged file of the version `base`, so the later steps
  * of an update need not look at it again. */
@@ -24,8 +25,9 @@ bool touched_names_has(const struct touched_names *touched, const char *name);
 /* Returns true if the list, which may be NULL, has all differences from the version `base`. */
 bool touched_names_cover(const struct touched_names *touched, const char *base);
 
-/* Returns true if a file of `base` may have been replaced since the list was opened. Replacing a
- * file changes its directory, and all directories are in the list. */
+/* Returns true if a file of `base` may have been replaced since the list was opened. Checking the
+ * listed directories is enough, because replacing a file modifies its directory, and the list
+ * contains every directory. */
 bool touched_names_has_base_changed(const struct touched_names *touched);
 
 #endif

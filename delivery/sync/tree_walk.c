@@ -14,7 +14,8 @@
 
 /* Zeroed is closed. */
 struct walk {
-    /* Called for each entry, and for a directory before it is read. Names begin with a dot. */
+    /* Called for each entry. A directory is visited before its contents are read. `name` is "." for
+     * the root, and begins with "./" otherwise. */
     bool (*visit)(struct walk *walk, const char *name, const struct stat *info);
     int root_fd, other_fd;
     struct bytes directories; /* names of the directories found, each ending with a NUL */

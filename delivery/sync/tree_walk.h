@@ -1,5 +1,5 @@
-/* tree_walk.h - operations on a tree that another program may have written to. Symbolic links are
- * never followed. All functions that can fail return false with errno set. */
+/* tree_walk.h - operations on a directory tree that another program may have written to. Symbolic
+ * links are never followed. All functions that can fail return false with errno set. */
 #ifndef DELIVERY_SYNC_TREE_WALK_H
 #define DELIVERY_SYNC_TREE_WALK_H
 
@@ -29,18 +29,20 @@ bool tree_walk_unlock(const char *root);
 /* Appends the names of the symbolic links whose target exists, each with a NUL. */
 bool tree_walk_list_links(const char *root, struct bytes *names);
 
-/* Makes the tree and its name durable. */
+/* Syncs the tree to disk, including the entry for `root` in its parent directory. */
 bool tree_walk_sync(const char *root);
 
-/* Adds the files that are private to the mask. `root` may be a symbolic link. */
+/* Passes the content of each private file under `root` to secret_mask_add, which hides that content
+ * in the text of `mask`. A file is private if only its owner and the group of --private-group can
+ * read it. `root` may be a symbolic link. */
 void tree_walk_mask(const char *root, struct secret_mask *mask);
 
-/* Calls `reader` for each regular file that can be opened, with the mode of
- * private_group_public_mode. */
+/* Calls `reader` for each regular file that can be opened. The `mode` argument is what
+ * private_group_public_mode() returns for the file. */
 typedef void tree_walk_reader(void *owner, const char *name, mode_t mode, int fd);
 void tree_walk_read(const char *root, tree_walk_reader *reader, void *owner);
 
-/* Also removes read-only directories. A path that does not exist is no error. */
+/* Removes the tree, including read-only directories. Succeeds if `root` does not exist. */
 bool tree_walk_remove(const char *root);
 
 #endif

@@ -44,8 +44,10 @@ static void set_flags(const struct trial *trial, const char *release, uint64_t f
     ca_watch_set_status(trial->watch, flags, flags != 0 ? detail : NULL);
 }
 
-/* Sends the current answer and flags. The report is flushed immediately, because the publisher is
- * waiting for it. The library sends flags only after a first answer. */
+/* Reports this machine's answer to the release plan (an acknowledgment or a failure) and its status
+ * flags. The report is flushed immediately, because the publisher is waiting for it. The client
+ * library sends no flags until there has been an answer, so a machine that is still checking first
+ * answers "not ready yet". */
 static void report(struct trial *trial)
 {
     enum trial_answer answer = trial_rules_answer(&trial->rules);
@@ -227,8 +229,9 @@ static enum err confirm(struct trial *trial, struct trial_plan *plan, struct fai
     return ERR_NONE;
 }
 
-/* Reads the flags that this machine has already reported for the release. If the stored report may
- * not be read, there is no evidence, and the publisher assumes the worst. */
+/* Reads the flags that this machine has already reported for the release. A permanent error, such
+ * as a missing permission, is treated as if there were no report. The publisher then cannot tell
+ * whether this machine had switched, and assumes the worst. */
 static enum err recall(const struct trial *trial, uint64_t *answers, struct failure *failure)
 {
     struct ca *ca = trial->options.ca;
@@ -321,8 +324,8 @@ static enum err follow(const struct trial *trial, uint64_t id, struct failure *f
     struct local_copy *copy = trial->options.copy;
     if (copy->cursor[0] == '\0')
         return failure_set(failure, ERR_IO, "the copy of the keys cannot be read");
-    /* If the keys are as before the trial, fail: a revert leads to the same keys, and keeps any
-     * edits. */
+    /* If the keys have the same values as before the trial, fail so that the trial is reverted. The
+     * previous version already matches these keys, and reverting preserves its local edits. */
     if (state_digest_equal(&trial->options.directory->before_trial.source, &copy->digests.secret))
         return failure_set(failure, ERR_REJECTED, "a key was written again with the same value");
     enum err err = directory_update(trial->options.directory, copy, id, copy->database.failure);
@@ -366,8 +369,8 @@ static bool poll_until_abort(void *owner)
     return poll->call(poll->owner) && !trial_rules_interrupts(&trial->rules, &trial->last.plan);
 }
 
-/* Checks that the files were not edited, and that a new connection to the cluster can be opened. A
- * local hotfix would let a version pass that does not work on any other machine. */
+/* Checks that the files were not edited, and that a new connection to the cluster can be opened.
+ * Edits are rejected because a local hotfix could make a broken version pass its trial. */
 static enum err verify(const struct trial *trial, struct hook_poll poll, struct failure *failure)
 {
     struct directory *directory = trial->options.directory;
@@ -431,8 +434,8 @@ static void note_failure(struct trial *trial, enum err err, const struct failure
 }
 
 /* Returns true if the result of the step says whether the service is healthy. A successful build
- * does, because it follows a passed readiness check, unless the plan includes unhealthy
- * machines. */
+ * counts as healthy, because it runs only after the readiness check has passed. That does not hold
+ * if the plan includes unhealthy machines. */
 static bool shows_health(const struct trial *trial, const struct trial_outcome *outcome,
                          enum err err)
 {
@@ -535,7 +538,8 @@ void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms)
     bool has_failed = trial_rules_answer(&trial->rules) == ANSWER_FAIL;
     if (trial->watch == NULL)
         return;
-    if (trial->rules.part.has_left) /* an approval may come hours later */
+    /* Keep the report from expiring, because the release may be approved hours later. */
+    if (trial->rules.part.has_left)
         watch_extend_expiry(trial->watch, release_plan_ttl_s(&trial->plan));
     if (signs_off && has_failed)
         set_flags(trial, trial->rules.joined.release,

@@ -1,5 +1,8 @@
-/* trial.h - takes part in the staged releases of a prefix: watches their plan, performs the steps
- * that trial_rules.h decides on, and reports the result as the consumer NAME.release. */
+/* trial.h - lets this machine take part in a staged release, by trying the new version of the files
+ * (the candidate) before the release is promoted.
+ *
+ * This module watches the key that holds the release plan, performs the steps that trial_rules.h
+ * decides on, and reports the results under the machine's consumer name plus ".release". */
 #ifndef DELIVERY_SYNC_TRIAL_H
 #define DELIVERY_SYNC_TRIAL_H
 
@@ -14,14 +17,14 @@ enum { TRIAL_CONSUMER_MAX = RELEASE_NAME_SIZE - sizeof RELEASE_CONSUMER_SUFFIX }
 struct trial_options {
     struct ca *ca;
     const struct ca_watch_options *watch; /* options of the watch on the prefix */
-    struct local_copy *copy;              /* it may be closed at times */
-    /* NULL with --sqlite. Without a health command, the only step is to revert the trial of an
-     * earlier process. */
+    struct local_copy *copy;              /* not always open */
+    /* NULL with --sqlite. If the directory has no health command, this machine takes part in no
+     * release, and only reverts a trial that an earlier process left unfinished. */
     struct directory *directory;
     uint64_t interval_ms;
 };
 
-/* A synced event of the watch on the plan. */
+/* The release plan as of a CA_WATCH_SYNCED event. */
 struct trial_event {
     struct trial_plan plan;
     uint64_t history;
@@ -40,24 +43,25 @@ struct trial {
     bool is_readable;
     struct release_place place;
     struct trial_event last;
-    bool is_last_new;       /* the rules have not seen `last` yet */
-    bool has_new_plan;      /* the rules have not seen this version of the plan yet */
-    enum trial_step step;   /* the step being performed, or STEP_WAIT */
-    bool has_succeeded;     /* the last step has succeeded */
-    bool shows_health;      /* `has_succeeded` says whether the service is healthy */
+    bool is_last_new;     /* the rules have not seen `last` yet */
+    bool has_new_plan;    /* the rules have not seen this version of the plan yet */
+    enum trial_step step; /* the step being performed, or STEP_WAIT */
+    bool has_succeeded;   /* the last step has succeeded */
+    /* The last step tested the health of the service, and `has_succeeded` is the result. */
+    bool shows_health;
     bool has_answered;      /* a report was made on the current watch */
-    struct failure trouble; /* the last `update_error` or `health_error` */
+    struct failure trouble; /* the last `update_error` or `health_error` passed to trial_decide */
     struct failure failure; /* the error of the step that rules.failure refers to */
 };
 
 void trial_open(struct trial *trial, const struct trial_options *options);
 void trial_close(struct trial *trial);
 
-/* Handles the events of the plan that have arrived. */
+/* Handles all pending events of the watch on the release plan. */
 void trial_read(struct trial *trial);
 
-/* Receives the events of the plan while a command runs. The last event is passed to the rules, and
- * answered, only after the command has finished. */
+/* Receives updates of the release plan while a command runs. The last event is passed to the rules,
+ * and answered, only after the command has finished. */
 void trial_poll(struct trial *trial);
 
 /* Returns whether a candidate is live, and its status according to the newest plan. Never returns
@@ -67,11 +71,13 @@ enum sync_release trial_release(const struct trial *trial);
 /* Returns the step that is due, or STEP_WAIT. The caller may put it off, and ask again. */
 enum trial_step trial_decide(struct trial *trial, const struct trial_facts *facts);
 
-/* Performs the step that was just decided, with the copy at change `id`. After STEP_KEEP and
- * STEP_REVERT, the caller must reload the directory if necessary, and update it. */
+/* Performs the step that trial_decide has just returned. `id` is the change id that the local copy
+ * has reached. After STEP_KEEP and STEP_REVERT, the caller must reload the directory if necessary,
+ * and update it. */
 void trial_perform(struct trial *trial, enum trial_step step, uint64_t id);
 
-/* Before the process exits: waits until the last report is stored, or removes the consumer name. */
+/* Call this before the process exits. Waits up to `wait_ms` until the cluster has stored the last
+ * report. With `signs_off`, removes the consumer name instead, unless that report is a failure. */
 void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms);
 
 #endif

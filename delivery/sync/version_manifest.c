@@ -60,7 +60,7 @@ static bool is_untouched(const struct manifest_record *record, const struct stat
            (changed_ns == record->changed_ns || changed_ns <= linked_ns);
 }
 
-/* The content of a symbolic link is its target. */
+/* Hashes the content of the current entry. For a symbolic link, the target path is hashed. */
 static void hash_content(const struct sorted_walk *walk, uint8_t hash[HASH_SIZE])
 {
     char buffer[KiB(64)];

@@ -16,9 +16,9 @@
 bool version_manifest_write(const char *version, const char *earlier,
                             const struct touched_names *touched);
 
-/* Compares the tree with its manifest, and reads a file only if its time has changed. With `logs`,
- * says on stderr that each edit is discarded. Returns false, with no edits, if the manifest or the
- * tree is missing. */
+/* Compares the tree with its manifest, and reads a file only if its time has changed. If `logs` is
+ * set, prints a "discarding an edit" message on stderr for each edit. Returns false, with no edits,
+ * if the manifest or the tree is missing. */
 bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
                               struct edits *edits);
 

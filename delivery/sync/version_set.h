@@ -1,17 +1,19 @@
 /* version_set.h - the versions of a synced directory on disk, and the switch between them.
  *
+ * DIR is the synced directory, and STATE is its state directory (state_dir.h).
+ *
  *   DIR                       symbolic link to the live version, relative to the parent of DIR
  *   STATE/versions/V/         a version; V is ID-FILES-RANDOM, so a name is never used twice
  *   STATE/versions/V.reload   exists until a reload command has succeeded for V
  *   STATE/versions/V.files    the manifest of V; see version_manifest.h
- *   STATE/versions/V.source   the secret digest of the keys that V stands for; see state_digest.h
+ *   STATE/versions/V.source   the digest of the keys that V was built from; see state_digest.h
  *   STATE/next                link to the candidate; renaming it to DIR is the switch
  *   STATE/good                during a trial: link to the version to go back to
  *   STATE/times               see file_times.h
  *
- * All of this is created before the switch, so there is nothing to record after it, and a crash at
- * any point leaves enough to continue. The modification time of a replaced version is the time at
- * which it was replaced: removing old versions must work on a full disk. */
+ * These files are created before the switch, so nothing has to be recorded after it, and `sync` can
+ * recover from a crash at any point. The time at which a version was replaced is stored as its
+ * modification time. That needs no space, so old versions can be removed even on a full disk. */
 #ifndef DELIVERY_SYNC_VERSION_SET_H
 #define DELIVERY_SYNC_VERSION_SET_H
 
@@ -34,20 +36,21 @@ struct version {
 MUST_USE enum err version_set_read_live(const struct state_dir *state, struct version *live,
                                         struct failure *failure);
 
-/* Names a candidate with the given `id` and `files`; the caller then builds it at its path. It must
- * be followed by a switch or by version_set_discard. Returns ERR_IO. */
+/* Chooses the path of a new version from `candidate->id` and `candidate->files`, and stores it in
+ * `candidate->path`, where the caller then builds the version. This call must be followed by a
+ * switch or by version_set_discard. Returns ERR_IO. */
 MUST_USE enum err version_set_begin(const struct state_dir *state, struct version *candidate,
                                     struct failure *failure);
 
-/* Creates the missing DIR as a link to a placeholder version that does not exist on disk, so that a
- * private view can mount the candidate there. version_set_discard removes the link again. Returns
- * ERR_IO. */
+/* Creates the missing DIR as a link to a placeholder version that does not exist on disk, so that
+ * private_view_enter can mount the candidate there. version_set_discard removes the link again.
+ * Returns ERR_IO. */
 MUST_USE enum err version_set_link_placeholder(const struct state_dir *state,
                                                struct version *placeholder,
                                                struct failure *failure);
 
-/* Makes the candidate live, durably. Returns ERR_DENIED or ERR_IO; the switch may have happened.
- * `touched` may be NULL. */
+/* Makes the candidate live, durably. Returns ERR_DENIED or ERR_IO on failure; after ERR_IO, the
+ * switch may still have happened. `touched` may be NULL. */
 MUST_USE enum err version_set_switch(const struct state_dir *state,
                                      const struct touched_names *touched, struct failure *failure);
 
@@ -71,8 +74,8 @@ void version_set_read_records(struct version *version);
 void version_set_mark_reloaded(struct version *version);
 void version_set_write_source(struct version *version, const struct state_digest *source);
 
-/* Removes the versions that were replaced more than `keep_s` ago, except the good one.
- * Returns the milliseconds until it should be called again. */
+/* Removes the versions that were replaced more than `keep_s` ago, except the target of the link
+ * `good`. Returns the milliseconds until it should be called again. */
 uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s);
 
 #endif

@@ -45,7 +45,8 @@ struct pass {
     int live_fd, new_fd;
     struct flush_list written;
     struct touched_names *touched;
-    /* The current key. `name` is its file, and is valid only if there is no `problem`. */
+    /* The current key. `name` is the relative path of its file, and is valid only if there is no
+     * `problem`. */
     struct span key;
     bool is_index; /* the key is the index of a large file */
     const char *problem;
@@ -128,8 +129,8 @@ static enum err read_content(struct pass *pass, struct content *content)
     return ERR_NONE;
 }
 
-/* Checks whether the current key is a claim: a marker without a base, which does not make the state
- * incomplete. */
+/* Checks whether the current key is a claim: a marker key with which a writer has reserved the
+ * prefix before changing any keys (see prefix_marker.h). */
 static enum err is_claim(struct pass *pass, bool *result)
 {
     bool exists = false;

@@ -1,5 +1,6 @@
-/* version_tree.h - one version of a synced directory: a tree with a file for each key of the local
- * copy and its overlay. The index and the parts of a large file become one file.
+/* version_tree.h - builds one version of a synced directory: a tree with a file for each key in the
+ * local copy and its overlay (overlay.h). A large file, which is stored as an index key and several
+ * part keys, is reassembled.
  *
  * A file is written once. Later versions link to it, so neither its bytes nor its mode are ever
  * changed. Where versions are kept, and which one is live, is in version_set.h. */
@@ -29,11 +30,12 @@ MUST_USE enum err version_tree_differs(struct local_copy *copy, const struct fil
 MUST_USE enum err version_tree_write(struct local_copy *copy, const struct file_modes *modes,
                                      const char *path);
 
-/* Creates the tree `path` and syncs it to disk. Files that are equal in the tree `live`, which may
- * be NULL, become hard links. The file of an unchanged key is compared only if it was modified
- * after `verified_ns`. The umask must be 0. Returns ERR_CONFIG if a key cannot be a file or a large
- * file is corrupt, and otherwise the errors of version_tree_differs; the caller then removes the
- * tree. If `touched` is open, the entries that are created or compared are added to it. */
+/* Creates the tree `path` and syncs it to disk. A file that is identical in the tree `live` is
+ * hard-linked from there; `live` may be NULL. The file of an unchanged key is compared only if it
+ * was modified after `verified_ns`. The umask must be 0. Returns ERR_CONFIG if a key cannot be a
+ * file or a large file is corrupt, and otherwise the errors of version_tree_differs; the caller
+ * then removes the tree. If `touched` is open, the entries that are created or compared are added
+ * to it. */
 MUST_USE enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
                                      const char *live, uint64_t verified_ns, const char *path,
                                      struct touched_names *touched);
