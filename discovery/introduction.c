@@ -50,7 +50,7 @@ static bool is_member(const struct introduction_self *self)
     return true;
 }
 
-/* Returns true, and decides to wait, if two servers have the same key. This happens when one
+/* Returns true, and decides to wait, if two servers have the same public key. This happens when one
  * credentials file was copied to both. */
 static bool find_same_key(const struct introduction *introduction,
                           struct introduction_decision *decision)

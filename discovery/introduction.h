@@ -1,8 +1,9 @@
 /* introduction.h - PURE: decides from the replies of the other servers whether a server with
  * credentials bootstraps a cluster with them, joins their cluster, or waits.
  *
- * Each address gets a hello over CURVE, with the certificate of this server. The reply names the
- * cluster, if there is one, and a key that the authority signed. */
+ * This server sends a hello request with its certificate to each address, over a CURVE-encrypted
+ * connection. The reply contains the other server's cluster id, if it has one, and its public key,
+ * signed by the certificate authority. */
 #ifndef DISCOVERY_INTRODUCTION_H
 #define DISCOVERY_INTRODUCTION_H
 
@@ -13,11 +14,11 @@ enum { CONTACTS_MAX = 64, INTRODUCTION_REASON_MAX = 512, CLUSTER_TEXT_SIZE = 33 
 
 /* An address, and the last reply of the server at that address. */
 struct contact {
-    char endpoint[FOUND_SERVER_MAX + 1]; /* the endpoint for clients with keys */
+    char endpoint[FOUND_SERVER_MAX + 1]; /* the server's encrypted client endpoint */
     bool replied;
     char cluster[CLUSTER_TEXT_SIZE]; /* empty if the server is not in a cluster */
     uint64_t history;                /* 0 if unknown, or if the server is retired */
-    struct found_server peer;        /* "ENDPOINT KEY"; empty if no key was verified */
+    struct found_server peer;        /* "ENDPOINT KEY"; empty if no public key was verified */
     char name[CREDENTIALS_NAME_MAX + 1];
     bool is_retired;   /* the server is in the cluster, but cannot forward requests */
     bool has_ended;    /* its certificate has expired, so it can neither bootstrap nor join */
@@ -37,7 +38,8 @@ struct introduction {
     uint32_t dropped;   /* addresses that did not fit */
     const char *expect; /* names of the initial members; NULL means all listed servers */
     const char *join;   /* the endpoint of the option `join`, or NULL */
-    bool may_return;    /* this server joins again if it was removed before it was started */
+    /* This server may join again if it finds that it was removed while it was not running. */
+    bool may_return;
     struct introduction_self self;
 };
 
@@ -61,9 +63,10 @@ void introduction_decide(const struct introduction *introduction,
                          struct introduction_decision *decision);
 
 /* Finds the first contact from position `from` on, wrapping around, that can pass a request to the
- * leader of the cluster. If the cluster has several histories, a member uses only contacts with its
- * own history, and any other server only contacts with the history of the `join` server. Returns
- * false if no such contact has replied. */
+ * leader of the cluster. After a restore or failover, contacts can have different history ids. If
+ * this server is a member, it skips contacts whose history differs from its own. Otherwise it skips
+ * contacts whose history differs from that of the server given in the option `join`. Returns false
+ * if no such contact has replied. */
 bool introduction_find_contact(const struct introduction *introduction, uint32_t from,
                                uint32_t *contact);
 
@@ -71,8 +74,9 @@ bool introduction_find_contact(const struct introduction *introduction, uint32_t
 void introduction_add_problem(const struct introduction *introduction,
                               char reason[INTRODUCTION_REASON_MAX]);
 
-/* Returns true if the contact should be passed to consensus as a hint. It must be another server
- * with a key signed by the authority, and during a bootstrap also an initial member. */
+/* Returns true if the contact should be passed to the consensus process as a possible peer (a
+ * hint). It must be another server with a public key signed by the authority, and during a
+ * bootstrap also an initial member. */
 bool introduction_is_hint(const struct introduction *introduction, const struct contact *contact,
                           enum introduction_phase phase);
 

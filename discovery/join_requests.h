@@ -1,4 +1,5 @@
-/* join_requests.h - sends the requests of join.h to a node, one at a time. */
+/* join_requests.h - sends a node the membership requests with which this server joins a cluster,
+ * one at a time. join.h decides what to request. */
 #ifndef DISCOVERY_JOIN_REQUESTS_H
 #define DISCOVERY_JOIN_REQUESTS_H
 
@@ -18,8 +19,9 @@ bool join_requests_is_waiting(const struct join_requests *requests, uint64_t now
 /* Asks for the list of members. Returns false if the connection is not up. */
 bool join_requests_list(struct join_requests *requests, struct conn *conn, uint64_t now_ms);
 
-/* Passes the reply to `join`, and if it is a member list that needs a change, requests that change.
- * Returns false if the message is not the reply to the request in flight. */
+/* Passes a reply to join_on_reply. If the reply is the member list, and joining requires a
+ * membership change, sends the request for that change. Returns false if the message is not the
+ * reply to the request in flight. */
 bool join_requests_on_message(struct join_requests *requests, struct join *join, struct conn *conn,
                               const struct message *message, uint64_t now_ms);
 

@@ -52,7 +52,8 @@ static const json_t *find_port(const json_t *pod)
     return found;
 }
 
-/* An evicted or finished pod keeps its address in the API, although another pod may have it. */
+/* Returns true if the pod has terminated or is being deleted. Such a pod must be skipped: the API
+ * still lists its IP address, which may now belong to another pod. */
 static bool has_ended(const json_t *pod)
 {
     const char *phase = text_at(json_object_get(pod, "status"), "phase");

@@ -1,9 +1,9 @@
-/* kubernetes_api.h - requests to the API of Kubernetes, from inside a pod: the addresses of pods
- * with a label, and annotations of this pod.
+/* kubernetes_api.h - calls the Kubernetes API from inside a pod, to list the addresses of the pods
+ * that have a label, and to annotate this pod.
  *
- * Requests use HTTPS only, with the files of the service account, which are read for each request
- * because tokens are renewed. A request blocks for at most 10 s per page, so it runs in a thread
- * (source_kubernetes.h). */
+ * Requests always use HTTPS. The token and CA certificate of the service account are read again for
+ * each request because tokens are renewed. A request blocks for at most 10 s per page, so it runs
+ * in a thread (source_kubernetes.h). */
 #ifndef DISCOVERY_KUBERNETES_API_H
 #define DISCOVERY_KUBERNETES_API_H
 

@@ -1,8 +1,10 @@
-/* server_check.h - asks the other servers one question while this node is stopped.
+/* server_check.h - queries the other servers, while this node is stopped, to check that replacing
+ * its key pair or restoring a backup is safe.
  *
- * Before the node replaces its key, it asks whether they have a leader without it. Only then can
- * they remove the member with the old key, and add the one with the new key. Before a restore, it
- * asks whether any of them serves another history (common/restore_conflict.h). */
+ * Before the key pair is replaced, the other servers must have a leader without this node. Only
+ * then can they remove the member with the old public key, and add a member with the new one.
+ * Before a restore, the check is whether any of them serves a history of the log that conflicts
+ * with the restore (common/restore_conflict.h). */
 #ifndef DISCOVERY_SERVER_CHECK_H
 #define DISCOVERY_SERVER_CHECK_H
 
@@ -12,7 +14,8 @@
 
 struct server_check {
     struct service_base *base;
-    struct credentials credentials; /* these contain the new key */
+    /* When the key pair is being replaced, the credentials for the new one. */
+    struct credentials credentials;
     struct keys keys;
     struct zmtp_socket_handlers handlers;
     struct zmtp_socket socket;
@@ -23,8 +26,8 @@ struct server_check {
     } at[CONTACTS_MAX];
     uint32_t count;
     uint64_t end_ms;
-    /* A lookup may add more servers. Even a single server in the options may be a DNS name for
-     * several. */
+    /* True if a DNS or Kubernetes lookup may add more servers. Even a single server in the options
+     * may be a DNS name for several. */
     bool has_lookup;
     const char *backup_history; /* set by the caller for a restore; otherwise NULL */
     const char *waits_for;      /* why no servers were found (borrowed); empty if some were */

@@ -1,8 +1,8 @@
 /* source_dns.h - periodically looks up the servers in DNS (srv_lookup.h).
  *
- * It asks every 2 s while there is no leader or a member cannot be reached. All targets are used,
- * in order of priority; weights do not matter, because every server is contacted. After a failure
- * or an empty answer, the last addresses stay. */
+ * The lookup is repeated every 2 s while there is no leader or a member cannot be reached. All
+ * targets are used, in order of priority; weights do not matter, because every server is contacted.
+ * After a failure or an empty answer, the previous addresses are kept. */
 #ifndef DISCOVERY_SOURCE_DNS_H
 #define DISCOVERY_SOURCE_DNS_H
 

@@ -2,7 +2,7 @@
  * cluster id into the annotations of this pod.
  *
  * It asks every 2 s while there is no leader or a member cannot be reached, else once a minute.
- * After a failure the last addresses stay. */
+ * After a failure the previous addresses are kept. */
 #ifndef DISCOVERY_SOURCE_KUBERNETES_H
 #define DISCOVERY_SOURCE_KUBERNETES_H
 

@@ -1,5 +1,5 @@
-/* source_name.h - if node/server is a single DNS name, periodically resolves it to the servers that
- * it stands for (protocol/net/server_name.h).
+/* source_name.h - if the option node/server is a single DNS name, periodically resolves it to the
+ * addresses of the servers (protocol/net/server_name.h).
  *
  * While the name has only one address, the server is contacted by that name. After a failed lookup,
  * the previous addresses are kept. */
@@ -16,7 +16,8 @@ struct source_name {
     char endpoint[SERVER_ADDRESS_MAX];
     struct address_lookup *lookup; /* NULL if no lookup is in flight */
     uint32_t timer, pause_ms;
-    struct server_name last; /* its count is 0 while the name stands for one server */
+    /* The last set of addresses; empty until the name resolves to more than one server. */
+    struct server_name last;
 };
 
 /* Starts the lookups. Does nothing if `join` is set, or if node/server is not a single DNS name. */

@@ -25,8 +25,8 @@ static void copy(char *to, size_t capacity, struct span text)
     to[size] = '\0';
 }
 
-/* Verifies the certificate in a hello reply, whose key must match the key given with the peer
- * endpoint. Returns the problem, or an empty string after setting `contact->peer`. */
+/* Verifies the certificate in a hello reply, whose public key must match the one given with the
+ * peer endpoint. Returns the problem, or an empty string after setting `contact->peer`. */
 static const char *check_peer(const struct source_servers *source,
                               const struct message_hello_is *is, struct contact *contact)
 {
@@ -133,8 +133,10 @@ static bool find_own_host(const struct source_servers *source, char host[ADDRESS
     return probe_split(endpoint, host, port);
 }
 
-/* Writes the endpoint at which clients reach this server; `contact` is its own entry. An IP address
- * in node/address replaces a name from DNS, which caches may resolve to a former address. */
+/* Writes the endpoint at which clients reach this server; `contact` is the index of this server
+ * among the contacts. If the server was discovered under a DNS name and the option node/address is
+ * an IP address, that address is used instead, because DNS caches may resolve the name to a former
+ * address. */
 static void print_api(const struct source_servers *source, uint32_t contact,
                       char api[FOUND_SERVER_MAX + 1])
 {
@@ -145,8 +147,8 @@ static void print_api(const struct source_servers *source, uint32_t contact,
         memcpy(api, endpoint, FOUND_SERVER_MAX + 1);
 }
 
-/* Sets `join.api`, the endpoint at which clients with keys reach this server: the address under
- * which it was listed or found, or else its host with port 7603. Returns true if it has changed. */
+/* Sets `join.api`, the encrypted client endpoint of this server: the address under which it was
+ * listed or found, or else its host with port 7603. Returns true if it has changed. */
 static bool update_api(struct source_servers *source)
 {
     const struct introduction *introduction = &source->introduction;
@@ -245,7 +247,7 @@ static void open_conns(struct source_servers *source)
 }
 
 /* Starts a look: a round of hellos to the contacts. It lasts for a few seconds, and beyond that
- * until this server has joined and the cluster is settled. */
+ * until this server has joined and the cluster has a leader and no unreachable member. */
 static void begin_look(struct source_servers *source)
 {
     source->sleeps = source->decides = false;

@@ -2,8 +2,9 @@
  * address, and bootstraps a cluster with those servers or joins their cluster (introduction.h,
  * join.h).
  *
- * Only keys that the authority signed for a server, and those of members, are reported to
- * consensus. */
+ * The servers found are passed to the consensus process as hints (an endpoint and a public key). A
+ * server is passed on only if the certificate authority has signed its public key as a server key,
+ * or if it is already a member. */
 #ifndef DISCOVERY_SOURCE_SERVERS_H
 #define DISCOVERY_SOURCE_SERVERS_H
 
@@ -34,14 +35,16 @@ struct source_servers {
     struct join_requests requests;
     uint64_t look_end_ms, hello_due_ms;
     uint32_t timer;
-    bool decides;      /* the first hellos have had a second for their replies */
+    /* One second has passed since the first hellos, so a decision no longer waits for all
+     * replies. */
+    bool decides;
     bool is_unsettled; /* there is no leader, or a member cannot be reached */
     bool sleeps;
     char reason[INTRODUCTION_REASON_MAX]; /* what this server is waiting for, or empty */
 };
 
-/* Returns ERR_CONFIG if an address is invalid, and explains why on stderr. source_servers_open does
- * the same, and also for invalid credentials. */
+/* Both functions return ERR_CONFIG if an address is invalid, and explain why on stderr.
+ * source_servers_open also does so if the credentials are invalid. */
 MUST_USE enum err source_servers_check(const struct service_base *base);
 MUST_USE enum err source_servers_open(struct source_servers *source, struct service_base *base,
                                       void (*on_change)(void *owner, bool asks), void *owner);
