@@ -18,12 +18,12 @@ def apply(change: changeagent.Change) -> None:
 
 def commit(cursor: str) -> str:
     db.execute("replace into position values (1, ?)", (cursor,))
-    db.commit()  # the lamps and the cursor, atomically
+    db.commit()  # stores the lamps and the cursor, atomically
     return cursor
 
 
 def reload(client: changeagent.Client) -> str:
-    cursor = client.head().cursor  # first, so that changes made during the scan are followed
+    cursor = client.head().cursor  # read before the scan, so that no change made during the scan is missed
     db.execute("delete from lamps")
     for change in client.scan():  # the newest change of each key, even if it was trimmed
         if "lamps" in change.tags:
@@ -34,10 +34,10 @@ def reload(client: changeagent.Client) -> str:
 def follow(client: changeagent.Client, cursor: str) -> None:
     with client.follow(tags=["lamps"], cursor=cursor) as follower:
         while True:
-            end = time.monotonic() + 0.1  # a burst shares one transaction
+            end = time.monotonic() + 0.1  # apply a burst of changes in one transaction
             while time.monotonic() < end and (change := follower.next(timeout=0.1)):
                 apply(change)
-            if follower.cursor != cursor:  # it also advances while no lamp changes
+            if follower.cursor != cursor:  # the cursor also advances while no lamp changes
                 cursor = commit(follower.cursor)
 
 
