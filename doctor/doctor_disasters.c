@@ -39,8 +39,9 @@ static bool has_history_of(const struct doctor_node *node, const struct doctor_n
            strcmp(node->status.history, other->status.history) == 0;
 }
 
-/* Returns true if `node` is a better node to continue from than `best`. Terms of different
- * histories cannot be compared. A voter wins a tie. */
+/* Returns true if `node` is a better choice than `best` for force-new-cluster, because its log is
+ * newer. With equal logs, a voter is preferred to a replica. Returns false if the nodes have
+ * different histories, because their terms cannot be compared. */
 static bool is_better_survivor(const struct doctor_node *node, const struct doctor_node *best)
 {
     if (best == NULL)
@@ -52,8 +53,8 @@ static bool is_better_survivor(const struct doctor_node *node, const struct doct
             !has_newer_log(&best->status, &node->status));
 }
 
-/* Returns the best node to continue from. Returns NULL if no node has data, if any node with data
- * knows a leader, or if the nodes have different histories. */
+/* Returns the best node on which to run force-new-cluster. Returns NULL if no node has data, if any
+ * node with data knows a leader, or if the nodes have different histories. */
 static const struct doctor_node *find_survivor(const struct doctor_facts *facts)
 {
     const struct doctor_node *best = NULL;
@@ -70,7 +71,8 @@ static const struct doctor_node *find_survivor(const struct doctor_facts *facts)
 }
 
 /* Returns a node that has changes and belongs to a cluster other than `empty_cluster`. Returns NULL
- * if that other cluster has a leader, because then the endpoints are wrong. */
+ * if that other cluster has a leader, because then the endpoints simply name two separate clusters
+ * by mistake. */
 static const struct doctor_node *find_left_behind(const struct doctor_facts *facts,
                                                   const char *empty_cluster)
 {
@@ -271,8 +273,8 @@ void doctor_judge_no_leader(const struct doctor_facts *facts, struct doctor_find
                         lost, voters);
 }
 
-/* Only the operator knows whether a restore was intended, so no node is reported as the wrong one.
- */
+/* Reports nodes of one cluster that have different histories. Only the operator knows whether a
+ * restore was intended, so no node is reported as the wrong one. */
 void doctor_judge_histories(const struct doctor_facts *facts, const char *cluster,
                             struct doctor_findings *findings)
 {
@@ -310,8 +312,8 @@ static void report_left_behind(const struct doctor_node *reference,
                         reference->status.cluster, name_of(survivor), survivor->status.last_id);
 }
 
-/* Servers that have all lost their data create a new cluster, which is healthy in every other way.
- */
+/* Reports a cluster to which nothing was ever written. If all servers lose their data, they create
+ * a new cluster, which would otherwise look healthy. */
 void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_node *reference,
                         struct doctor_findings *findings)
 {
@@ -336,8 +338,8 @@ void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_no
             reference->status.cluster);
 }
 
-/* This finding is informational rather than a warning, because the cluster may have no key with a
- * TTL. */
+/* Reports that keys do not expire until the first put after a restore or failover. This finding is
+ * informational rather than a warning, because the cluster may have no key with a TTL. */
 void doctor_judge_expiry(const struct doctor_node *reference, struct doctor_findings *findings)
 {
     const struct ca_status *status = &reference->status;

@@ -5,15 +5,16 @@
 
 #include "doctor/doctor_rules.h"
 
-/* Returns true for a node whose history force-new-cluster has retired. */
+/* Returns true for a node that is retired, because force-new-cluster has continued the cluster at
+ * another site. */
 bool doctor_is_retired(const struct doctor_node *node);
 
 /* Returns true for a node that has no data, and cannot get any because no node with data knows a
  * leader. */
 bool doctor_is_stranded(const struct doctor_facts *facts, const struct doctor_node *node);
 
-/* Writes the advice `first` to `remedy`, followed by a fallback: how to continue from the node with
- * the most data. */
+/* Writes the advice `first` to `remedy`, followed by a fallback: how to recover the cluster from
+ * the node with the most data. */
 void doctor_advise_force(const struct doctor_facts *facts, const char *first,
                          char remedy[DOCTOR_REMEDY_MAX]);
 

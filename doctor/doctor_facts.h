@@ -9,8 +9,8 @@
 
 /* The tables of a cluster, to which struct doctor_facts points. Zeroed is empty. */
 struct doctor_tables {
-    /* Set by a caller that has already read the consumers. Neither the consumers nor the machines
-     * are then read. Borrowed only during doctor_ask_tables. */
+    /* If the caller has already read the consumers, it sets this field, and doctor_ask_tables then
+     * skips reading the consumers and the machines. Borrowed only during that call. */
     const struct ca_consumer_page *known_consumers;
     struct ca_members members;
     struct ca_holders holders;
@@ -27,11 +27,12 @@ void doctor_ask_status(struct ca *ca, struct doctor_node *node);
 void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node);
 void doctor_ask_version(struct ca *ca, struct doctor_node *node);
 
-/* Returns the newest id that all nodes with a log have, or 0. */
+/* Returns the lowest `last_id` of the nodes that replied and have changes, or 0 if there are
+ * none. */
 uint64_t doctor_common_id(const struct doctor_node *nodes, uint32_t count);
 
-/* Fills empty tables, and makes `facts` point to those that could be read. Returns false, without
- * trying the rest, after a request has timed out. */
+/* Reads the cluster's tables into `tables`, which must be empty, and points `facts` at each table
+ * that could be read. Returns false, without trying the rest, after a request has timed out. */
 bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct doctor_facts *facts);
 void doctor_tables_close(struct doctor_tables *tables);
 

@@ -1,4 +1,4 @@
-/* doctor_findings.h - PURE: the list of findings that the rules of doctor fill. */
+/* doctor_findings.h - PURE: the list of findings that `changeagent doctor` reports. */
 #ifndef DOCTOR_DOCTOR_FINDINGS_H
 #define DOCTOR_DOCTOR_FINDINGS_H
 
@@ -22,10 +22,11 @@ struct doctor_finding {
     enum doctor_level level;
     char subject[160]; /* a node, or "cluster" */
     char text[600];
-    char headline[160];             /* a shorter form for the verdict, or empty */
+    char headline[160];             /* a shorter text for the summary line, or empty */
     char remedy[DOCTOR_REMEDY_MAX]; /* empty with DOCTOR_OK */
     bool is_outage; /* every machine of a prefix is unhealthy, although the cluster may be fine */
-    bool is_repetition; /* another finding says the same; this one is only for programs */
+    /* The finding duplicates another one, and is meant only for machine-readable output. */
+    bool is_repetition;
 };
 
 enum { DOCTOR_FINDINGS_MAX = 128 };

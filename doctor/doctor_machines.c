@@ -20,8 +20,8 @@ static const char *const remedies[] = {
         "try again when all members reply, and give credentials or the endpoints of all members",
 };
 
-/* Returns true if the prefix is safe to show in a shell command. A machine has chosen it, so it is
- * not trusted. */
+/* Returns true if the prefix is safe to show in a shell command. The prefix comes from a client's
+ * report, so it is not trusted. */
 static bool is_plain(const char *prefix)
 {
     static const char plain[] =
@@ -84,11 +84,13 @@ static void add_finding(const struct machine_group *group, const char *subject,
             group->total > 1 && group->counts[MACHINE_UNHEALTHY] == group->total;
 }
 
-/* Which finding a prefix still needs. */
+/* How a prefix is still to be reported: not at all, in its own finding, or in the finding that
+ * combines the remaining prefixes. */
 enum { DUE_NONE, DUE_OWN, DUE_SHARED };
 
-/* The prefixes with the most machines in the state get a finding of their own. Returns how many
- * other prefixes have such machines, and adds them to `rest`. */
+/* Marks the PREFIXES_MAX prefixes with the most machines in `state` as DUE_OWN. Marks the other
+ * prefixes with machines in that state as DUE_SHARED, adds their machine counts to `rest`, and
+ * returns the number of those prefixes. */
 static uint32_t choose_prefixes(const struct machine_list *list, enum machine_state state,
                                 uint8_t *findings_due, struct machine_group *rest)
 {

@@ -29,8 +29,8 @@ static bool is_listed(const struct doctor_facts *facts, const struct ca_member *
     return false;
 }
 
-/* Returns a name for the member. Members of a fixed list have no names, so the name in the status
- * of their node is used, or else an address. */
+/* Returns a name for the member. Members that were configured in a static list have no names, so
+ * the name in the status of their node is used, or else an address. */
 static const char *name_of(const struct doctor_facts *facts, const struct ca_member *member)
 {
     if (member->name[0] != '\0')
@@ -123,7 +123,8 @@ static void judge_lost_data(const struct doctor_facts *facts, struct doctor_find
     }
 }
 
-/* Returns true if the reference node knows a leader, and has this counter above 0. */
+/* Returns true if the reference node knows a leader, and reports a nonzero value for the given
+ * counter. */
 static bool has_counter(const struct doctor_facts *facts, const char *process, const char *name)
 {
     uint32_t at = doctor_reference(facts->nodes, facts->count);
@@ -280,7 +281,8 @@ static void judge_rejected_consumers(const struct doctor_facts *facts,
                             "%u cannot report; %s: %s", count, first->name, first->failure);
 }
 
-/* The newest checkpoint of a scope comes first, and only that one has to be usable. */
+/* Warns if the newest checkpoint of a scope is unusable. The list has the newest checkpoint of each
+ * scope first; older ones need not be usable. */
 static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     for (uint32_t i = 0; facts->checkpoints != NULL && i < facts->checkpoints->count; i++) {
@@ -316,7 +318,8 @@ static void judge_retention(const struct doctor_facts *facts, struct doctor_find
                             "keeps every change; set retention.max_bytes to limit disk usage");
 }
 
-/* The leader raises the feature level only when every member supports the new level. */
+/* Warns of a low feature level, which means that a member is outdated or down: the leader raises
+ * the level only when every member supports the new level. */
 static void judge_feature_level(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     uint64_t level = doctor_setting(facts->settings, "cluster.feature_level");
@@ -410,9 +413,9 @@ static const char *silence_remedy(const struct doctor_node *node)
     return causes[i].remedy;
 }
 
-/* Returns true if an endpoint that belongs to no member may be that of a member from before a
- * restore or failover. A new history does not record the old members, so this is assumed only if
- * every current member is found at another endpoint. */
+/* Returns true if an unreachable endpoint that matches no member may belong to a server that was
+ * dropped by a restore or failover. The cluster keeps no record of such servers, so this is assumed
+ * only if every current member is found at another endpoint. */
 static bool may_be_former_member(const struct doctor_facts *facts)
 {
     if (facts->members == NULL || !has_counter(facts, "api", "parent_history"))
@@ -469,7 +472,8 @@ static bool is_leader_known(const struct doctor_facts *facts)
     return at < facts->count && facts->nodes[at].status.leader[0] != '\0';
 }
 
-/* The remedy depends on what holds the space. The newest log file is never deleted. */
+/* Returns advice for a full disk, depending on whether the log or the state database uses the
+ * space. Trimming helps only if the log has several files, because the newest is never deleted. */
 static const char *disk_remedy(const struct doctor_facts *facts, const struct doctor_node *node)
 {
     enum { LOG_FILE_BYTES = 72 << 20, SMALL_STATE_BYTES = 16 << 20 }; /* both include the WAL */
@@ -590,7 +594,8 @@ static void judge_counters(const struct doctor_node *node, struct doctor_finding
             "check the disk; the event segment_damaged in the node's log names the file",
             "found corrupt data on its disk %llu times, and repaired %llu files",
             (unsigned long long)damage, (unsigned long long)mended);
-    /* The node has lagged for seconds, or it would be ready. */
+    /* A brief lag is not reported here, because a node stops being ready only after it has lagged
+     * for seconds. */
     if (is_late && commit > status->applied_index)
         add(findings, FINDING_NODE_LAGGING, DOCTOR_BAD, node,
             "wait; if the lag grows, the disk or network is too slow",

@@ -15,7 +15,7 @@
 /* A member is down if the leader has not heard from it for this long. */
 enum { DOCTOR_SILENT_MS = 5000 };
 
-/* One endpoint. */
+/* What is known about the node at one endpoint. */
 struct doctor_node {
     const char *endpoint;
     enum ca_code
@@ -25,7 +25,7 @@ struct doctor_node {
     struct ca_error error;
     struct ca_status status;
     char hash[68]; /* hash of the change `common_id`, in hex; empty if unknown */
-    bool is_older; /* the node does not know the requests of this release */
+    bool is_older; /* the node runs an older version of changeagent */
 };
 
 /* The facts collected from the cluster. A table is NULL if no member has provided it. */

@@ -1,7 +1,7 @@
 /* doctor_sessions.h - finds and reports the Consul sessions that hold a lock and have no TTL.
  *
- * Such a session outlives its machine. The keys that store sessions are described in
- * gateway/consul/layout.h. */
+ * Such a session keeps its locks even after the machine that created it is lost. The keys that
+ * store sessions are described in gateway/consul/layout.h. */
 #ifndef DOCTOR_DOCTOR_SESSIONS_H
 #define DOCTOR_DOCTOR_SESSIONS_H
 

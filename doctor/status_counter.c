@@ -11,7 +11,8 @@ struct status_counters status_counters_begin(const struct ca_status *status)
     return counters;
 }
 
-/* The counters of a process can continue in the maps NAME.2, NAME.3 and so on. */
+/* Advances to the next map of counters. The counters of one process can be split over maps called
+ * NAME, NAME.2, NAME.3 and so on, so the suffix is removed from the name. */
 static bool next_process(struct status_counters *counters)
 {
     struct wire_value name, map;
