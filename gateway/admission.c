@@ -3,8 +3,8 @@
 #include "gateway/handlers/event_stream.h"
 #include "gateway/http/client_id.h"
 
-/* A client gets no more than this many times the capacity that is still free, so that even several
- * clients at their limits leave room for the others. */
+/* A request is rejected if its client already uses FREE_FACTOR times as many connections as remain
+ * free. This leaves room for other clients even when several are at their limits. */
 enum { FREE_FACTOR = 4 };
 
 static void set_limits(struct http_request *request)
@@ -30,8 +30,9 @@ static bool reject(struct http_request *request, enum http_status status, const 
     return false;
 }
 
-/* Counts `amount` against a limit of the client. A request that is the only user of the limit is
- * always admitted, because it could never succeed otherwise. */
+/* Counts `amount` against a limit of the client. If no other request of the client counts against
+ * that limit, the request is admitted even if it exceeds the limit, because it could never succeed
+ * otherwise. */
 static bool take(struct http_request *request, enum http_limit limit, uint64_t amount)
 {
     uint64_t *used = &request->socket->client->used[limit], max = request->limits.at[limit];

@@ -11,13 +11,14 @@
  * so that a client with `connections` requests leaves the same number for other clients. */
 uint32_t admission_capacity(const struct gateway *gateway);
 
-/* Counts a request whose route, token and parameters are known. Returns false if a limit was
- * reached; the reply then says which. For a stream that may belong to a browser, it sets
- * request->over_limit instead of the reply. */
+/* Admits a request, and counts it against the limits. Its route, token and parameters must be
+ * known. If a limit is reached, sets an error reply that names the limit, and returns false. The
+ * exception is an event stream that may come from a browser: the message is then stored in
+ * request->over_limit, and the function returns true. */
 bool admission_begin(struct http_request *request, bool has_certificate);
 
-/* Counts the body of an admitted write, which has at least this size. Returns false, and sets an
- * error reply, if the limit was reached. */
+/* Counts the body of an admitted write against the client's limit. `size` is the body size known so
+ * far. Returns false, and sets an error reply, if the limit was reached. */
 bool admission_count_body(struct http_request *request, uint64_t size);
 
 /* Releases what the request has used. May also be called for a request that was not admitted. */

@@ -41,8 +41,8 @@ static void add(struct change_follower *follower, const struct ca_row *row, stru
     ring_add(follower->ring, &item);
 }
 
-/* Moves the ring past the changes that the gateway may not read, so that the positions of idle
- * consumers are not trimmed away. */
+/* Moves the ring past the changes that the gateway may not read, so that idle consumers do not stay
+ * at a position that is later trimmed from the log. */
 static void advance(struct change_follower *follower, const struct ca_follow *follow)
 {
     struct ring_position position = {.id = ca_follow_id(follow)};
@@ -109,8 +109,8 @@ static int run(void *self)
         struct ca *ca = cluster_handle_get(&follower->handle);
         if (ca != NULL && run_once(follower, ca) == CA_OK)
             continue;
-        /* Log a denial only once, because credentials that may read only by key are denied every
-         * time. */
+        /* Log a denial only once, because every attempt is denied if the gateway's credentials
+         * permit only reads by key. */
         bool is_denied = ca != NULL && strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) == 0;
         if (!is_denied || !was_denied)
             log_warn("follower_restarts",
@@ -118,7 +118,8 @@ static int run(void *self)
                                                   : "cannot create a client for the cluster"));
         was_denied = is_denied;
         poll(NULL, 0, PAUSE_MS);
-        /* The old handle would stay bound to the log that it knows. */
+        /* Use a new handle for the next attempt, in case the log was replaced by a restore. The old
+         * handle would still expect the old log. */
         cluster_handle_close(&follower->handle);
     }
     cluster_handle_close(&follower->handle);

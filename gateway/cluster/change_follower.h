@@ -1,7 +1,8 @@
-/* change_follower.h - the thread that follows the log and fills the ring.
+/* change_follower.h - the thread that follows the log and adds its changes to the ring buffer of
+ * change_ring.h.
  *
- * It is the only subscriber of the gateway, however many consumers there are, and is idle while
- * there are no consumers. */
+ * All consumers (event streams and long polls) share this one subscription to the cluster. The
+ * thread is idle while there are no consumers. */
 #ifndef GATEWAY_CLUSTER_CHANGE_FOLLOWER_H
 #define GATEWAY_CLUSTER_CHANGE_FOLLOWER_H
 

@@ -201,9 +201,10 @@ static void grow(struct ring *ring)
     ring->capacity *= 2;
 }
 
-/* Called before the head passes changes up to `id` that the ring lacks. Waiting `by_key` consumers
- * read those changes from the cluster at the next tick, which limits their reads when most changes
- * are hidden. */
+/* Records a gap in the ring that ends at `id`: changes that the follower was not allowed to read.
+ * Call this before the head moves past the gap. Waiting `by_key` consumers must read the gap from
+ * the cluster. They are woken at the next ring_tick rather than immediately, which limits their
+ * reads when gaps are frequent. */
 static void hide(struct ring *ring, uint64_t id)
 {
     ring->hidden_id = id;

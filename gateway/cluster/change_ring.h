@@ -1,10 +1,12 @@
-/* change_ring.h - the newest changes, encoded once for all consumers that follow the log.
+/* change_ring.h - a ring buffer of the newest changes, encoded once for all consumers that follow
+ * the log.
  *
  * One thread adds the changes (change_follower.h). Consumers are event streams and long polls: each
  * has a position, and no queue. A consumer that the ring cannot serve reads from the cluster. Ids
  * have gaps if the gateway's credentials do not permit it to read every change. A consumer that
- * selects by key reads such gaps from the cluster, because permissions by key may cover them. While
- * such a consumer waits, changes to other keys cause no work for it. */
+ * watches a key or prefix asks the cluster for the changes in such a gap, because the gateway may
+ * still be permitted to read them by key. While such a consumer waits, changes to other keys cause
+ * no work for it. */
 #ifndef GATEWAY_CLUSTER_CHANGE_RING_H
 #define GATEWAY_CLUSTER_CHANGE_RING_H
 
@@ -34,13 +36,14 @@ struct ring_item {
     struct span json;
 };
 
-/* A position: all changes up to `id` were looked at. */
+/* A position in the log. All changes up to and including `id` have been processed. */
 struct ring_position {
     uint64_t id;
     char cursor[CURSOR_TEXT_MAX];
 };
 
-/* A position that a node has reported as the end of a put. */
+/* A position that a node has confirmed to be at the end of a put, rather than between two changes
+ * of the same put. */
 struct ring_confirmation {
     struct ring_position position;
     uint64_t received_ms;
@@ -50,8 +53,10 @@ struct ring_confirmation {
 struct ring_consumer {
     struct ring_consumer *next, **at; /* links in the ring's list of consumers */
     struct ring_position position;
-    uint64_t permissions; /* identifies the credentials of its last read from the cluster */
-    uint64_t since_time;  /* earlier changes do not match */
+    /* The version of the gateway's credentials used for the consumer's last read from the
+     * cluster. */
+    uint64_t permissions;
+    uint64_t since_time;  /* changes with an earlier timestamp are skipped */
     struct filter filter; /* points to the lists of the request */
     bool by_key;          /* changes must also match waiter.filter; set before ring_join */
     struct key_waiter waiter;
@@ -143,7 +148,8 @@ bool ring_sleep(struct ring *ring, struct ring_consumer *consumer, uint64_t due_
 
 bool ring_has_ended(struct ring *ring, const struct ring_consumer *consumer);
 
-/* Shares the confirmation of the consumer's position with the other consumers. */
+/* Caches a confirmation that this consumer has received from a node, so that other consumers can
+ * reuse it through ring_find_confirmed. */
 void ring_confirm(struct ring *ring, const struct ring_consumer *consumer,
                   const struct ring_confirmation *confirmed);
 

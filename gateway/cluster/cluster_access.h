@@ -15,7 +15,7 @@ struct cluster_access {
     uint32_t count;
 };
 
-/* Opens a client handle with the options `base` and the gateway's keys. It connects to the
+/* Opens a client handle with the options `base` and the gateway's credentials. It connects to the
  * configured endpoint with index `only`, or to all of them if `only` is negative. If `endpoint` is
  * not NULL, it connects to that endpoint instead. */
 enum ca_code cluster_access_open(const struct cluster_access *access, const struct ca_options *base,

@@ -1,16 +1,17 @@
 /* cluster_handle.h - the client handle of one thread, kept usable for as long as the gateway runs.
  *
- * The client library reads a renewed credentials file only after a node has denied a request. The
- * threads would then have different permissions, and the ring could lack changes that a stream was
- * allowed to ask for. So a handle is replaced when the file changes. */
+ * The client library reads a renewed credentials file only after a node has denied a request. If
+ * the gateway relied on that, its threads could have different permissions, and the shared buffer
+ * of changes (change_ring.h) could lack changes that an event stream may read. Each handle is
+ * therefore reopened when the file changes. */
 #ifndef GATEWAY_CLUSTER_CLUSTER_HANDLE_H
 #define GATEWAY_CLUSTER_CLUSTER_HANDLE_H
 
 #include "gateway/cluster/cluster_access.h"
 
 struct cluster_handle {
-    /* Set by the owner, as for cluster_access_open. The timeout limits the time without
-     * progress. */
+    /* The owner sets the next four fields, which are passed to cluster_access_open. The timeout in
+     * `options` restarts whenever a request makes progress. */
     const struct cluster_access *access;
     struct ca_options options;
     int only;

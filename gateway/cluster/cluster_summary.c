@@ -45,8 +45,9 @@ static struct consumer_group *group_of(struct cluster_summary *summary, const ch
     return group;
 }
 
-/* A watcher that has the state of its prefix is not behind, whatever its position. It also
- * recovers from a trim by itself. */
+/* A consumer that watches a prefix does not count as behind if it has the current values of that
+ * prefix, whatever its position. It never counts as trimmed, because it recovers from a trim by
+ * itself. */
 void cluster_summary_add_consumers(struct cluster_summary *summary,
                                    const struct ca_consumer_page *page, uint64_t now_ns)
 {

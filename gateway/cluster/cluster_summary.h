@@ -37,15 +37,16 @@ struct cluster_summary {
     uint64_t expires_ms;
 };
 
-/* Reads the summary again, unless it has many consumers and is less than 10 s old, or the last read
- * has just failed. A NULL `ca` counts as a failed read. */
+/* Reads the summary from the cluster, unless it is still cached. A summary with many consumers is
+ * cached for 10 s, and a failed read for 1 s. A NULL `ca` counts as a failed read. */
 void cluster_summary_refresh(struct cluster_summary *summary, struct ca *ca);
 
 /* Returns true if `code` is CA_OK, or if reading a table failed only because the nodes are too old
  * for it or the gateway lacks permission. */
 bool cluster_summary_is_acceptable(const struct ca *ca, enum ca_code code);
 
-/* Adds a page of consumers to the groups. `now_ns` is log time. Pure. */
+/* Adds a page of consumers to the groups. `now_ns` is the current time by the log's clock
+ * (ca_log_time). Performs no I/O. */
 void cluster_summary_add_consumers(struct cluster_summary *summary,
                                    const struct ca_consumer_page *page, uint64_t now_ns);
 

@@ -1,4 +1,4 @@
-/* fair_queue.h - PURE: work that waits for a shared resource, in one lane per client.
+/* fair_queue.h - PURE: a queue of work for a shared resource, with one sub-queue (lane) per client.
  *
  * The lanes take turns, and each has a limit on the work that it has running. Within a lane, items
  * start in the order in which they were added. The caller does any locking. */
@@ -39,9 +39,9 @@ bool fair_queue_has_waiting(struct fair_queue *queue, uint64_t client);
 bool fair_queue_start(struct fair_queue *queue, struct fair_item *item);
 void fair_queue_finish(struct fair_queue *queue, const struct fair_item *item);
 
-/* Counts an extra `bytes` as running in the lane of a running item, until fair_queue_expire is
- * called with `until_ms` or a later time. Charges must be added in the order in which they
- * expire. */
+/* Adds a charge to the lane of `item`, which must be running: an extra `bytes` count against the
+ * lane's byte limit until fair_queue_expire is called with `until_ms` or a later time. Charges must
+ * be added in the order in which they expire. */
 void fair_queue_charge(struct fair_queue *queue, const struct fair_item *item, uint64_t bytes,
                        uint64_t until_ms);
 void fair_queue_expire(struct fair_queue *queue, uint64_t now_ms);

@@ -48,10 +48,11 @@ struct gateway {
     uint64_t tls_until_s;            /* expiry of the gateway's TLS certificate; 0 without one */
     struct table_cache tables;
     struct machine_cache machines;
-    struct read_pool machine_readers;  /* for GET /machines, which may wait for a dead member */
-    struct read_pool consumer_readers; /* for GET /consumers and /rollout, which read all names */
-    struct read_pool rollouts_reader;  /* one thread */
-    struct kept_rollouts rollouts;     /* used only by the thread of `rollouts_reader` */
+    struct read_pool machine_readers; /* for GET /machines, which may wait for a dead member */
+    /* For GET /consumers and /rollout, which read all consumers. */
+    struct read_pool consumer_readers;
+    struct read_pool rollouts_reader; /* one thread */
+    struct kept_rollouts rollouts;    /* used only by the thread of `rollouts_reader` */
     pthread_mutex_t tokens_lock;
     struct tokens *tokens;        /* NULL if no tokens are used */
     struct cpu_activity activity; /* which tokens are active; protected by `tokens_lock` */
@@ -63,8 +64,11 @@ struct gateway {
     struct http_limits limits;   /* limits per client, unless its token sets its own */
     struct http_clients clients; /* only for the thread of libmicrohttpd */
     bool stops;                  /* atomic */
-    bool confirms;               /* atomic: a quiet watch is asking a node; see key_watch.c */
-    /* Atomic. Set once a node has shown that it can search; see consul/consul_query.c. */
+    /* Atomic. Set while an idle key watch is asking a node to confirm its position; see
+     * key_watch.c. */
+    bool confirms;
+    /* Atomic. Set once a node has shown that it supports searching for the newest change of a key
+     * or prefix; see consul/consul_query.c. */
     bool nodes_search;
     bool checks_host;     /* only loopback names are accepted in Host */
     bool is_behind_proxy; /* the option `plain` */

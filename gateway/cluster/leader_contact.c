@@ -14,7 +14,7 @@ static uint64_t asked_ms(const struct leader_contact *contact)
 }
 
 /* A rejection of the gateway's credentials does not count as lost contact. Requests must report it
- * as a denial, and the follower ends the requests that are waiting. */
+ * as a denial, and the thread of change_follower.h ends the requests that are waiting. */
 static bool is_reached(struct ca *ca, enum ca_code code)
 {
     return code == CA_OK ||

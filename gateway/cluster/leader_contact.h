@@ -1,8 +1,8 @@
 /* leader_contact.h - the thread that notices when the gateway cannot reach a leader.
  *
- * A request that waits for a change hears nothing both when nothing changes and when the cluster is
- * lost. While any such request needs to know the difference, this thread makes one linearizable
- * read a second for all of them. After a failure it continues until a read succeeds. */
+ * A request that waits for a change cannot tell an idle cluster from an unreachable one. While any
+ * such request needs to know the difference, this thread makes one linearizable read a second for
+ * all of them. After a failure it continues until a read succeeds. */
 #ifndef GATEWAY_CLUSTER_LEADER_CONTACT_H
 #define GATEWAY_CLUSTER_LEADER_CONTACT_H
 
@@ -30,8 +30,8 @@ MUST_USE enum err leader_contact_open(struct leader_contact *contact,
 void leader_contact_stop(struct leader_contact *contact);
 void leader_contact_close(struct leader_contact *contact);
 
-/* Register and unregister a user. The thread checks contact with the leader while there are
- * users. */
+/* These functions register and unregister a request that needs to know whether the leader is
+ * reachable. The thread checks while any request is registered. */
 void leader_contact_add_user(struct leader_contact *contact);
 void leader_contact_remove_user(struct leader_contact *contact);
 

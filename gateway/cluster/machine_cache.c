@@ -137,7 +137,7 @@ const struct machine_list *machine_cache_acquire(struct machine_cache *cache)
     return snapshot != NULL ? &snapshot->list : NULL;
 }
 
-/* The list is the first member of its snapshot. */
+/* The cast is valid because `list` is the first member of struct machine_snapshot. */
 void machine_cache_release(const struct machine_list *list)
 {
     release((struct machine_snapshot *)(uintptr_t)list);

@@ -1,5 +1,5 @@
-/* machine_cache.h - all consumers, and the states of all machines, for the overview and the
- * metrics.
+/* machine_cache.h - caches the list of all consumers and the status of each client machine, for the
+ * overview and the metrics.
  *
  * A dedicated thread reads this list, so that a member that does not reply delays no request. The
  * thread goes idle when no request has needed the list for two minutes. */
@@ -33,8 +33,9 @@ MUST_USE enum err machine_cache_open(struct machine_cache *cache,
 void machine_cache_close(struct machine_cache *cache);
 
 /* Returns the list of machines, without their versions, or NULL if there is no list from the last
- * 15 s. It is borrowed until machine_cache_release. The list is empty if the nodes are too old for
- * it, or the gateway may not read it. Waits only if the thread was idle, and for at most 2 s. */
+ * 15 s. It is borrowed until machine_cache_release. The list is empty if the nodes run a release
+ * that cannot provide it, or the gateway may not read it. Waits only if the thread was idle, and
+ * for at most 2 s. */
 const struct machine_list *machine_cache_acquire(struct machine_cache *cache);
 
 /* `list` may be NULL. */

@@ -21,8 +21,8 @@ struct node_reply {
     struct ca_members members;
 };
 
-/* Fills a zeroed reply. Blocks for a few timeouts of the handle at most. With `any_node`, the
- * handle stands for several nodes, and any of them may reply. */
+/* Fills a zeroed reply. Makes a few requests, each of which may block until the handle's timeout.
+ * Set `any_node` if the endpoint resolves to several nodes, any of which may reply. */
 void node_probe_ask(struct cluster_handle *handle, bool any_node, struct node_reply *reply);
 
 void node_reply_close(struct node_reply *reply);

@@ -1,6 +1,6 @@
-/* node_watch.c - one thread runs the rounds, and each endpoint has a thread that asks it, so that a
- * silent node does not delay the others. The lock protects everything except the client handles of
- * the probes. */
+/* node_watch.c - one thread coordinates the rounds in which all nodes are polled. Each endpoint is
+ * queried by its own thread (a probe), so that a silent node does not delay the others. The lock
+ * protects everything except the client handles of the probes. */
 #include "gateway/cluster/node_watch.h"
 
 #include "common/clock.h"
@@ -24,7 +24,9 @@ struct watch_probe {
     bool is_new;                     /* its endpoint has not been asked yet */
     bool has_worked;                 /* its endpoint has replied at some time */
     bool
-        needs_key; /* the gateway has no key for the addresses that this node's cluster publishes */
+        /* The members of this node's cluster advertise encrypted ports, but the gateway has no key
+         * pair. */
+        needs_key;
     uint64_t asked_ms;
     struct node_reply reply; /* the last reply */
 };
@@ -36,8 +38,9 @@ static bool is_srv(const char *endpoint)
     return string_starts_with(endpoint, "srv://");
 }
 
-/* Returns true if the node uses certificates and the gateway has no key. Servers with certificates
- * publish their encrypted port, and warn of connections without a key. */
+/* Returns true if the node uses certificates and the gateway has no key pair. The advertised
+ * addresses of the members are then not probed: they are encrypted ports, and the servers would log
+ * warnings about the connections. */
 static bool lacks_key_for(const struct client_config *config, const struct ca_status *state)
 {
     return config->credentials == NULL && config->key_file == NULL &&
@@ -65,7 +68,8 @@ static void keep_reply(struct watch_probe *probe, struct node_reply *reply)
     memcpy(probe->name, reply->state.name, sizeof probe->name);
 }
 
-/* The endpoint and the id of a probe do not change while it is busy. */
+/* The thread of a probe. It can read the probe's endpoint without the lock, because the endpoint
+ * and the id do not change while the probe is busy. */
 static int run_probe(void *self)
 {
     struct watch_probe *probe = self;

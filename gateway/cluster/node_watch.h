@@ -1,9 +1,9 @@
 /* node_watch.h - the state of the configured endpoints and of all members of the cluster.
  *
- * The nodes are asked only when a request needs their state, and at most once a second. A member
- * that is not a configured endpoint is asked at its `api` address. If it has none that works for
- * the gateway, all that is known about it is when the leader last heard from it. An srv://
- * endpoint stands for whichever of its nodes replies. */
+ * The nodes are polled in rounds. A round runs only when a request needs their state, and at most
+ * once a second. A member that is not a configured endpoint is asked at its `api` address. If the
+ * gateway cannot reach the member there, it knows only when the leader last heard from the member.
+ * An srv:// endpoint stands for whichever of its nodes replies. */
 #ifndef GATEWAY_CLUSTER_NODE_WATCH_H
 #define GATEWAY_CLUSTER_NODE_WATCH_H
 

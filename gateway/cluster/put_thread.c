@@ -17,14 +17,14 @@ enum { PUT_TIMEOUT_MS = 10000, WAIT_MAX_MS = 200, QUEUE_BYTES = 64 << 20 };
  * probably be unknown. */
 enum { PUT_TIME_MIN_MS = 1000 };
 
-/* For each client key, a node limits the rate of puts that reach the log but change nothing, with
- * sizes rounded up to KiB. To limit that rate per HTTP client, such a put counts toward the
- * client's bytes in flight for another second. */
+/* For each of its clients, such as this gateway, a node limits the rate of puts that reach the log
+ * but change nothing, with sizes rounded up to KiB. To limit that rate per HTTP client, such a put
+ * counts toward the client's bytes in flight for another second. */
 enum { FAILED_UNIT_BYTES = 1024, FAILED_CHARGE_MS = 1000 };
 
-/* Returns true if the put reached the log but changed nothing. A repeated write is recognized by
- * its result, which is that of the first write and so predates its `born`. The rejection of a write
- * with a txid also reaches the log. */
+/* Returns true if the put reached the log but changed nothing. A duplicate of an earlier write
+ * returns the original result, so it is recognized by a timestamp that is not later than its own
+ * creation time (`born`). The rejection of a write with a txid also reaches the log. */
 static bool has_changed_nothing(const struct put *put)
 {
     const struct ca_result *result = &put->result;
@@ -45,8 +45,8 @@ static void finish(struct put_thread *thread, struct put *put)
     put->done(put);
 }
 
-/* Sends the put. A write with the same txid but another `born` counts as the same write for as long
- * as the cluster keeps its outcome. */
+/* Sends the put. A put with a txid gets a new creation time (`born`) each time. The cluster still
+ * recognizes a duplicate by its txid, for as long as it keeps the outcome of the original. */
 static enum ca_code start(struct ca *ca, struct put *put, uint64_t *number)
 {
     struct ca_write write;

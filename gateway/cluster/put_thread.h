@@ -1,9 +1,9 @@
-/* put_thread.h - the thread that writes: all puts share one handle.
+/* put_thread.h - the thread that sends all of the gateway's puts, through one client handle.
  *
  * The puts belong to unrelated requests, so they are not kept in order: one that waits for its
- * quota must not delay the others. A node attributes all puts to the gateway's one client key. To
- * keep a single HTTP client from using up the limits of that key, each client may have only a
- * limited number of puts in flight, and its other puts wait here. */
+ * quota must not delay the others. A node sees the whole gateway as one client, identified by its
+ * public key. To keep a single HTTP client from using up the node's limits for the gateway, each
+ * HTTP client may have only a limited number of puts in flight, and its other puts wait here. */
 #ifndef GATEWAY_CLUSTER_PUT_THREAD_H
 #define GATEWAY_CLUSTER_PUT_THREAD_H
 
@@ -14,15 +14,18 @@
 
 /* A put. The put thread owns it from put_thread_submit until that thread calls `done`. */
 struct put {
-    struct bytes body;      /* the encoded changes */
-    bool is_named;          /* the put has a txid */
-    bool needs_inheritance; /* the token permits this put only if deletions inherit tags */
+    struct bytes body; /* the encoded changes */
+    bool is_named;     /* the put has a txid */
+    /* The token permits this put only if the cluster gives each deletion the tags of the deleted
+     * key. */
+    bool needs_inheritance;
     uint8_t txid[16];
-    uint64_t expected;     /* the id in its condition, if it has one */
+    uint64_t expected;     /* for a conditional put, the change id that it expects */
     uint32_t tries;        /* the number of earlier attempts, which expected other ids */
     struct fair_item turn; /* the caller sets the client and its limits */
     uint64_t deadline_ms;
-    bool missed_turn; /* it was not sent, because its client had too much in flight for too long */
+    /* The put was not sent, because its client had too much in flight for too long. */
+    bool missed_turn;
     uint64_t retry_after_ms; /* set if the put failed because of a quota */
     struct ca_result result;
     void (*done)(struct put *put);
@@ -33,8 +36,9 @@ struct put_thread {
     struct worker worker;
     struct queue queue;
     struct fair_queue turns;
-    struct key_turns key_turns;   /* for writers that read a key before they submit their put */
-    struct key_turns guess_turns; /* per client, for plans that read their keys in one batch */
+    struct key_turns key_turns; /* for writers that read a key before they submit their put */
+    /* Queues each client's Consul writes, so that their keys can be read in one batch. */
+    struct key_turns guess_turns;
     const struct cluster_access *access;
     uint64_t log_time_offset_ns; /* atomic: log time minus monotonic time; 0 if unknown */
     bool stops;                  /* atomic */

@@ -1,7 +1,7 @@
 /* read_batch.h - collects identical reads while the first of them waits for a thread.
  *
- * A batch closes before its read begins, so the result is as new as one that each member would have
- * got by itself. Any thread may call these functions. */
+ * A batch closes before its read begins, so the result is as fresh as if each request in the batch
+ * (a member) had made its own read. Any thread may call these functions. */
 #ifndef GATEWAY_CLUSTER_READ_BATCH_H
 #define GATEWAY_CLUSTER_READ_BATCH_H
 
@@ -24,7 +24,7 @@ struct read_batches {
 
 /* Adds a member to the batch with this name, which is borrowed until the batch closes. Returns true
  * if the member is the first, and must start the read. Otherwise the first member takes ownership
- * of it. */
+ * of the new member. */
 bool read_batch_join(struct read_batches *batches, struct read_batch_member *member,
                      struct span name);
 

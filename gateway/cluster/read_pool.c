@@ -26,7 +26,8 @@ uint64_t reader_permissions(const struct reader *reader)
     return cluster_handle_is_outdated(&reader->handle) ? UINT64_MAX : reader->handle.version;
 }
 
-/* Replaces the finished item, if there is one, by the next. Returns false when the pool stops. */
+/* Marks `*item` as finished, if it is set, then waits for the next item and stores it in `*item`.
+ * Returns false when the pool stops. */
 static bool take(struct read_pool *pool, struct fair_item *item)
 {
     pthread_mutex_lock(&pool->lock);
@@ -43,8 +44,8 @@ static void run_job(struct reader *reader, struct http_request *request)
 {
     if (reader->handle.ca != NULL)
         seen_forget_stale(reader->handle.ca);
-    /* A Consul plan calls cpu_limit_check_write itself, because it must clean up after a
-     * rejection. */
+    /* A Consul operation (`request->run` is set) calls cpu_limit_check_write itself, because it
+     * must clean up after a rejection. */
     if ((request->run != NULL || cpu_limit_check_write(request)) && !request->job(request, reader))
         return;
     request->reply.is_stale = reader->handle.ca != NULL && ca_stale(reader->handle.ca);
@@ -59,8 +60,9 @@ static bool has_backlog(struct read_pool *pool, uint64_t client)
     return is_waiting;
 }
 
-/* Runs a job, and charges its CPU time to the token. The thread pauses while the item still counts
- * as running, so that it does not start another job of this client. */
+/* Runs a job, and charges its CPU time to the token. If the token must be throttled, the thread
+ * sleeps before it marks the job as finished, so that no other job of this client can start in its
+ * place. */
 static void run_counted_job(struct reader *reader, struct http_request *request)
 {
     struct gateway *gateway = request->gateway;

@@ -48,8 +48,9 @@ struct ca *reader_handle(struct reader *reader);
 /* Closes the handle. */
 void reader_reset(struct reader *reader);
 
-/* Identifies the credentials with which the last read was made, for a consumer of the ring. If they
- * changed during the read, the result matches no ring. */
+/* Returns the version of the credentials file used for the last read, to be stored in
+ * ring_consumer.permissions (change_ring.h). If the file has changed since, returns UINT64_MAX, so
+ * that the consumer is not served from the ring. */
 uint64_t reader_permissions(const struct reader *reader);
 
 #endif

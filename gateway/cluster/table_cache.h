@@ -1,7 +1,8 @@
-/* table_cache.h - the tables that the rules of doctor need, read at most once a second.
+/* table_cache.h - caches the cluster's members, settings and other tables for the health checks of
+ * doctor_rules.h. They are read at most about once a second.
  *
- * It has a handle with a short timeout, so that a node that has just died does not delay the report
- * of its death. */
+ * The cache has its own client handle with a short timeout, so that a node that has just died does
+ * not delay the report of its death. */
 #ifndef GATEWAY_CLUSTER_TABLE_CACHE_H
 #define GATEWAY_CLUSTER_TABLE_CACHE_H
 
@@ -24,7 +25,8 @@ void table_cache_close(struct table_cache *cache);
 
 /* Locks the cache, and returns facts whose `nodes` are not set. The tables are borrowed until
  * table_cache_unlock. With `refresh`, old tables are read again, which blocks. If that fails, the
- * old ones are kept for 15 s. The consumers are those of `machines`, which may be NULL. */
+ * old ones are kept for 15 s. The list of consumers in the result is taken from `machines`, which
+ * may be NULL. */
 struct doctor_facts table_cache_lock(struct table_cache *cache, const struct machine_list *machines,
                                      bool refresh);
 void table_cache_unlock(struct table_cache *cache);

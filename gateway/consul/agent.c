@@ -17,7 +17,8 @@ static const char *host_and_port(const struct ca_member *member)
     return scheme_end != NULL ? scheme_end + strlen("://") : member->peer;
 }
 
-/* Returns the leader that is known to the replying node with the highest term. */
+/* Returns the address of the leader, or "" if it is unknown. If the nodes disagree, the node with
+ * the highest term is believed. */
 static const char *leader_address(const struct node_watch *watch)
 {
     const struct ca_status *newest = NULL;

@@ -1,4 +1,4 @@
-/* agent.h - what Consul's clients ask about the server: /v1/status/, /v1/agent/self and
+/* agent.h - the Consul API routes that describe the server: /v1/status/, /v1/agent/self and
  * /v1/catalog/. */
 #ifndef GATEWAY_CONSUL_AGENT_H
 #define GATEWAY_CONSUL_AGENT_H

@@ -9,8 +9,9 @@
 enum {
     TIMEOUT_MS = 2000,
     POLL_MS = 10,
-    /* A session waits between one and two times this long, so that usually only one gateway writes,
-     * and none competes with a `destroy`. */
+    /* A cleanup is delayed by a random time between GRACE_MS and twice that, so that usually only
+     * one gateway performs it, and it does not compete with a request that is destroying the
+     * session. */
     GRACE_MS = 100,
     RETRY_MS = 1000,
     RETRY_MAX_MS = 8000,
@@ -26,8 +27,8 @@ enum {
 
 struct cleanup {
     struct hash_link link, queue_link;
-    /* NULL while a thread works on the session. If the session is removed from the pool in the
-     * meantime, that thread frees it. */
+    /* The queue that contains the session, or NULL while a thread works on the session. If the
+     * session is removed from the pool in the meantime, that thread frees it. */
     struct hash_table *queue;
     char id[CONSUL_ID_SIZE];
     uint64_t due_ms;

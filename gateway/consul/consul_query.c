@@ -16,10 +16,10 @@ struct query {
     struct bytes keys, name; /* the text of source.keys, and the name of its batch */
     struct query_rule rule;
     enum query_step step;
-    struct ca_point at; /* the point of the last read after which the query waited */
+    struct ca_point at; /* the log position of the read that preceded the last wait */
     uint64_t asked_ms;  /* when the first read since the last success was requested; 0: none */
     struct read_batch_member member;
-    struct ring_consumer consumer; /* joined only if the request has an index */
+    struct ring_consumer consumer; /* added to the ring only for a blocking query (?index) */
     bool is_linearizable;          /* whether the next read is linearizable */
     bool has_hung_up;              /* atomic */
 };
@@ -27,7 +27,7 @@ struct query {
 /* What one read has found for a batch. */
 struct result {
     struct newest_change newest;
-    struct http_reply reply; /* empty if no member needs it */
+    struct http_reply reply; /* empty if no query in the batch is going to reply */
     struct ca_error error;
     uint64_t permissions;
     bool is_stale, is_shared;
@@ -95,9 +95,9 @@ static void name_batch(struct query *query)
 
 static http_job serve_batch;
 
-/* Queues a read for the query, which then belongs to another thread. Without a leader, a
- * linearizable read fails immediately, because every read would hold a thread for seconds, and the
- * holder of a lock must not wait in that queue. */
+/* Queues a read for the query, which then belongs to another thread. If contact with the leader is
+ * lost, a linearizable read fails immediately instead. Each queued read would block a thread for
+ * seconds, and a client that holds a Consul lock must learn of the failure promptly. */
 static void ask(struct query *query, bool is_linearizable)
 {
     struct gateway *gateway = query->request->gateway;
@@ -188,8 +188,9 @@ static enum query_step decide(struct query *query, const struct newest_change *n
     return query_rule_decide(&query->rule, &found);
 }
 
-/* Reads the state at the point that the search returned. The read need not be linearizable: the
- * point is already confirmed, so a node only has to reach it. */
+/* Reads the data for the reply, at the log position that the search for the newest change returned.
+ * The read need not be linearizable: the position is already confirmed, so a node only has to reach
+ * it. */
 static enum ca_code read_state(struct query *first, struct ca *ca, const struct result *result)
 {
     struct ca_point at = result->newest.at;
@@ -203,9 +204,10 @@ static enum ca_code read_state(struct query *first, struct ca *ca, const struct 
     return code;
 }
 
-/* Returns true if the key may be read directly, without a search. The nodes must be known to
- * support searches, or nodes without that support would serve only the keys that exist. The read
- * must be linearizable, because a local read does not tell whether its node has a leader. */
+/* Returns true if the key may be read directly, without first searching for its newest change. An
+ * absent key still needs the search, so the nodes must be known to support it; otherwise reads
+ * would succeed for existing keys but fail for absent ones. The read must be linearizable, because
+ * a local read does not tell whether its node has a leader. */
 static bool may_read_current(const struct query *first)
 {
     return first->source.read_current != NULL && !may_block(first) && first->is_linearizable &&
@@ -239,7 +241,7 @@ static enum ca_code read_once(struct query *first, struct ca *ca, struct result 
 }
 
 /* Reads for a batch, with retries, because a trim or a restore between two requests to the node can
- * make the point unreadable. */
+ * make the log position from the first request unreadable. */
 static void read_batch(struct query *first, struct reader *reader, struct result *result)
 {
     struct http_request *request = first->request;

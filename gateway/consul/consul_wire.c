@@ -169,8 +169,8 @@ bool consul_wire_begin(struct http_request *request)
 void consul_wire_finish(struct http_request *request)
 {
     struct http_reply *reply = &request->reply;
-    /* Our usual advice for an unknown outcome is about Idempotency-Key, which these routes do not
-     * accept. */
+    /* Replace the gateway's usual message for an unknown outcome, because it recommends
+     * Idempotency-Key, which these routes do not accept. */
     if (reply->is_open)
         set_text(reply, HTTP_INTERNAL_ERROR,
                  "The outcome is unknown: the write may or may not take effect", (struct span){0});

@@ -4,8 +4,9 @@
 
 #include "gateway/http/tokens.h"
 
-/* Finds the prefixes that together cover the keys under `prefix` that the token may read by key.
- * They are sorted and do not overlap, and are borrowed from `prefix` or from the token. */
+/* Intersects `prefix` with the key prefixes that the token may read, and stores the resulting
+ * prefixes in `parts`. They are sorted, do not overlap, and are borrowed from `prefix` or
+ * `rights`. */
 void key_parts_find(const struct rights *rights, struct span prefix, struct texts *parts);
 
 #endif

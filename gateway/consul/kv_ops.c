@@ -63,7 +63,8 @@ static enum err deny(const struct rights *rights, const char *what, char *wrong)
     return ERR_DENIED;
 }
 
-/* Clients drop the final slash of a prefix, so a token for `app/` that lists `app` gets `app/`. */
+/* Returns `prefix`, with a slash appended if the token may not read it as given. Consul clients
+ * drop the final slash, so a client whose token covers `app/` asks for `app`. */
 static struct span readable_prefix(const struct rights *rights, struct span prefix,
                                    struct bytes *memory)
 {
@@ -221,8 +222,8 @@ static enum err write_key(struct plan *plan, const struct kv_op *op, struct plan
     return op->verb == KV_LOCK ? lock(plan, op, key) : unlock(plan, op, key);
 }
 
-/* Deletes a key, and its `held` key if it is locked. If the gateway may not read the `held` key,
- * that key is left to be deleted when its session ends. */
+/* Deletes a key. If it is locked, also deletes the `held` key that records the lock (layout.h). If
+ * the gateway may not read the `held` key, that key is left to be deleted when its session ends. */
 static enum err remove_key(struct plan *plan, struct plan_key *key)
 {
     const char *holder;
@@ -315,7 +316,8 @@ static enum err check_key(struct plan *plan, const struct kv_op *op, struct plan
     return ERR_NONE;
 }
 
-/* A hidden key looks absent, even if the plan has read it for a lock. */
+/* Evaluates a read or check of an internal key (see consul_key_is_hidden) as if the key were
+ * absent, even if the plan has already read it to check a lock. */
 static enum err check_hidden(struct plan *plan, const struct kv_op *op, struct kv_results *results)
 {
     struct plan_key absent = {.name = op->key};

@@ -1,4 +1,5 @@
-/* kv_ops.h - PURE: Consul's operations on keys, evaluated in a plan.
+/* kv_ops.h - PURE: Consul's operations on keys, evaluated in a plan (plan.h), which collects their
+ * reads and writes into one conditional put.
  *
  * PUT and DELETE are one operation each, and a transaction is a list of them. */
 #ifndef GATEWAY_CONSUL_KV_OPS_H
@@ -49,8 +50,8 @@ struct kv_results {
 
 void kv_results_close(struct kv_results *results);
 
-/* Returns the entry of a result whose plan has taken effect. The entry borrows from the plan and
- * the result. */
+/* Converts a result to a Consul entry. Call this only after the plan's put, if any, has succeeded.
+ * The entry borrows from the plan and the result. */
 struct consul_entry kv_result_entry(const struct plan *plan, const struct kv_result *result);
 
 enum kv_verb kv_verb_by_name(struct span name);
@@ -60,8 +61,8 @@ static inline bool kv_verb_writes(enum kv_verb verb)
     return verb <= KV_DELETE_TREE;
 }
 
-/* Checks what the token may do, as far as that does not depend on the state of any key. Returns
- * ERR_DENIED with the reason in `wrong`. */
+/* Checks that the token permits the operation, as far as that does not depend on the state of any
+ * key. Returns ERR_DENIED with the reason in `wrong`. */
 MUST_USE enum err kv_op_allow(const struct kv_op *op, const struct rights *rights,
                               char wrong[PLAN_WRONG_MAX]);
 
@@ -70,7 +71,8 @@ MUST_USE enum err kv_op_allow(const struct kv_op *op, const struct rights *right
  * cases the plan gets no new changes, and Consul's message is in plan->wrong. Any other error ends
  * the plan. */
 
-/* Makes the checks that precede a whole transaction: for an empty key and a lock delay. */
+/* Checks that the key is not empty and, for KV_LOCK, that no lock delay is in effect. In a
+ * transaction, these checks run before any operation is applied. */
 MUST_USE enum err kv_op_check(struct plan *plan, const struct kv_op *op);
 
 /* Evaluates an operation and adds its results. `results` may be NULL, except for the KV_GET*

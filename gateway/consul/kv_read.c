@@ -70,8 +70,9 @@ static enum ca_code read_key(struct http_request *request, struct ca *ca, struct
     return code;
 }
 
-/* Reads a key without a search: an existing key carries its own index, so one read is enough.
- * Returns CA_NOT_FOUND if the key is absent, or has a lock that must be checked. */
+/* Reads a key without first searching for its newest change: an existing key carries its own index,
+ * so one read is enough. Returns CA_NOT_FOUND if the key is absent, or has a lock that must be
+ * checked. */
 static enum ca_code read_current_key(struct http_request *request, struct ca *ca,
                                      uint64_t *newest_id)
 {
@@ -96,8 +97,10 @@ struct listing {
     struct json_out json;
     struct bytes prefix;   /* followed by a NUL */
     struct bytes position; /* all keys up to this one are done */
-    struct bytes skipped;  /* a prefix whose keys are left out: a listed folder, or a hidden one */
-    uint32_t rows;         /* the row limit of the next scan */
+    /* Keys under this prefix are skipped, because it is hidden or is a folder that is already
+     * listed. */
+    struct bytes skipped;
+    uint32_t rows; /* the row limit of the next scan */
     bool at_end, has_items;
 };
 
@@ -215,7 +218,8 @@ static enum ca_code read_prefix(struct http_request *request, struct ca *ca, str
     return CA_OK;
 }
 
-/* A hidden key is read as a prefix. Listings skip hidden keys, so the result is empty. */
+/* To make an internal key (see consul_key_is_hidden) look absent, a request for it is handled as a
+ * prefix listing, which skips such keys. */
 enum http_next consul_kv_read_start(struct http_request *request)
 {
     const struct consul_params *params = &request->consul;

@@ -2,8 +2,8 @@
  *
  *   _consul/session/ID   the settings of a session
  *   _consul/alive/ID     exists while the session lives
- *   _consul/held/ID/H    the name of a key that it has locked; H is a hash of that name
- *   _consul/delay/H      exists while the key may not be locked again */
+ *   _consul/held/ID/H    the name of a key locked by the session; H is a hash of that name
+ *   _consul/delay/H      exists during the lock delay of the key with hash H */
 #ifndef GATEWAY_CONSUL_LAYOUT_H
 #define GATEWAY_CONSUL_LAYOUT_H
 

@@ -262,7 +262,7 @@ static void merge_headers(const struct plan_key *key, struct span old, struct by
 }
 
 /* Appends the change for a key, and returns true if it has a TTL. A deletion is sent without tags,
- * because it inherits them in the cluster. */
+ * because the cluster gives it the tags of the deleted key. */
 static bool encode_change(const struct plan *plan, const struct plan_key *key, struct bytes *out)
 {
     static const struct span no_message;
@@ -354,7 +354,8 @@ static struct span held_name(const char *session, const struct plan_key *key,
     return SPAN_TEXT(consul_held_key(SPAN_TEXT(session), key->name, name));
 }
 
-/* The `held` key needs no condition: it changes in the same put as the key that names it. */
+/* The `held` key, which records the lock, is read without a condition, because it changes only in
+ * the same put as the locked key. */
 enum err plan_holder(struct plan *plan, struct plan_key *key, const char **session)
 {
     char name[CONSUL_NAME_MAX];

@@ -1,9 +1,10 @@
 /* plan.h - PURE: builds one conditional put from the keys that it depends on.
  *
- * A plan reads keys through its source, and shows them with its own writes applied. It yields one
- * change for each key that it wrote, and a condition for each key or prefix that it read, so the
- * put takes effect only if nothing has changed since. It checks no permissions. Consul's operations
- * are in kv_ops.h, and plan_run.h connects a plan to the cluster. */
+ * A plan is an optimistic transaction. It reads keys through a struct plan_source, and its reads
+ * see its own earlier writes. It yields one change for each key that it wrote, and a condition for
+ * each key or prefix that it read, so the put takes effect only if nothing has changed since. It
+ * checks no permissions. Consul's operations are in kv_ops.h, and plan_run.h connects a plan to the
+ * cluster. */
 #ifndef GATEWAY_CONSUL_PLAN_H
 #define GATEWAY_CONSUL_PLAN_H
 
@@ -17,8 +18,10 @@ enum { PLAN_WRONG_MAX = 1536, PLAN_BYTES_MAX = 64 << 20 };
 struct plan_value {
     struct span data;
     uint64_t flags, locks;
-    uint64_t created_id;              /* 0 if the key is created by this plan */
-    char session[CONSUL_ID_SIZE + 1]; /* from the header; see plan_holder */
+    uint64_t created_id; /* 0 if the key is created by this plan */
+    /* The session named in the key's headers; plan_holder checks whether it still holds the
+     * lock. */
+    char session[CONSUL_ID_SIZE + 1];
 };
 
 /* A key as the plan sees it. It is valid until the plan is closed. */
@@ -29,7 +32,7 @@ struct plan_key {
     uint64_t id;     /* id of the change that was read; 0 if the key was absent */
     struct plan_value value;
     bool has_unchecked_lock; /* see plan_holder */
-    /* Set this after plan_write. 0 keeps the TTL of the change that was read, if it has one. */
+    /* The TTL to write, which the caller sets after plan_write. 0 keeps the key's existing TTL. */
     uint64_t ttl_s;
 
     /* Only for plan.c. */
@@ -45,11 +48,11 @@ typedef bool plan_visit(void *visitor, const struct ca_row *row);
 /* The callbacks through which a plan reads keys. Their errors are passed on unchanged. Keys and
  * prefixes are followed by a NUL. */
 struct plan_source {
-    /* Visits the newest change of a key, if the key exists. After ERR_DENIED for a `held` key, the
-     * source is still usable. */
+    /* Visits the newest change of a key, if the key exists. After ERR_DENIED for a `held` key (the
+     * record of a lock; see layout.h), the source is still usable. */
     enum err (*key)(void *owner, struct span key, plan_visit *visit, void *visitor);
-    /* Visits the keys under a prefix that sort after `after`, in order. Sets *id so that the
-     * visited state is at least as new as that change. */
+    /* Visits the keys under a prefix that sort after `after`, in order. Sets *id to a change id
+     * such that the visited keys reflect at least all changes up to that id. */
     enum err (*walk)(void *owner, struct span prefix, struct span after, plan_visit *visit,
                      void *visitor, uint64_t *id);
     /* Finds out whether an absent key was private when it was deleted. */
@@ -61,14 +64,17 @@ struct plan_source {
 struct plan {
     const struct plan_source *source;
     const struct rights *rights; /* identifies the writer; NULL if there is no token */
-    bool has_more;               /* set by the builder: another plan follows this one's put */
-    bool keeps_versions;         /* each plan_write of a key is a change, not only the last one */
-    /* A builder that can spread its keys over several plans takes at most plan_part_max of them,
-     * and sets `part_count`. If the put is too large, the runner lowers `part_max`, where 0 means
-     * no limit. */
+    /* Set by the code that builds the plan if work remains for another plan after this put. */
+    bool has_more;
+    /* If a key is written several times, the put has a change for each write, not only for the
+     * last. */
+    bool keeps_versions;
+    /* For an operation that can be split over several plans: the code that builds the plan handles
+     * at most plan_part_max() keys, and stores their number in `part_count`. If the put is too
+     * large, the code that runs the plan (the runner) lowers `part_max`. 0 means no limit. */
     uint32_t part_count, part_max;
     uint32_t change_count;
-    uint64_t history;  /* for the conditions; set by the runner, or 0 */
+    uint64_t history;  /* the history id for the put's conditions, or 0; set by the runner */
     uint64_t first_id; /* id of the put's first change; set by the runner after success */
     size_t bytes;      /* size of the keys that were read, or of the reply if that is larger */
     char wrong[PLAN_WRONG_MAX];
@@ -113,9 +119,10 @@ struct plan_list {
 
 void plan_list_close(struct plan_list *list);
 
-/* Lists keys, and makes the put depend on the prefix. The log has no condition for the empty
- * prefix, so the put then depends on each key in the list. Hidden keys are listed only under a
- * hidden prefix. Errors are those of plan_read. */
+/* Lists keys, and makes the put depend on the prefix. The cluster supports no condition on the
+ * empty prefix, so in that case the put depends on each listed key instead. Hidden keys (see
+ * consul_key_is_hidden) are listed only if the prefix itself is hidden. Errors are those of
+ * plan_read. */
 MUST_USE enum err plan_list(struct plan *plan, struct plan_list *list);
 
 /* Returns a key that the plan replaces or deletes without reading it. */

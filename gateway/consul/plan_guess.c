@@ -18,7 +18,8 @@ static enum err walk(void *owner, struct span prefix, struct span after, plan_vi
     return ERR_UNREACHABLE;
 }
 
-/* A plan asks this only about a key that it has read and found absent. */
+/* Finds out whether the last value of a deleted key was private. `key` need not be compared with
+ * the probe, because a plan asks only about a key that read_key has already found absent. */
 static enum err was_private(void *owner, struct span key, bool *is_private)
 {
     const struct key_probe *probe = owner;

@@ -1,7 +1,9 @@
-/* plan_guess.h - a plan source that knows only one key, from a probe.
+/* plan_guess.h - a source of keys for a plan (plan.h) that serves a single prefetched key from a
+ * struct key_probe, without contacting the cluster.
  *
- * The value may be out of date, in which case the put conflicts. Whether a deleted key was private
- * is never guessed, because no condition notices that a key was created and deleted again. */
+ * The prefetched value may be out of date. That is safe, because the put's condition on the key
+ * then fails. However, the source reports whether a deleted key was private only if the probe shows
+ * this for certain, because no condition detects that a key was created and deleted again. */
 #ifndef GATEWAY_CONSUL_PLAN_GUESS_H
 #define GATEWAY_CONSUL_PLAN_GUESS_H
 

@@ -67,8 +67,8 @@ static enum err walk(void *owner, struct span prefix, struct span after, plan_vi
     return ERR_NONE;
 }
 
-/* A node that does not let the gateway read the history of a key rejects this request, which is not
- * treated as an error. */
+/* Finds out from the earlier changes of a deleted key whether it was private. If the node does not
+ * let the gateway read those changes, the rejection is not treated as an error. */
 static enum err was_private(void *owner, struct span key, bool *is_private)
 {
     struct plan_reader *reader = owner;

@@ -1,4 +1,4 @@
-/* plan_reader.h - a plan source that reads from the cluster.
+/* plan_reader.h - reads keys from the cluster for a plan (see struct plan_source in plan.h).
  *
  * Only the first read asks the leader for the newest state. Later reads are served locally by the
  * node that served the first. */
@@ -27,10 +27,11 @@ void plan_reader_close(struct plan_reader *reader);
  * of the source, it returns ERR_UNREACHABLE and sets `has_failed` after any error of the handle. */
 MUST_USE enum err plan_reader_fix_point(struct plan_reader *reader);
 
-/* Returns the history for the conditions of the plan, or 0 if the cluster accepts none. */
+/* Returns the history id to include in the conditions of the plan's put, or 0 if the cluster does
+ * not support history ids in conditions. */
 uint64_t plan_reader_history(const struct plan_reader *reader);
 
-/* Returns true if all reads so far are known to belong to one state. */
+/* Returns true if all reads so far are known to have seen the keys at the same log position. */
 bool plan_reader_saw_one_state(const struct plan_reader *reader);
 
 #endif

@@ -30,9 +30,9 @@ static enum err build_once(struct plan_reader *reader, const struct plan_job *jo
     return job->build(plan, job->owner);
 }
 
-/* Builds a plan and encodes its put. The conditions of a put prove that its reads saw one state, so
- * the reads need not be pinned to a point. A result without a put has no such proof, so if it took
- * several reads, the plan is built again at a fixed point. */
+/* Builds a plan and encodes its put. The reads normally need no snapshot, because the put's
+ * conditions fail if any key has changed since it was read. A plan that produces no put lacks this
+ * check, so if it took several reads, it is built again with all reads at one log position. */
 static enum err build(struct plan_reader *reader, const struct plan_job *job,
                       const struct rights *rights, struct plan *plan, struct bytes *body)
 {
@@ -51,7 +51,7 @@ static enum err build(struct plan_reader *reader, const struct plan_job *job,
     return plan_encode(plan, body);
 }
 
-/* Returns true if another plan follows, after a put that took effect. */
+/* Call this after a put has succeeded. Returns true if the job needs another plan to finish. */
 static bool advance(const struct plan_job *job, struct plan *plan, const struct ca_result *result,
                     uint64_t *deadline_ms)
 {
@@ -85,14 +85,16 @@ struct plan_run {
     struct plan_job job;
     struct http_request *request;
     struct plan plan;
-    struct key_turn turn; /* `turn.key` is empty if the run needs no turn */
+    /* The run's position in the queue of writers of its key; `turn.key` is empty if it does not
+     * queue. */
+    struct key_turn turn;
     struct put put;
     uint64_t deadline_ms;
     /* The runs that share this run's put. They directly follow it in the queue for its key. */
     struct plan_run *sharers[SHARERS_MAX];
     uint32_t sharer_count;
     bool may_guess;
-    /* Its position in the queue of the client's runs that wait to read their keys. */
+    /* The run's position in the queue of the client's runs that wait to read their keys. */
     struct key_turn guess_turn;
     uint64_t guess_name[2]; /* the key of `guess_turn` */
 };
@@ -106,7 +108,7 @@ static void submit(struct plan_run *run, http_job *job)
                      run->request, job);
 }
 
-/* Starts a run that has the turn of its key, or needs no turn. */
+/* Starts a run that is first in the queue of writers of its key, or that does not need to queue. */
 static void begin(struct plan_run *run)
 {
     const struct http_request *request = run->request;
@@ -149,7 +151,7 @@ static void write_put_error(struct http_request *request, const struct put *put)
         request->reply.retry_after = (uint32_t)((put->retry_after_ms + 999) / 1000);
 }
 
-/* Returns the run that has the turn next, or NULL. */
+/* Removes the run from the queue of its key. Returns the next run in that queue, or NULL. */
 static struct plan_run *leave_turn(struct plan_run *run)
 {
     struct key_turns *turns = &run->request->gateway->puts.key_turns;
@@ -302,7 +304,8 @@ static bool attempt(struct http_request *request, struct reader *reader)
     return false;
 }
 
-/* Sends a put if the probe is enough for one, and otherwise leaves the run to a full attempt. */
+/* Builds the plan from the prefetched key in `probe`, and sends its put. If that yields no put,
+ * queues a normal attempt, which reads from the cluster. */
 static void guess(struct plan_run *run, struct key_probe *probe)
 {
     const struct plan_source source = plan_guess_source(probe);
