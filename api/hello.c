@@ -1,9 +1,10 @@
 /* hello.c - replies to hello.
  *
  * A client asks once per connection which cluster and history it has reached. An api that has just
- * started does not know yet, and an empty reply would leave the client without cursors and blind to
- * a restore. So early requests wait for storage and consensus, but not for long: an operator must
- * be able to reach a node on which these processes do not start. */
+ * started does not know yet, and an empty reply would leave the client unable to build cursors or
+ * to detect that the cluster was restored from a backup. So early requests wait for storage and
+ * consensus, but not for long: an operator must be able to reach a node on which these processes do
+ * not start. */
 #include "api/hello.h"
 
 #include "api/clients/clients.h"
@@ -22,7 +23,8 @@ static void reply(struct api *api, const struct frontend_route *route, uint64_t 
 {
     struct message message;
     answer_hello(&api->state, listeners_stream_endpoint(api, route), &api->texts, &message);
-    /* A client would mistake a retired node's `history` for the cluster's current history. */
+    /* A retired node (one left behind by force-new-cluster) reports its history id in `retired`. In
+     * `history`, a client would mistake it for the cluster's current history. */
     if (api->state.is_retired) {
         message.hello_is.retired = message.hello_is.history;
         message.hello_is.history = (struct span){0};

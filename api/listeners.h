@@ -12,16 +12,16 @@ MUST_USE enum err listeners_check_addresses(const struct api *api);
  * use. */
 MUST_USE enum err listeners_open(struct api *api, const struct frontend_handlers *handlers);
 void listeners_close(struct api *api);
-/* Returns true if a client with this key may connect. `follows` is true for a connection to the
- * live stream. */
+/* Returns true if a client with this public key may connect. `follows` is true for a connection to
+ * the live stream. */
 bool listeners_key_is_allowed(void *owner, const uint8_t key[KEY_SIZE], bool follows);
-/* Checks a request from a client without a key. Such a client may set validators only if the
+/* Checks a request from an unauthenticated client. Such a client may set validators only if the
  * endpoint is on loopback. */
 struct refusal listeners_check_plain(const struct api *api, const struct message *message);
 /* Ends the reads of clients whose certificates have expired. Call it periodically. */
 void listeners_expire(struct api *api);
-/* Returns the stream endpoint, keyed or plain, that matches the endpoint at which the request
- * arrived. The string is borrowed. */
+/* Returns the address of the live stream for this client: the authenticated (keyed) stream if the
+ * request arrived at the keyed endpoint, and otherwise the plain stream. The string is borrowed. */
 const char *listeners_stream_endpoint(const struct api *api, const struct frontend_route *route);
 
 #endif

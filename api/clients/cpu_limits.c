@@ -1,11 +1,13 @@
 /* cpu_limits.c - applies the limit cpu_percent (cpu_budget.h) to queries and to large puts.
  *
- * The time for receiving and handling requests is shared out by conn_turns.h. */
+ * In this file, a "key" is the public key that identifies a client. The CPU time for receiving and
+ * handling requests is divided among clients separately, in conn_turns.h. */
 #include "api/clients/clients.h"
 
 #include "common/clock.h"
 
-/* Upper and lower bounds for the number of queries that one key may have in storage at a time. */
+/* Upper and lower bounds for the number of queries that one key may have running in the storage
+ * process at a time. */
 enum { RUNNING_CHEAP = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
 
 /* While another client is active, this many concurrent queries of a key get the full time limit. A
@@ -13,12 +15,12 @@ enum { RUNNING_CHEAP = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
 enum { RUNNING_LONG = 4 };
 
 enum {
-    SLICE_US = 4000, /* see page_slices.h */
+    SLICE_US = 4000, /* time limit for one slice of a long query; see page_slices.h */
     SHORT_PAGE_BYTES = 128 << 10,
     REPLY_BYTES_PER_US = 256, /* rate at which the api filters, encrypts and sends a reply */
     REPLY_ROW_US = 2,         /* cost of checking that the client may see one row */
-    /* Uncharged CPU time per rejected put; it is enough to reject the largest put, unless that put
-     * consists mostly of tags. */
+    /* A client is charged for a rejected put only beyond this much CPU time. The allowance is
+     * enough to reject the largest put, unless that put consists mostly of tags. */
     PUT_FREE_US = 5000,
 };
 
@@ -44,7 +46,8 @@ static bool has_costly_queries(const struct api *api, const struct usage *usage)
     return cpu_stalls_wait_ms(&usage->queries.stalls, api_now_ms(api)) > 0;
 }
 
-/* Monitoring and connecting do not make a client active. */
+/* Marks the client as active, that is, as competing for CPU time. Status, hello and members
+ * requests do not count, because they are used for monitoring and connecting. */
 void cpu_limits_note_request(struct api *api, const struct frontend_route *route,
                              const struct message *message)
 {
@@ -96,7 +99,8 @@ static bool has_room(const struct api *api, const struct usage *usage)
     return lane->running < least || (lane->running < most && query_lane_fits(lane, SLICE_US));
 }
 
-/* Returns the time until the next query may start, or UINT64_MAX if it waits for a reply. */
+/* Returns the time until the next query may start, or UINT64_MAX if a running query must finish
+ * first. */
 static uint64_t wait_us(const struct api *api, const struct usage *usage)
 {
     return has_room(api, usage) ? cpu_share_wait_us(&usage->queries.share, clock_now_us())
@@ -170,8 +174,9 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
     bool is_cut = has_limit && has_costly_queries(api, usage);
     uint64_t page_us = page_limit_us(api, usage, pending, is_cut);
     uint64_t slice_us = is_cut ? CPU_SHORT_QUERY_US : SLICE_US;
-    /* A gateway sets a time limit when its own clients compete. A page of keys is not sliced,
-     * because it must come from one snapshot. */
+    /* A query that has its own time limit comes from a gateway whose clients compete with each
+     * other, so it is sliced too. A `by_key` query is never sliced, because its page must come from
+     * one snapshot. */
     bool competes = has_limit || pending->query.limit_us > 0;
     bool is_sliced = competes && !pending->query.by_key && page_us > slice_us;
     api->limits.reached[LIMIT_CPU_PERCENT] += is_cut;
@@ -182,7 +187,7 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
         *bytes = *bytes == 0 ? SHORT_PAGE_BYTES : min_u64(*bytes, SHORT_PAGE_BYTES);
 }
 
-/* Returns true if the query is not charged, because it comes from a gateway with an unlimited key.
+/* Returns true if the query is not charged, because it comes from a gateway that has no CPU limit.
  * The gateway has already divided the time among its clients, and its queries are sliced. */
 static bool is_exempt(const struct usage *usage, const struct pending_read *pending)
 {

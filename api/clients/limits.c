@@ -1,4 +1,6 @@
-/* limits.c - applies the limits of a client key (usage.h) to its connections and requests. */
+/* limits.c - applies the limits of a client (usage.h) to its connections and requests.
+ *
+ * In this file, a "key" is the public key that identifies a client. */
 #include "api/clients/clients.h"
 
 #include "common/log.h"
@@ -40,7 +42,7 @@ void limits_note_reached(struct api *api, struct usage *usage, enum client_limit
 }
 
 /* Writes the error detail for a limit that was reached. The C library keeps only the beginning of a
- * long detail, so a long name is left out. */
+ * long detail, so the client's name is left out if it is long. */
 static void explain_limit(const struct api *api, const struct usage *usage, enum client_limit limit,
                           char detail[DETAIL_MAX])
 {
@@ -182,8 +184,8 @@ struct conn_group *limits_admit_connection(void *owner, const uint8_t key[KEY_SI
     return has_room ? &usage->connections : NULL;
 }
 
-/* A hello passes even if the key has too many connections. Client libraries ignore the error of a
- * hello, so the next request gets the error instead. */
+/* A hello request is accepted even if the key has too many connections. Client libraries ignore the
+ * error of a hello, so the next request gets the error instead. */
 bool limits_check_connection(struct api *api, const struct frontend_route *route,
                              const struct message *message)
 {
@@ -267,8 +269,9 @@ bool limits_check_write(struct api *api, const struct frontend_route *route, uin
                         (struct usage_pool){writes->bytes, PENDING_WRITES_BYTES_MAX});
 }
 
-/* After a rejection, later puts must wait for the retry of the rejected put. This does not apply to
- * a client that does not count its attempts, because it is not expected to retry. */
+/* After a put was rejected at a limit, later puts on the same connection are rejected until the
+ * client has retried that put. This does not apply to a client that leaves `put.attempt` at 0,
+ * because such a client is not expected to retry. */
 bool limits_check_put(struct api *api, const struct frontend_route *route,
                       const struct message *message, const struct entry *entry)
 {

@@ -1,5 +1,5 @@
-/* log_time.c - estimates the current log time, which deadlines are based on, and the current time
- * for checking whether certificates have expired. */
+/* log_time.c - estimates the current log time (the clock that timestamps log entries), on which
+ * deadlines are based. Also estimates the time against which certificate expiry is checked. */
 #include "api/clients/clients.h"
 
 #include "common/clock.h"
@@ -15,7 +15,9 @@ uint64_t log_time_now(const struct api *api)
 uint64_t log_time_for_certificates(const struct api *api)
 {
     if (api->state.settings.feature_level < SETTINGS_LEVEL_CLOCK_EXPIRY)
-        return log_time_now(api); /* at this feature level, revocations are dropped by log time */
+        /* At this feature level, a revocation is dropped when it expires in log time. Certificates
+         * must expire by the same clock, or a revoked certificate could become valid again. */
+        return log_time_now(api);
     uint64_t passed = (api->base.loop.now_ms - api->clock_now_ms) * 1000000;
     uint64_t now = api->clock_now != 0 ? api->clock_now + passed : clock_wall_ns(NULL);
     uint64_t floor = api->revoked_until * UINT64_C(1000000000);

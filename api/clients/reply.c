@@ -20,8 +20,9 @@ static bool offer(struct api *api, const struct frontend_route *route,
     return false;
 }
 
-/* `query` is NULL unless the message is the reply to a read. Compression comes after the filter, so
- * that its input is only what this client may see. */
+/* Removes what the client may not see from a reply, and sends it. `query` is NULL unless the
+ * message is the reply to a read. A watch page is compressed after it is filtered, so that the
+ * compressor's input contains only data that this client may see. */
 static bool send_filtered(struct api *api, const struct frontend_route *route, uint64_t request,
                           const struct read_query *query, bool is_stale, struct message *message)
 {

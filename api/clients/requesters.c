@@ -1,5 +1,5 @@
-/* requesters.c - identifies the sender of a request: a key in the list of clients, a key with a
- * certificate, or neither. */
+/* requesters.c - identifies the sender of a request by its public key. The key may be in the
+ * cluster's list of clients, have a certificate, or be unknown. */
 #include "api/clients/clients.h"
 
 #include "common/log.h"
@@ -189,8 +189,8 @@ static bool shows_changes(enum message_type type)
            type == MESSAGE_CHECKPOINTS_ARE;
 }
 
-/* Permissions are checked again here, because the client may have lost some while its request
- * waited. */
+/* Permissions are checked again here, because the client may have lost permissions while its
+ * request waited. */
 void requesters_filter(struct api *api, const struct frontend_route *route, struct span key,
                        struct message *message)
 {
@@ -218,7 +218,7 @@ void requesters_filter(struct api *api, const struct frontend_route *route, stru
 /* ---- members --------------------------------------------------------------------------------- */
 
 /* The member list is requested only if there is a certificate authority. Without an authority,
- * members may not have announced their endpoints for clients with keys. */
+ * members may not have announced the endpoints at which clients authenticate with a key. */
 void requesters_ask_members(struct api *api)
 {
     struct member_list *list = &api->member_list;

@@ -1,8 +1,10 @@
-/* stream_limits.c - counts the connections and topics that each client key has at the live stream.
+/* stream_limits.c - counts the connections and topics that each client, identified by its public
+ * key, has on the live stream.
  *
- * libzmq does not say whose connection it has accepted or closed. A subscription, however, comes
- * with its key and its descriptor. A connection therefore counts from its first subscription until
- * that descriptor no longer refers to the same socket. */
+ * libzmq does not report which client an accepted or closed connection belongs to. A subscription,
+ * however, comes with the client's public key and the connection's file descriptor. A connection is
+ * therefore counted from its first subscription until that descriptor no longer refers to the same
+ * socket. */
 #include "api/clients/clients.h"
 
 #include <sys/stat.h>

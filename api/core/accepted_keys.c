@@ -41,9 +41,10 @@ static void mark_used(struct accepted_keys *keys, struct accepted_key *at)
     link_newest(keys, at);
 }
 
-/* Evicts the least recently used keys if the table is full. A key that a connection holds is marked
- * as used instead, so the next call examines other keys. The table exceeds its limit only while
- * nearly all keys are held, so the number of connections bounds its size. */
+/* Evicts the least recently used keys if the table is full. A key that a connection still
+ * references is not evicted but marked as recently used, so the next call examines other keys. The
+ * table exceeds its limit only while nearly all keys are referenced, so the number of connections
+ * bounds its size. */
 static void make_room(struct accepted_keys *keys)
 {
     for (int i = 0; i < EXAMINED_MAX && keys->table.count >= ACCEPTED_KEYS_MAX; i++) {

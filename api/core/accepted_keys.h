@@ -1,10 +1,11 @@
-/* accepted_keys.h - the keys whose certificates this process has accepted, with what they allow.
+/* accepted_keys.h - a cache of the certificates that this process has verified, indexed by public
+ * key.
  *
- * A key can have several certificates, because processes that share it get a renewed file at
- * different times. A connection holds the certificate that it presented with `hello`. The key keeps
- * its newest certificate for connections that presented none. Certificates have no date of issue,
- * so the newest is the one that expires last; if any certificate of the key is still valid, so is
- * the newest.
+ * A key can have several certificates, because processes that share it get a renewed credentials
+ * file at different times. A connection holds a reference to the certificate that it presented with
+ * `hello`. The key keeps its newest certificate for connections that presented none. Certificates
+ * have no date of issue, so the newest is the one that expires last; if any certificate of the key
+ * is still valid, so is the newest.
  *
  * The table is bounded: of the keys that no connection holds, the least recently used one is
  * removed first, and its client presents the certificate again. Pure. */
@@ -19,7 +20,7 @@
 enum { ACCEPTED_KEYS_MAX = 16384 };
 
 struct accepted_certificate {
-    struct certificate certificate; /* borrowed from the body */
+    struct certificate certificate; /* its spans point into `body` */
     struct bytes body;
     struct bytes text; /* the text as presented, so that the same text is not verified twice */
     uint32_t holders;
@@ -28,7 +29,8 @@ struct accepted_certificate {
 };
 
 struct accepted_key {
-    /* Head of a list that continues with the older certificates that are still held. */
+    /* The key's newest certificate. Its `next` list has the older certificates that are still
+     * referenced. */
     struct accepted_certificate *newest;
     struct quota_bucket bucket; /* shared by all certificates of the key */
     uint8_t key[KEY_SIZE];
@@ -37,15 +39,17 @@ struct accepted_key {
 
 /* Zeroed is empty. */
 struct accepted_keys {
-    struct hash_table table; /* by the first CLIENT_WRITER_SIZE bytes; least recently used first */
+    /* Indexed by the first CLIENT_WRITER_SIZE bytes of the public key, and ordered from least to
+     * most recently used. */
+    struct hash_table table;
 };
 
 /* Frees all certificates, including those that are held. */
 void accepted_keys_close(struct accepted_keys *keys);
 
 /* Adds a certificate whose `text` was verified and contains `body`. The caller holds `*added` until
- * accepted_keys_release. Returns ERR_DENIED if the body cannot be read; `*reason` then gets a
- * constant sentence. */
+ * accepted_keys_release. Returns ERR_DENIED if the body cannot be read; `*reason` then points to a
+ * static error message. */
 MUST_USE enum err accepted_keys_add(struct accepted_keys *keys, struct span body, struct span text,
                                     struct accepted_certificate **added, const char **reason);
 

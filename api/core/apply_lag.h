@@ -1,10 +1,12 @@
 /* apply_lag.h - PURE: how long the oldest committed entry has waited to be applied on this node.
  *
- * Under a continuous load, some entries are always waiting, so the time since the node last had
- * applied everything is no measure of its lag. Instead, the leader's commit index is sampled.
+ * Under a continuous load, some entries are always waiting, so the time since the node was last
+ * fully caught up does not measure its lag. Instead, the leader's commit index is sampled, and the
+ * lag is the age of the oldest sample that is not applied yet.
  *
  * On a slow link, that index is already old when it arrives, because it travels with the entries.
- * The lag is therefore at least the time for which committed entries have been missing here. */
+ * The reported lag is therefore at least as long as this node has continuously known of committed
+ * entries that it has not received. */
 #ifndef API_CORE_APPLY_LAG_H
 #define API_CORE_APPLY_LAG_H
 
@@ -25,7 +27,8 @@ struct apply_lag_sample {
 struct apply_lag {
     struct apply_lag_sample samples[APPLY_LAG_SAMPLES]; /* oldest first */
     uint32_t count;
-    uint64_t missing_since_ms; /* 0: all committed entries have been received */
+    /* Since when this node has lacked committed entries; 0 if it has received them all. */
+    uint64_t missing_since_ms;
 };
 
 struct apply_lag_indexes {
@@ -34,7 +37,8 @@ struct apply_lag_indexes {
 };
 
 /* Returns the lag in milliseconds, which can be too high by up to APPLY_LAG_STEP_MS. A lag above
- * APPLY_LAG_EXACT_MS can be too low, but is never reported as less than that. */
+ * APPLY_LAG_EXACT_MS may be underestimated, but is never reported as less than
+ * APPLY_LAG_EXACT_MS. */
 uint64_t apply_lag_update(struct apply_lag *lag, struct apply_lag_indexes indexes, uint64_t now_ms);
 
 #endif

@@ -1,4 +1,5 @@
-/* awaited_puts.h - PURE: the puts of one key that were rejected at a limit and will be sent again.
+/* awaited_puts.h - PURE: tracks the puts that were rejected because their client had reached a
+ * limit, and that the client is expected to send again.
  *
  * A client drops below its limit as soon as an earlier write finishes. Puts that were sent after a
  * rejected put could then overtake it. To prevent this, no other put is accepted from the

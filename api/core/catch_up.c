@@ -88,7 +88,7 @@ bool catch_up_update(struct catch_up *catch_up, const struct catch_up_facts *fac
     note_entry(catch_up, facts, now_ms);
     if (catch_up->needs_index)
         note_index(catch_up, facts, now_ms);
-    /* A restored log can end before the target. */
+    /* Lower the target if necessary, because after a restore the log can end before it. */
     catch_up->target = min_u64(catch_up->target, max_u64(facts->commit, facts->index));
     if (catch_up->is_holding && !catch_up->needs_index && facts->applied >= catch_up->target)
         end_round(catch_up, facts, now_ms);

@@ -1,14 +1,14 @@
-/* catch_up.h - PURE: decides when a lagging node withholds updates from watches that already have a
- * state.
+/* catch_up.h - PURE: decides when a lagging node withholds updates from watches that have already
+ * received their initial data.
  *
- * A node that is catching up passes through states that the cluster has left, such as a bad value
- * before its rollback. A machine that applied them would go through the incident again. So the node
- * holds its state back until it has applied the commit index that it knows of, even if it loses its
- * leader meanwhile.
+ * A node that is catching up replays outdated values, such as a bad value that has since been
+ * rolled back. A watching machine that received these values would repeat the incident. So the node
+ * withholds updates until it has applied the highest commit index that it knows of, even if it
+ * loses its leader meanwhile.
  *
  * Entries that were queued on a slow link carry the commit index from the time when they were sent,
- * so nothing seems to be missing. They are recognized by their age. The node then needs a read
- * index, which arrives after the whole queue. */
+ * so nothing seems to be missing. Such entries are recognized by their old timestamps. The node
+ * then requests a read index from the leader, whose reply arrives only after all queued entries. */
 #ifndef API_CORE_CATCH_UP_H
 #define API_CORE_CATCH_UP_H
 
@@ -24,10 +24,10 @@ enum {
     CATCH_UP_FAR_MS = 2000,
     /* Without a leader, the node stops waiting for the read index after this time. */
     CATCH_UP_INDEX_MS = 10000,
-    /* A round ends when the node has applied its target index, but by then the leader may be far
-     * ahead again. The hold continues while each round is clearly shorter than the last. A node
-     * that does not catch up must still deliver changes, so it then holds nothing back for this
-     * long. */
+    /* The node catches up in rounds. A round ends when the node has applied its target index, but
+     * by then the leader may be far ahead again. Updates stay withheld as long as each round is
+     * clearly shorter than the previous round. A node that fails to catch up must still deliver
+     * changes, so it then stops withholding updates for this long. */
     CATCH_UP_OPEN_MS = 1000,
 };
 
@@ -36,8 +36,9 @@ struct catch_up {
     bool is_holding, needs_index;
     uint64_t target; /* the index that ends this round */
     uint64_t began_ms, previous_round_ms, open_until_ms;
-    /* The highest difference between log time and our clock, in this period and in the last two
-     * together; 0: unknown. */
+    /* The highest difference between log time and our clock, in the current period
+     * (`period_offset_ms`), and in the current and previous periods together (`offset_ms`); 0 if
+     * unknown. */
     int64_t period_offset_ms, offset_ms;
     uint64_t period_end_ms;
     uint64_t entry_ms; /* log time of the last entry that was applied */
@@ -55,7 +56,7 @@ struct catch_up_facts {
     uint64_t index, index_asked_ms; /* the last read index, and when it was requested; or 0 */
 };
 
-/* Returns true if the state is held back. */
+/* Returns true if updates must be withheld from watches. */
 bool catch_up_update(struct catch_up *catch_up, const struct catch_up_facts *facts,
                      uint64_t now_ms);
 

@@ -1,5 +1,8 @@
-/* inherited_body.h - PURE: rewrites the body of a put so that its changes carry the tags and
- * private marks that they inherit (protocol/log/inheritance.h). */
+/* inherited_body.h - PURE: rewrites the body of a put so that its changes carry the tags and the
+ * private header (private_mark.h) that they inherit from the previous change of their key.
+ *
+ * The `mark` parameters are unrelated to the private header: `mark` is the metadata that is added
+ * to a rewritten body (protocol/log/inheritance.h). */
 #ifndef API_CORE_INHERITED_BODY_H
 #define API_CORE_INHERITED_BODY_H
 
@@ -7,7 +10,8 @@
 #include "protocol/log/key_tags.h"
 #include "protocol/log/private_keys.h"
 
-/* Appends the keys of the changes that can inherit as msgpack strings, and returns their number. */
+/* For each change that can inherit something, appends its key to `keys` as a msgpack string.
+ * Returns the number of keys appended. */
 uint32_t inherited_body_list_keys(struct span body, bool keeps_marks, struct bytes *keys);
 
 /* Rewrites a client's valid body into `out`, which must be empty. On entry, `known` holds the tags

@@ -16,7 +16,7 @@ static struct refusal set_page(uint64_t limit, uint64_t default_limit, uint64_t 
 /* ---- watch ----------------------------------------------------------------------------------- */
 
 /* Checks whether this node can serve a watch. A node without a leader serves the state that it has.
- * A node with a leader will soon be current, so the usual check for reads applies. */
+ * A node with a leader will soon be up to date, so it applies the same check as for other reads. */
 static struct refusal check_watchable(const struct node_state *state)
 {
     bool has_state = state->storage_up && state->founded && node_state_knows_history(state);
@@ -77,7 +77,7 @@ struct refusal key_requests_watch(const struct node_state *state,
     return ALLOWED;
 }
 
-/* ---- the past -------------------------------------------------------------------------------- */
+/* ---- reads of past states -------------------------------------------------------------------- */
 
 struct refusal key_requests_scan_at(const struct node_state *state,
                                     const struct message_scan_at *scan, struct read_query *out)

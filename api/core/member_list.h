@@ -17,14 +17,14 @@ struct listed_member {
 struct member_list {
     struct listed_member at[MEMBER_LIST_MAX];
     uint32_t count;
-    /* The ticket of the request in flight, and when the next request is due. */
+    /* The id of the request in flight, and when the next request is due. */
     uint64_t ticket, due_ms;
 };
 
 /* Replaces the list with the rows of a MEMBERS_ARE message, skipping removed members. */
 void member_list_read(struct member_list *list, struct span rows);
 
-/* Returns the key of a member with this name that has been silent for at least
+/* Returns the public key of a member with this name that has been silent for at least
  * MEMBER_LIST_SILENT_MS, or an empty span if there is none. The key is borrowed from the list. */
 struct span member_list_find_silent(const struct member_list *list, struct span name);
 

@@ -12,19 +12,20 @@ struct node_state {
     bool has_consumer_pages; /* false if storage is too old to list consumers in pages */
     bool disk_low, disk_full;
     bool removed; /* this node was removed from the cluster, and receives no new entries */
-    bool synced;  /* has applied the first commit index that a leader reported */
+    bool synced;  /* this node has applied the first commit index that a leader reported */
     bool is_replica;
     /* Set after force-new-cluster has retired this node, which then counts as stale and cut off,
      * and serves stale reads. */
     bool is_retired;
-    bool is_stale; /* a replica that has no leader, or has not caught up with it */
-    /* The node has been stale for a while, and has applied the entries that it knew to be committed
-     * when it last had no leader. */
+    /* This node is a replica that has no leader, or has not caught up with the leader. */
+    bool is_stale;
+    /* True if the node serves stale reads. It does so once it has been stale for a while, and has
+     * applied the commit index that it knew of when it was last without a leader. */
     bool serves_stale;
-    bool is_cut_off;    /* a replica that has had no leader for a while */
-    bool holds_back;    /* see catch_up.h */
-    uint64_t behind_ms; /* see apply_lag.h */
-    uint64_t log_now;   /* log time when the leader was last reported; 0: not known */
+    bool is_cut_off;    /* this node is a replica that has had no leader for a while */
+    bool holds_back;    /* updates are withheld from watches; see catch_up.h */
+    uint64_t behind_ms; /* how long committed entries have waited; see apply_lag.h */
+    uint64_t log_now;   /* the log time in the latest leader report from consensus; 0 if unknown */
     uint64_t epoch;     /* grows when the leader or the link to it changes */
     uint64_t term, leader, node;
     char role[17], waits_for[513];

@@ -7,11 +7,13 @@
 /* Other clients wait while a page is compressed, so these are among the fastest levels. */
 enum { ZSTD_LEVEL = 3, DEFLATE_LEVEL = 2 };
 
-/* A page that is sent this often is worth compressing again, at three times the cost. Clients
- * decompress it faster if its matches are long, and near enough to be in the processor's cache. */
+/* A page that has been sent POPULAR_USES times is worth recompressing at a higher level, which
+ * costs three times as much. Clients decompress it faster if zstd's back-references are long, and
+ * near enough to be in the processor's cache. */
 enum { POPULAR_USES = 32, POPULAR_BYTES_MAX = 2 << 20 };
 
-/* 0 selects the default of the level. */
+/* Compression parameters. If `match_min` or `window_log` is 0, zstd uses its default for
+ * `level`. */
 struct zstd_tuning {
     int level, match_min, window_log;
 };
@@ -30,7 +32,8 @@ static size_t compress_zstd(struct page_encoder *encoder, struct zstd_tuning tun
         encoder->zstd = ZSTD_createCCtx();
     if (encoder->zstd == NULL)
         return 0;
-    ZSTD_CCtx_reset(encoder->zstd, ZSTD_reset_session_only); /* the last output may not have fit */
+    /* Reset the context, because the previous compression may have stopped on a full buffer. */
+    ZSTD_CCtx_reset(encoder->zstd, ZSTD_reset_session_only);
     ZSTD_CCtx_setParameter(encoder->zstd, ZSTD_c_compressionLevel, tuning.level);
     ZSTD_CCtx_setParameter(encoder->zstd, ZSTD_c_minMatch, tuning.match_min);
     ZSTD_CCtx_setParameter(encoder->zstd, ZSTD_c_windowLog, tuning.window_log);
@@ -45,8 +48,8 @@ static size_t compress_deflate(struct span input, uint8_t *output, size_t capaci
 }
 
 /* Returns the compressed input, or NULL if compression saves less than a tenth. zstd gives up on
- * random bytes about fifty times as fast as deflate, so it also decides whether deflate is
- * tried. */
+ * random bytes about fifty times as fast as deflate, so zstd always runs first, and deflate is
+ * tried only if zstd could compress the input. */
 static struct blob *compress_input(struct page_encoder *encoder, enum page_encoding encoding,
                                    struct zstd_tuning tuning, struct span input)
 {

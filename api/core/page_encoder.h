@@ -1,8 +1,9 @@
 /* page_encoder.h - PURE: compresses the changes of a reply for a client that asks for it.
  *
- * A fleet reads the same changes many times, so recent results are kept. A result is reused only if
- * the input is equal byte for byte, and the input is what the client may see. Sharing therefore
- * needs no rules about permissions. */
+ * Many clients read the same changes, so recent compression results are cached. A result is reused
+ * only if the input is equal byte for byte, and the input has already been filtered by the client's
+ * permissions. Results can therefore be shared between clients without further permission
+ * checks. */
 #ifndef API_CORE_PAGE_ENCODER_H
 #define API_CORE_PAGE_ENCODER_H
 
@@ -39,8 +40,9 @@ void page_encoder_close(struct page_encoder *encoder);
 enum page_encoding page_encoding_choose(const struct texts *names);
 
 /* Replaces the changes of the page with their compressed form, unless that saves little. The page
- * borrows the compressed bytes until the next call. `lender` is NULL, or a blob that consists of
- * these changes, which then need not be copied or compared. */
+ * borrows the compressed bytes until the next call. If the caller has a blob that contains exactly
+ * the page's changes, it can pass that blob as `lender`, which saves copying and comparing them.
+ * Otherwise `lender` is NULL. */
 void page_encoder_apply(struct page_encoder *encoder, enum page_encoding encoding, uint64_t now_ms,
                         struct blob *lender, struct message_watch_page *page);
 

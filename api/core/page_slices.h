@@ -24,8 +24,8 @@ void page_slices_close(struct page_slices *slices);
 bool page_slices_is_incomplete(const struct message_read *read, const struct message_page *page);
 
 /* Adds the next slice. `read` is the client's query, with `limit` and `bytes` above 0. A slice that
- * has failed or does not fit is dropped and completes the page; the client's next page starts with
- * it. The first slice must have succeeded. */
+ * has failed or does not fit is dropped, and the page is then complete; the client's next page
+ * starts where the dropped slice began. The first slice must have succeeded. */
 void page_slices_add(struct page_slices *slices, const struct message_read *read,
                      const struct message_page *slice);
 

@@ -5,13 +5,14 @@
 
 enum { GAP_MS = 5000 };
 
-/* A sender may have more names than consumers, because rejected watchers and watchers that have
- * just been replaced send heartbeats too. */
+/* A client may have this many watcher names for each consumer that its limit allows. The extra room
+ * is needed because rejected watchers, and watchers that have just been replaced, send heartbeats
+ * too. */
 enum { NAMES_PER_CONSUMER = 2 };
 
 struct presence_sender {
     struct hash_link link;
-    struct hash_table names; /* in the order in which they were heard */
+    struct hash_table names; /* this sender's watcher names, least recently heard first */
     uint8_t name[];
 };
 
@@ -259,7 +260,8 @@ void presence_list(const struct presence *presence, const struct presence_query 
         }
         if (!is_visible(query, entry))
             continue;
-        /* Matching may scan the name once for each pattern character after the stem. */
+        /* Count the cost of matching, which may scan the name once for each character of the
+         * pattern after its literal prefix (`stem`). */
         steps += query->pattern.size - stem.size;
         if (!consumer_listing_matches(query->pattern, entry->name))
             continue;

@@ -2,7 +2,7 @@
  *
  * The table is only in memory. Each name counts toward the limit of the client that first sent it,
  * and can be evicted only after PRESENCE_SILENT_MS of silence, so no client can displace a running
- * watcher. A heartbeat costs O(log n), and a page a bounded amount of work. */
+ * watcher. A heartbeat costs O(log n), and listing one page takes a bounded amount of work. */
 #ifndef API_CORE_PRESENCE_H
 #define API_CORE_PRESENCE_H
 
@@ -13,7 +13,8 @@
 enum {
     PRESENCE_NAMES_MAX = 3 * CONSUMER_SET_MAX,
     /* Once the table has this many names, each new name evicts a name that has been silent for
-     * PRESENCE_FORGET_MS, if there is one. The size of the table thus follows its use. */
+     * PRESENCE_FORGET_MS, if there is one. The table thus grows further only if its names are in
+     * use. */
     PRESENCE_NAMES_KEPT = 20000,
     PRESENCE_FORGET_MS = 3600 * 1000,
     /* Processes tracked per name; the least recently heard process is replaced. */
@@ -25,7 +26,7 @@ enum {
 
 struct presence {
     struct presence_name *first[PRESENCE_LEVELS]; /* a skip list, in the order of the names */
-    struct hash_table names;                      /* by id, in the order in which they were heard */
+    struct hash_table names;                      /* indexed by id; least recently heard first */
     struct hash_table senders;
     uint8_t key[HASH_KEY_SIZE]; /* random key for hashing names to ids */
     uint64_t since_ms;          /* no heartbeat was missed after this time */
@@ -36,8 +37,9 @@ struct presence {
 struct presence_heartbeat {
     struct span name, prefix;
     uint64_t process;
-    struct span sender; /* the owner as in consumer_reports_may_send() */
-    uint64_t limit;     /* maximum number of consumers that the sender may have */
+    /* The name of the sending client, which must own `name`; see consumer_reports_may_send(). */
+    struct span sender;
+    uint64_t limit; /* maximum number of consumers that the sender may have */
 };
 
 struct presence_query {
@@ -52,13 +54,16 @@ struct presence_page {
     struct bytes rows; /* rows for `presence_page_is`, without the array header */
     uint32_t count;
     bool at_end;
-    struct span resume; /* borrowed until the table changes; it does not reveal a name */
+    /* An opaque token for continuing the listing, which reveals no watcher's name. It is borrowed
+     * until the table changes. */
+    struct span resume;
 };
 
 void presence_open(struct presence *presence, const uint8_t key[HASH_KEY_SIZE], uint64_t now_ms);
 void presence_close(struct presence *presence);
 
-/* To be called every second or more often. A long gap means that this process was not running. */
+/* To be called every second or more often. After a long gap between calls, this process is assumed
+ * to have missed heartbeats, and `since_ms` is reset. */
 void presence_tick(struct presence *presence, uint64_t now_ms);
 
 /* Records a heartbeat. Ignores it if the sender may not use the name, or if there is no room for

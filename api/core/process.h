@@ -49,7 +49,7 @@ struct backup {
     bool pending;
     struct frontend_route route;
     uint64_t request, ticket, due_ms;
-    uint64_t least_index; /* a new snapshot ends here or later */
+    uint64_t least_index; /* the snapshot must include at least this log index */
     uint64_t asked_ms;    /* when a new snapshot was last requested */
 };
 
@@ -93,7 +93,7 @@ enum { MEMBER_REQUESTS_MAX = 64, ACK_ALL_MAX = 16384 };
 struct ack_all_put {
     struct frontend_route route;
     uint64_t request, due_ms;
-    struct effect effect; /* without links and body */
+    struct effect effect; /* the put's result, with `links` and `body` cleared */
     uint8_t hash[HASH_SIZE];
     struct usage_hold hold;
 };
@@ -131,12 +131,12 @@ struct tag_heads_request {
     uint32_t count;              /* 0: no request is in flight */
 };
 
-/* The limits of client keys (limits.c). */
+/* The per-client limits (limits.c). */
 struct limits {
     struct option_list options;
-    struct client_limits of_node; /* from the options */
+    struct client_limits of_node; /* the node's default limits, parsed from `options` */
     struct hash_table usage;      /* see usage.h */
-    struct usage *waiting;        /* the keys whose queries wait for their turn */
+    struct usage *waiting;        /* the clients whose queries wait for their turn */
     uint32_t query_timer;
     /* How often each limit was reached since this process started. */
     uint64_t reached[CLIENT_LIMIT_COUNT];
@@ -152,8 +152,8 @@ struct stream_limits {
 /* Reads whose replies may be large (downloads.c). */
 struct downloads {
     struct shared_pages pages;
-    /* The version for shared_pages.h, and the log's history, first id and last id at that
-     * version. */
+    /* `version` is incremented when the log changes (see shared_pages.h). To detect that, `log`
+     * holds the history id, first change id and last change id that were last seen. */
     uint64_t version, log[3];
     struct transfers transfers;
     /* Bytes in flight in recently started transfers, and when they were last counted. */
@@ -165,14 +165,15 @@ struct downloads {
     uint32_t timer;
 };
 
-/* Since the start of this process; part of the reply to `status`. */
+/* Counters since the start of this process, which are reported in the reply to `status`. */
 struct api_counters {
     uint64_t puts, puts_done, puts_refused, puts_open, puts_over_quota, proposed_again;
     uint64_t reads, polls, denied;
     struct latency write_latency; /* from the arrival of a write until its outcome is applied */
 };
 
-/* Reports of watchers that wait in `proposals`; see writes_end_turn. */
+/* Watchers' progress reports are delayed in `proposals`, so that they are sent as a batch; see
+ * writes_end_turn. */
 struct report_batch {
     uint64_t connection; /* the connection that sent the last report */
     size_t bytes;        /* size of the proposals that may be delayed */
@@ -239,12 +240,13 @@ struct api {
     uint64_t stale_since_ms;  /* when this replica became stale; 0 if it is not stale */
     uint64_t stale_commit;    /* the commit index that a replica knew when it last had no leader */
     uint64_t regained_commit; /* the leader's commit index when this node last found a leader */
-    /* `contact_ms` of the leader_is message received at log_now_ms; 0 if unknown. */
+    /* The time since the last contact with a leader, as consensus reported it at `log_now_ms`; 0 if
+     * unknown. */
     uint64_t heard_age_ms;
     uint64_t contact_ms; /* when a leader was last known */
     uint64_t synced_at;  /* the first commit index that a leader reported */
     bool watching;       /* storage has reported its state, and sends its feed */
-    uint32_t interest;   /* the level that storage was told (interest.c) */
+    uint32_t interest;   /* how much of the feed was requested from storage (interest.c) */
     bool interest_fell;  /* `interest` was already higher than needed at the last check */
     struct api_counters counters;
 };

@@ -1,7 +1,8 @@
-/* query_lane.h - PURE: the queries of one client key that wait for storage, or are running there.
+/* query_lane.h - PURE: the queries of one client that wait for storage, or are running there.
  *
- * Storage runs queries in the order of their arrival. So each key has only a few queries in storage
- * at a time, and the rest wait here, in order. cpu_limits.c decides when the next one starts. */
+ * Storage runs queries in the order of their arrival. So that no client delays the others for long,
+ * each client has only a few queries in storage at a time, and the rest wait here, in order.
+ * cpu_limits.c decides when the next one starts. */
 #ifndef API_CORE_QUERY_LANE_H
 #define API_CORE_QUERY_LANE_H
 
@@ -36,7 +37,8 @@ struct pending_read *query_lane_start(struct query_lane *lane);
 /* Call this with the cost of each query that has ended. */
 void query_lane_note_cost(struct query_lane *lane, uint64_t cost_us);
 
-/* Returns true if the running queries and one more are expected to take at most this long. */
+/* Returns true if the running queries and one more are expected to take at most `total_us`
+ * together. */
 bool query_lane_fits(const struct query_lane *lane, uint64_t total_us);
 
 /* Removes a waiting or running query. Does nothing if it is in no lane. */

@@ -30,13 +30,15 @@ struct recent_changes {
 
 void recent_changes_close(struct recent_changes *recent);
 
-/* Adds the changes of an effect; `hash` is the hash of the preceding change. The cache is cleared
- * first if the effect has no body, or if its changes do not directly follow the cached changes. */
+/* Adds the changes of an applied entry (`effect`); `hash` is the hash of the preceding change. The
+ * cache is cleared first if the effect has no body, or if its changes do not directly follow the
+ * cached changes. */
 void recent_changes_add(struct recent_changes *recent, const struct effect *effect,
                         const uint8_t hash[HASH_SIZE]);
 
 struct recent_query {
-    uint64_t since, last_id;   /* the ids after `since` up to `last_id`; must not be empty */
+    /* The range of change ids (since, last_id], which must not be empty. */
+    uint64_t since, last_id;
     const uint8_t *since_hash; /* may be NULL */
     struct key_filter key;
     uint64_t limit, bytes;

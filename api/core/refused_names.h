@@ -1,7 +1,7 @@
 /* refused_names.h - counts the rejected connections of clients by the name in their certificate.
  *
- * Such a client cannot report anything itself. Only a certificate of the cluster's own authority
- * has a name that can be trusted. Pure. */
+ * The node keeps these counts because a rejected client cannot report its failure to the cluster. A
+ * name can be trusted only if the cluster's own authority has signed the certificate. Pure. */
 #ifndef API_CORE_REFUSED_NAMES_H
 #define API_CORE_REFUSED_NAMES_H
 

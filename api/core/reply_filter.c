@@ -160,8 +160,9 @@ static void filter_failed(struct reply_filter *filter, const struct reader *read
                           struct message *reply)
 {
     struct span *checkpoint = &reply->failed.checkpoint;
-    /* Replace the detail, which would reveal whether a change is hidden. This is unnecessary for a
-     * key that the client may read, because none of its changes is hidden. */
+    /* Replace the error's detail text, which would let the client tell a hidden change from a
+     * missing change. This is unnecessary for a key that the client may read, because none of its
+     * changes is hidden. */
     if (!reader->by_key && span_is(reply->failed.error, err_name(ERR_NOT_FOUND)))
         set_not_found(reply, reply->failed.born);
     if (checkpoint->size == 0)

@@ -2,8 +2,8 @@
  *
  * Changes, rules and checkpoints outside the client's permissions are left out, as if they did not
  * exist. Change hashes are replaced with zeros, including in cursors: with two real hashes, the
- * client could confirm a guess about the change between them. Ids, times and amounts are not
- * secret. Pure. */
+ * client could confirm a guess about the change between them. Ids, timestamps, counts and sizes are
+ * not hidden. Pure. */
 #ifndef API_CORE_REPLY_FILTER_H
 #define API_CORE_REPLY_FILTER_H
 
@@ -24,10 +24,10 @@ void reply_filter_close(struct reply_filter *filter);
  * them, so the caller must not send them unless the client may read all keys of the request. */
 bool reply_filter_is_all_or_nothing(enum message_type type);
 
-/* Filters a watch page as reply_filter_apply does; the result is the same for all clients. Unless
- * `hidden` is NULL, it caches the filtered changes: `*hidden` is used if it is set, and is filled
- * otherwise. The caller releases that blob, and may reuse it only for a page with the same
- * changes. */
+/* Filters a watch page as reply_filter_apply does; the result is the same for all clients. `hidden`
+ * is an optional cache for the filtered changes. If `*hidden` is set, the page uses that blob;
+ * otherwise a new blob is stored in `*hidden`. The caller releases that blob, and may reuse it only
+ * for a page with the same changes. */
 void reply_filter_watch_page(struct reply_filter *filter, struct blob **hidden,
                              struct message_watch_page *page);
 

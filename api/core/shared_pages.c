@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-/* What a page is assumed to cost besides its rows. */
+/* The estimated memory use of a page, excluding its rows. */
 enum { PAGE_OVERHEAD_BYTES = 4 << 10 };
 
 struct page_reader {
@@ -126,7 +126,7 @@ static bool is_paced(const struct shared_page *page)
 
 /* Evicts idle pages beyond the memory limit. A large page that had a single reader is not kept,
  * because a lone client that reads many keys is faster if each page reuses the memory of the
- * last. */
+ * previous page. */
 static void drop_idle_excess(struct shared_pages *pages)
 {
     const struct shared_page_list *idle = &pages->lists[SHARED_PAGE_IDLE];

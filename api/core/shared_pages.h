@@ -1,7 +1,8 @@
-/* shared_pages.h - PURE: watches that have the same query for storage share one result.
+/* shared_pages.h - PURE: lets watches that need the same storage query share one result.
  *
- * Each distinct query has a queue of readers. Only a few queries are in storage at a time, and the
- * queues whose result has arrived take turns. A result is not filtered for anybody: each reader's
+ * A "page" is one distinct query, its result, and the queue of watches ("readers") that wait for
+ * the result. Storage runs only a few of these queries at a time. The pages whose result has
+ * arrived serve their readers in round-robin order. Results are stored unfiltered: each reader's
  * permissions are applied when its reply is sent.
  *
  * `version` is a number that grows whenever the log of this node changes. A reader never gets a
@@ -16,16 +17,16 @@ enum {
     /* Memory budget for the results that have readers plus the largest possible results of the
      * queries in storage. No query starts while the budget is used up. */
     SHARED_PAGES_BUSY_BYTES = 16 << 20,
-    /* Maximum number of queries in storage; needed because one large value can exceed the size of a
-     * page. */
+    /* Maximum number of queries running in storage. The memory budget alone is not enough, because
+     * one large value can make a result exceed its size limit. */
     SHARED_PAGES_READING_MAX = 32,
     /* A result up to this size is sent even if the network is full. */
     SHARED_PAGES_SMALL_BYTES = 16 << 10,
     /* This many readers of a page get a result of any size even if the network is full. */
     SHARED_PAGES_FIRST_READERS = 4,
     SHARED_PAGES_IDLE_BYTES = 8 << 20, /* total size of the results kept for future readers */
-    /* After this time, a result is read again if the log has changed, so that the end of a long
-     * queue does not get a value that has been replaced. */
+    /* After this time, a result is read again if the log has changed, so that readers at the end of
+     * a long queue do not get a value that has been replaced. */
     SHARED_PAGES_FRESH_MS = 1000,
     SHARED_PAGES_STORAGE_MS = 10000, /* an unanswered query is sent again after this time */
 };
@@ -47,7 +48,8 @@ struct shared_page {
     struct bytes readers;
     size_t served;
     uint64_t uses; /* number of readers served so far */
-    /* The size limit of a result, and the size that this page adds to its list's total. */
+    /* `bytes_max` is the size limit of the result. `bytes` is this page's share of `bytes` in its
+     * shared_page_list. */
     uint64_t bytes_max, bytes;
     /* The last query's ticket and version, and when it was sent or answered. */
     uint64_t ticket, version, since_ms;
@@ -69,15 +71,18 @@ struct shared_pages {
     struct hash_table by_query;
     struct shared_page_list lists[SHARED_PAGE_STATES];
     uint64_t last_ticket;
-    /* The page of the last reader taken; NULL once that page is removed. */
+    /* The page that shared_pages_next_reader served last; NULL once that page is removed. */
     struct shared_page *served;
-    bool was_paced; /* the last reader taken would have had to wait if the network had been full */
+    /* True if the last reader served is subject to pacing, that is, it would have had to wait on a
+     * full network. */
+    bool was_paced;
 };
 
 /* Forgets all queries, results and readers. */
 void shared_pages_close(struct shared_pages *pages);
 
-/* Adds the reader `query->ticket`. Readers that cannot wait long have a queue of their own. */
+/* Queues a reader, identified by `query->ticket`, for the result of `query`. Readers that cannot
+ * wait long (`can_wait` is false) are queued separately from the other readers. */
 void shared_pages_add(struct shared_pages *pages, const struct message_read_watch *query,
                       bool can_wait, uint64_t version);
 
@@ -96,12 +101,13 @@ void shared_pages_on_result(struct shared_pages *pages, const struct message_wat
 bool shared_pages_next_reader(struct shared_pages *pages, bool is_network_full, uint64_t version,
                               uint64_t now_ms, struct message_watch_read *result);
 
-/* Returns the blob that `bytes` is the tail of, if that is `changes` or `hidden` of
- * `pages->served`, and otherwise NULL. Compares addresses, not contents. */
+/* Returns the blob that owns `bytes`: `pages->served->changes` or `pages->served->hidden`,
+ * whichever ends at the same address as `bytes`. Returns NULL if neither does. Contents are not
+ * compared. */
 struct blob *shared_pages_lender(const struct shared_pages *pages, struct span bytes);
 
-/* Moves the readers of all queries that allow more than `bytes` to queries with that limit. Queries
- * that are in storage are left alone until their result has arrived. */
+/* Reduces the page size to `bytes`: the readers of a larger page move to an equivalent query with
+ * this size limit. Queries that are in storage are left alone until their result has arrived. */
 void shared_pages_shorten(struct shared_pages *pages, uint64_t bytes);
 
 /* Frees old results, and repeats queries that storage has not answered. */

@@ -1,4 +1,5 @@
-/* tenant_stream.h - the SUB sockets at the keyed request endpoint, and their subscriptions.
+/* tenant_stream.h - the live stream's state for tenants (clients that may read only some tags): the
+ * SUB sockets that are connected to the authenticated request endpoint, and their subscriptions.
  *
  * api/read/tenant_stream.c decides which subscriptions are active, and sends to them. */
 #ifndef API_CORE_TENANT_STREAM_H
@@ -12,8 +13,8 @@ struct tenant_subscriber {
     uint8_t key[KEY_SIZE];
     struct hash_link link;
     struct hash_table subscriptions; /* by topic */
-    /* The newest certificate of the key, or NULL. Holding it keeps the node from evicting the
-     * key. */
+    /* The newest certificate for the subscriber's public key, or NULL. This reference keeps the key
+     * from being evicted from accepted_keys.h. */
     struct accepted_certificate *certificate;
     struct usage_hold hold;
 };
@@ -22,18 +23,22 @@ struct tenant_subscription {
     struct tenant_subscriber *subscriber;
     struct hash_link own_link, active_link;
     struct usage_hold hold;
-    enum err failure;   /* why the subscription is not active */
-    bool is_answered;   /* the subscriber has been sent the failure or the first progress message */
-    bool is_spelled[2]; /* which forms of the topic are subscribed: [0] short, [1] full */
-    uint8_t topic[];    /* the full form; see feed_spell_out */
+    enum err failure; /* why the subscription is not active */
+    bool is_answered; /* the subscriber has been sent the failure or the first progress message */
+    /* A topic has a short and a full spelling. [0] is set if the client has subscribed with the
+     * short spelling, and [1] if it has subscribed with the full spelling. */
+    bool is_spelled[2];
+    uint8_t topic[]; /* the full spelling of the topic; see feed_spell_out */
 };
 
 /* Zeroed is empty. */
 struct tenant_stream {
-    struct hash_table subscribers; /* by key */
+    struct hash_table subscribers; /* indexed by public key */
     struct hash_table active;      /* subscriptions, by topic */
     uint32_t subscription_count;   /* includes failed subscriptions */
-    bool is_suspended;             /* permissions have changed, and are not checked yet */
+    /* No events are sent, because permissions have changed and the subscriptions have not been
+     * checked against them yet. */
+    bool is_suspended;
     struct bytes body;
 };
 

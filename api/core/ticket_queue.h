@@ -1,4 +1,4 @@
-/* ticket_queue.h - PURE: the tickets of reads that wait for their turn, in order. */
+/* ticket_queue.h - PURE: a FIFO queue of the tickets (ids) of waiting reads. */
 #ifndef API_CORE_TICKET_QUEUE_H
 #define API_CORE_TICKET_QUEUE_H
 

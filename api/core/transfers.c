@@ -1,6 +1,7 @@
 #include "api/core/transfers.h"
 
-/* A share of N means that one packet in N is sent again. */
+/* The *_SHARE constants are loss rates: a value of N means that one packet in N is
+ * retransmitted. */
 enum {
     CONGESTED_SHARE = 20, /* loss rate at which a crowd is congested and reads wait */
     LOSS_PACKETS_MIN = 8, /* congestion also requires this many recent retransmissions */
@@ -89,8 +90,9 @@ static void end_round(struct crowd *crowd, uint64_t all_delivered, uint64_t now_
     crowd->last_all_rate = all_rate;
 }
 
-/* Evaluates a finished round and starts the next. A round is discarded unless the limit was what
- * determined its throughput. */
+/* Evaluates a finished measurement round, and starts the next round. A round counts only while
+ * reads are waiting and no more than `limit` transfers run, because only then does its throughput
+ * reflect the limit. */
 static void adjust_limit(struct crowd *crowd, uint64_t all_delivered, uint64_t now_ms)
 {
     if (!ticket_queue_is_empty(&crowd->waiting) && crowd->running <= crowd->limit) {

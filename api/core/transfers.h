@@ -6,8 +6,9 @@
  * A transfer is a connection with a large reply that its peer has not acknowledged. The caller
  * assigns it to a "crowd", a group of transfers that probably share a link. A crowd has no limit
  * until it loses packets. From then on, and until its queue is empty, only a few transfers run at a
- * time. Their number doubles as long as that raises the throughput, as it does if each has a link
- * of its own. It is halved if many packets are lost without such a gain. */
+ * time. A transfer that is allowed to run "has a turn". The number of turns doubles as long as
+ * doubling raises the throughput, which happens if the transfers use separate links after all. The
+ * number is halved if many packets are lost and the throughput has not risen. */
 #ifndef API_CORE_TRANSFERS_H
 #define API_CORE_TRANSFERS_H
 
@@ -17,7 +18,8 @@
 enum {
     TRANSFERS_NEW_MS = 300,
     TRANSFERS_IDLE_MS = 2000, /* a transfer loses its turn after not using the link for this long */
-    /* How long a resumed read keeps its turn before its reply is sent. */
+    /* The longest time for which a turn is reserved for a resumed read whose reply has not been
+     * sent yet. */
     TRANSFERS_RESERVED_MS = 5000,
     TRANSFERS_LIMIT_FIRST = 8,
     TRANSFERS_ROUND_MS = 2000, /* interval over which a crowd's throughput is measured */
@@ -60,7 +62,8 @@ bool transfers_defer(struct transfers *transfers, uint64_t crowd, uint64_t ticke
 void transfers_start(struct transfers *transfers, struct transfer_id id, uint64_t crowd,
                      const struct transfer_sample *sample, uint64_t now_ms);
 
-/* Includes the most recently started transfer in transfers_new_bytes, with at most `bytes`. */
+/* Makes transfers_new_bytes count the most recently started transfer, up to a maximum of
+ * `bytes`. */
 void transfers_count_newest(struct transfers *transfers, uint64_t bytes);
 
 /* Returns the sum of `bytes_of` over the transfers that were marked by transfers_count_newest and

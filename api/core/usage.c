@@ -102,7 +102,8 @@ struct usage_hold usage_hold(struct usage *usage, enum client_limit limit, uint6
 {
     if (usage == NULL)
         return (struct usage_hold){0};
-    assert(amount > 0); /* a hold must keep its entry from being removed */
+    /* With an amount of 0, `usage` could be freed as idle while the hold still points into it. */
+    assert(amount > 0);
     usage->held[limit] += amount;
     return (struct usage_hold){&usage->held[limit], amount};
 }

@@ -1,8 +1,10 @@
-/* usage.h - PURE: what each client key uses of the resources in client_limits.def.
+/* usage.h - PURE: tracks each client's use of the resources listed in client_limits.def. A client
+ * is identified by its public key.
  *
  * A limit bounds either an amount that is held for a while, such as pending reads, or a rate. A key
  * keeps its entry while it has a connection, holds a resource, or has a rate allowance that has not
- * fully refilled, so a client gains nothing by reconnecting. limits.c applies this to requests. */
+ * fully refilled, so a client gains nothing by reconnecting. limits.c enforces the limits on
+ * requests. */
 #ifndef API_CORE_USAGE_H
 #define API_CORE_USAGE_H
 
@@ -14,7 +16,8 @@
 #include "protocol/zmtp/conn_group.h"
 
 enum {
-    USAGE_BURST_MS = 10000, /* a client may spend this much time's allowance in one burst */
+    /* In one burst, a client may use as much as its rate allows in this time. */
+    USAGE_BURST_MS = 10000,
     USAGE_WAIT_MIN_MS = 50,
     USAGE_WAIT_MAX_MS = 5000,
 };
@@ -28,7 +31,7 @@ struct usage {
     struct conn_group connections;
     uint8_t key[KEY_SIZE];
     char name[CERTIFICATE_NAME_MAX + 1]; /* the client's name, for messages */
-    bool is_exempt;                      /* an operator or a server */
+    bool is_exempt;                      /* no limits apply: an operator or a server */
     struct client_limits limits;         /* the effective limits, with defaults filled in */
     uint64_t held[CLIENT_LIMIT_COUNT];
     struct usage_rate rates[CLIENT_LIMIT_COUNT];
@@ -67,13 +70,13 @@ struct usage *usage_of_connections(struct conn_group *connections);
 struct usage *usage_of_queries(struct query_lane *queries);
 
 /* Each limit is taken from `own`, else from `node`, else from client_limits.def. `own` is NULL for
- * a key that has no limits. A rate that changes starts with its full burst. */
+ * a key that has no limits. If a rate limit changes, its burst allowance is refilled. */
 void usage_set_limits(struct usage *usage, const struct client_limits *own,
                       const struct client_limits *node);
 
-/* Decides whether a client may hold more. The size of the request does not count, so that no
- * request is too large to be admitted, and small requests do not overtake large ones. The last
- * quarter of a pool is reserved for clients that hold less than 1/64 of it. */
+/* Decides whether a client may acquire more of a resource. The size of the request does not count,
+ * so that no request is too large to be admitted, and small requests do not overtake large ones.
+ * The last quarter of a pool is reserved for clients that hold less than 1/64 of it. */
 enum usage_verdict usage_check(const struct usage *usage, enum client_limit limit,
                                struct usage_pool pool);
 
@@ -82,8 +85,8 @@ struct usage_hold usage_hold(struct usage *usage, enum client_limit limit, uint6
 void usage_release(struct usage_hold *hold);
 
 /* Returns 0 if the client is within a rate, and otherwise the time after which it should retry.
- * Once it was told to wait, it is not admitted for USAGE_WAIT_MIN_MS, so that the requests in
- * flight do not overtake the rejected one. */
+ * After a rejection, the client's further requests are rejected for at least USAGE_WAIT_MIN_MS, so
+ * that the requests in flight do not overtake the rejected one. */
 uint64_t usage_wait_ms(struct usage *usage, enum client_limit limit, uint64_t now_ms);
 
 /* Counts an amount against a rate, even if it exceeds the limit. */

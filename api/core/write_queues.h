@@ -3,8 +3,10 @@
  * Such a deletion waits for a lookup of its key's tags, and may have to be proposed again with
  * other tags. To keep the order, all writes of its connection go through a queue until no such
  * deletion is left. Writes that wait for a validator move to a side queue, so that they do not
- * block other writes. A write that needs a lookup but no order has a solo queue, so that it blocks
- * no other write. deletions.c decides what is proposed when. */
+ * block other writes. An unordered write that needs a lookup gets a "solo" queue of its own, so
+ * that it blocks no other write. A queue's writes are proposed in batches ("rounds"), which
+ * deletions.c schedules. A proposal is "stale" if it cannot take effect when it is applied, for
+ * example because the looked-up tags have changed. */
 #ifndef API_CORE_WRITE_QUEUES_H
 #define API_CORE_WRITE_QUEUES_H
 
@@ -16,19 +18,22 @@ struct queued_write {
     struct pending_write *write;
     struct write_queue *queue;
     struct queued_write *previous, *next;
-    uint64_t ticket;     /* rises in the order of the queue */
-    bool inherits;       /* the write needs a lookup, as a deletion without tags does */
-    bool needs_no_order; /* it is unordered, and inherits only private marks */
-    bool is_retry;       /* the client has sent it before */
-    /* Its `born` time precedes that of an earlier write in the queue, as happens when a client
-     * repeats a stored write. */
+    uint64_t ticket; /* the write's id; later writes have higher tickets */
+    bool inherits;   /* the write needs a lookup, as a deletion without tags does */
+    /* The write is unordered, and needs a lookup only to keep its keys private (private_mark.h). */
+    bool needs_no_order;
+    bool is_retry; /* the client has sent this write before */
+    /* The write was created (`born`) before a write that precedes it in the queue. This happens
+     * when a client resends a write that it had saved. */
     bool is_old;
     bool is_optimistic; /* the write was never proposed, and may be proposed without a lookup */
     bool is_validated;  /* a validator applies to the last proposal, including its inherited tags */
-    bool in_flight;     /* it is proposed and has not come back as stale */
+    bool in_flight;     /* the write was proposed, and has not been reported as stale */
     /* The rewritten record in flight; empty if the client's record is proposed unchanged. */
     struct bytes proposal;
-    struct bytes inherited; /* a body with the deletions that were charged to tag rules */
+    /* An encoded body with the deletions whose inherited tags were charged to per-tag rate
+     * limits. */
+    struct bytes inherited;
 };
 
 /* An entry of the table of connections. */
@@ -71,8 +76,8 @@ void write_queues_close(struct write_queues *queues);
 /* Returns the queue of a connection, or NULL. */
 struct write_queue *write_queues_find(const struct write_queues *queues, uint64_t connection);
 
-/* Creates the queue of a connection that has none. It begins with the connection's writes that are
- * older than `newest`, which count as in flight. */
+/* Creates the queue of a connection that has none. The connection's pending writes that are older
+ * than `newest` are added to the queue, and marked as in flight. */
 struct write_queue *write_queues_add(struct write_queues *queues, uint64_t connection,
                                      const struct pending_writes *writes,
                                      const struct pending_write *newest);
@@ -111,8 +116,8 @@ void write_queues_finish(struct write_queues *queues, struct pending_write *writ
 void write_queues_set_stale(struct write_queues *queues, struct pending_write *write,
                             uint64_t ticket);
 
-/* Makes a write that keeps private marks wait for a lookup, because a copy that was proposed
- * without a lookup may be stale. */
+/* If the write must keep its keys private (`keeps_marks`), makes it wait for a lookup, because an
+ * earlier proposal without a lookup may be stale. */
 void write_queues_require_lookup(struct write_queues *queues, struct pending_write *write);
 
 /* Makes the queues repeat their lookups after a restart of storage, in which lookups and reports of

@@ -18,9 +18,10 @@ struct span consumers_owner(struct api *api, const struct frontend_route *route)
     return client == NULL || client->is_operator ? (struct span){0} : client_name(client);
 }
 
-/* Returns the time against which consumer names expire. Log time stands still while nothing is
- * written, so names expire by the time that the leader reports. A node that is cut off or behind
- * cannot tell that a name has been silent, so it returns 0. */
+/* Returns the time against which consumer names expire. The timestamp of the last entry does not
+ * advance while nothing is written, so the current time reported by the leader is used instead.
+ * Returns 0 if this node is cut off or lagging, because it then cannot tell whether a consumer has
+ * stopped reporting. */
 static uint64_t expiry_time(const struct api *api)
 {
     const struct node_state *state = &api->state;
@@ -68,9 +69,9 @@ static void answer(struct api *api, enum message_type verb,
     }
 }
 
-/* Returns true if the request may come from a follower of an earlier release, which reads the whole
- * list to find its position. If its row were missing from the reply, it would start as a new
- * consumer. */
+/* Returns true if the request may come from an older client library, which reads the whole list of
+ * consumers to find its own stored position. If its row were missing from the reply, it would start
+ * as a new consumer. */
 static bool may_look_for_position(const struct pending_read *pending)
 {
     return pending->verb == MESSAGE_CONSUMERS && pending->query.linearizable &&

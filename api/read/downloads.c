@@ -4,10 +4,12 @@
  * time on these readers, so writes are not delayed. Other pages take turns in storage, so that a
  * small read waits for only a few of them.
  *
- * A large reply waits only for clients that read the same data over a congested link (transfers.h).
- * It is dropped meanwhile, and read again when its turn comes. The frontend bounds the memory for
- * slow clients. As that memory fills, pages become short, so that only a large value can be
- * rejected. */
+ * A large reply is delayed only while other clients download the same data over a congested link
+ * (transfers.h). A delayed reply is discarded, and read from storage again when its turn comes.
+ *
+ * The frontend limits the memory for replies that slow clients have not read yet. As that memory
+ * fills up, the page size is reduced, so that only a reply with a large value can be rejected for
+ * lack of memory. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -24,15 +26,19 @@ enum {
      * fleet has started to download. */
     NEW_BYTES_MAX = 16 << 20,
     RECOUNT_MS = 5,
-    READER_WINDOW_BYTES = 16 << 10, /* with a smaller window, the client is slower than its link */
-    NEAR_MS = 2,                    /* a shorter round trip means a local network */
-    JITTER_MS = 20,                 /* variation of the round-trip time on an uncongested link */
-    PROBING_MS = 1000,              /* how long a waiting read probes its link */
+    /* A TCP receive window below this size means that the client, not its link, is the
+     * bottleneck. */
+    READER_WINDOW_BYTES = 16 << 10,
+    NEAR_MS = 2,       /* a shorter round trip means a local network */
+    JITTER_MS = 20,    /* variation of the round-trip time on an uncongested link */
+    PROBING_MS = 1000, /* how long a waiting read probes its link */
     /* A waiting client gets a `working` notice before it would time out. */
     NOTICE_AFTER_MS = 500,
     NOTICE_EVERY_MS = 4000,
     NOTICE_WAIT_MS = 5000,
-    CONGESTED_WAIT_MS = 15000, /* the next notice may need several retransmissions */
+    /* The wait announced to a client on a congested link. It is longer, because the next notice may
+     * need several retransmissions. */
+    CONGESTED_WAIT_MS = 15000,
     BUSY_AFTER_MS = 1000,
     BUSY_PAUSE_MS = 400,
 };
@@ -104,11 +110,12 @@ static uint32_t least_round_trip_ms(const struct api *api, const struct pending_
     return tcp.least_round_trip_ms;
 }
 
-/* Returns the crowd (transfers.h) of a read. Clients that read the same data start in one crowd,
- * with a separate crowd for the local network. A client leaves its crowd when a probe shows that
- * its own link is free. A connection that was opened during the congestion also seems free, because
- * its minimum round trip includes the queueing delay, so clients with a free link are further
- * grouped by that round trip. */
+/* Returns the id of a read's crowd, the group of transfers that probably share its link
+ * (transfers.h). Clients that read the same data start in one crowd, with a separate crowd for the
+ * local network. A client leaves its crowd when a probe shows that its own link is free. A
+ * connection that was opened during the congestion also seems free, because its minimum round trip
+ * includes the queueing delay, so clients with a free link are further grouped by that round
+ * trip. */
 static uint64_t crowd_of(const struct api *api, const struct pending_read *pending)
 {
     const struct read_query *query = &pending->query;
@@ -126,7 +133,8 @@ static uint64_t crowd_of(const struct api *api, const struct pending_read *pendi
     return crowd;
 }
 
-/* Returns false if the read has to wait. A connection that has a transfer keeps its turn. */
+/* Registers a transfer for the read's reply, or returns false if the read must wait for the
+ * network. A connection that already has a transfer never waits. */
 static bool start_transfer(struct api *api, struct pending_read *pending)
 {
     struct transfers *transfers = &api->downloads.transfers;
@@ -308,9 +316,11 @@ static void send_large_page(struct api *api, download_reply *reply,
     reply(api, result);
     cpu_limits_charge_reply(api, route, clock_thread_us() - began_us);
     uint64_t bytes = frontend_unsent_to(&api->frontend, route) - unsent;
-    frontend_flush(&api->frontend); /* while the page is in the processor's cache */
+    frontend_flush(&api->frontend); /* send now, while the page is still in the CPU cache */
     if (!api->downloads.pages.was_paced)
-        return; /* readers that never wait must not be able to starve those that do */
+        /* This reader is exempt from pacing, so do not count its bytes; otherwise exempt readers
+         * could starve the paced readers. */
+        return;
     transfers_count_newest(&api->downloads.transfers, bytes);
     api->downloads.new_bytes += bytes;
 }

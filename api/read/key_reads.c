@@ -1,7 +1,7 @@
 /* key_reads.c - builds the storage queries and the replies for watches and reads of the past.
  *
- * These requests wait like any other read (reads.c). A watch whose prefix is quiet is a long
- * poll. */
+ * These requests wait like any other read (reads.c). If there is no new change under its prefix, a
+ * watch waits as a long poll. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -15,14 +15,16 @@
  * time. */
 enum { MEMORY_PAGE_BYTES = 128 << 10, MEMORY_TURN_BYTES = 4 << 20 };
 
-/* How long a watch is held back; after that, the client is better served by another node. */
+/* How long a watch waits while this node catches up (catch_up.h); after that, the client is better
+ * served by another node. */
 enum { HELD_MS = 500 };
 
 enum { PAGE_OVERHEAD_BYTES = 256 }; /* about the size of a reply without changes */
 
 /* ---- queries --------------------------------------------------------------------------------- */
 
-/* For a watch with a cursor, `read.since` is moved past the changes that did not match. */
+/* Returns the current position of a watch. For a watch with a cursor, the id comes from
+ * `read.since`, which has been advanced past the changes that did not match. */
 static struct watch_position position_of(const struct read_query *query)
 {
     struct watch_position position = query->watch;
@@ -44,7 +46,8 @@ static void fill_watch(struct api *api, struct pending_read *pending,
         .position = bytes_span(&api->texts.bytes),
         .hash = SPAN(query->since_hash, query->has_since_hash ? HASH_SIZE : 0),
         .is_confirmed = query->linearizable,
-        /* Scans use no patches, so that all clients can share their pages. */
+        /* Values are not sent as patches during the initial scan, so that all clients can share the
+         * pages of the scan. */
         .patches = query->takes_patches && position.phase == WATCH_LOG,
         .limit = query->read.limit,
         .bytes = query->read.bytes,
@@ -122,9 +125,10 @@ static void answer_watch(struct api *api, const struct message_watch_read *read,
     page->cursor = SPAN(api->texts.a, cursor_print(&cursor, api->texts.a));
 }
 
-/* Returns true if further pages may be pushed without a new request. Pushing stops at the page size
- * limit, which bounds the data sent to a client that does not read. A client that competes for CPU
- * time must request each page, because it is charged per request. */
+/* Returns true if further pages may be pushed without a new request. Pushing stops once the pushed
+ * pages together reach the request's size limit, which bounds the data sent to a client that does
+ * not read. A client that competes for CPU time must request each page, because it is charged per
+ * request. */
 static bool may_push(struct api *api, const struct pending_read *pending,
                      const struct message_watch_page *page)
 {
@@ -204,9 +208,9 @@ struct pending_read *key_reads_on_watch(struct api *api, const struct message_wa
     return reply_to_watch(api, pending, read, &position, cpu_us) ? NULL : pending;
 }
 
-/* Reads the changes after `since` from memory, and returns false if that is not possible. The watch
- * is then advanced to just before its first match, so that watches with different cursors send the
- * same query to storage. */
+/* Reads the changes after `since` from memory, and returns false if that is not possible. On
+ * failure, a watch with a cursor is advanced to just before its first match, so that watches with
+ * different cursors send the same query to storage. */
 static bool read_recent(struct api *api, struct pending_read *pending, uint64_t since,
                         struct bytes *rows, uint64_t *count)
 {
@@ -291,8 +295,8 @@ static void answer_too_early(struct api *api, const struct message_past_read *re
     out->failed.remedy = SPAN_TEXT("choose a later point, or restore a backup for an earlier one");
 }
 
-/* Builds the reply to a head request with a search. `searched` is false if storage runs an older
- * release, which does not search. */
+/* Builds the reply to a head request that searches for the newest change of a key or prefix.
+ * `searched` is false if storage runs an older release, which does not search. */
 static void answer_search(struct api *api, const struct message_past_read *read, uint64_t cpu_us,
                           struct message *out)
 {

@@ -56,12 +56,13 @@ bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending,
  * and otherwise NULL. */
 struct pending_read *key_reads_on_watch(struct api *api, const struct message_watch_read *read,
                                         uint64_t *id);
-/* Holds a watch at the barrier and returns true if the watch has a cursor and this node is
- * withholding its state (catch_up.h). If the wait takes too long, key_reads_reply_held tells the
+/* If the watch has a cursor and this node is withholding updates while it catches up (catch_up.h),
+ * makes the watch wait and returns true. If the wait takes too long, key_reads_reply_held tells the
  * client to try another node. */
 bool key_reads_hold(struct api *api, struct pending_read *pending);
 void key_reads_reply_held(struct api *api, struct pending_read *pending);
-/* To be called before the state of the node includes the effect. */
+/* Caches the changes of an applied entry for watches. Call this before `api->state` is updated for
+ * that entry. */
 void key_reads_on_effect(struct api *api, const struct effect *effect);
 /* Answers a read of the past or a head request, and returns NULL. If the search of a head request
  * needs another query, returns the pending read instead. */
@@ -126,9 +127,10 @@ void consumers_fill_query(struct api *api, struct pending_read *pending, struct 
 link_handler consumers_on_read;
 link_handler consumers_on_table; /* handles the reply from storage of an earlier release */
 
-/* Writes the sender's limit of consumers into an ENTRY_CONSUMER, so that all nodes apply the same
- * limit. The report of a watcher also gets the name and the expiry time of the sender's
- * certificate; the entry then borrows its body from `body`, which must be empty on entry. */
+/* Writes the maximum number of consumers that the sender may have into an ENTRY_CONSUMER, so that
+ * all nodes apply the same limit. The report of a watcher also gets the name and the expiry time of
+ * the sender's certificate; the entry then borrows its body from `body`, which must be empty on
+ * entry. */
 void consumers_set_sender(struct api *api, const struct frontend_route *route, struct entry *entry,
                           struct bytes *body);
 
@@ -158,8 +160,8 @@ void subscriptions_on_topic(void *owner, struct span topic, bool on,
                             const struct frontend_subscriber *subscriber);
 /* Resumes the live stream. Call this when the feed from storage starts to include changes. */
 void subscriptions_resume(struct api *api);
-/* Asks storage for the newest change of followed tags where it is unknown. Does nothing while such
- * a request is in flight. */
+/* Asks storage for the id of the newest change of each subscribed tag for which that id is not
+ * known yet. Does nothing while such a request is in flight. */
 void subscriptions_request_tag_heads(struct api *api);
 link_handler subscriptions_on_tag_heads;
 void subscriptions_on_storage_lost(struct api *api);
@@ -171,7 +173,8 @@ void tenant_stream_open(struct api *api);
 void tenant_stream_close(struct api *api);
 void tenant_stream_on_topic(void *owner, struct conn *conn, struct span given, bool on);
 void tenant_stream_on_left(void *owner, struct conn *conn);
-/* Applies the certificate that a key has just presented to its subscriptions. */
+/* Rechecks the subscriptions of the client with this public key, which has just presented a
+ * certificate. */
 void tenant_stream_on_hello(struct api *api, const uint8_t key[KEY_SIZE]);
 /* Applies the present permissions and limits to all subscriptions. */
 void tenant_stream_check(void *owner);
@@ -179,8 +182,10 @@ void tenant_stream_check(void *owner);
 /* ---- interest.c ------------------------------------------------------------------------------ */
 
 void interest_watch(struct api *api); /* asks storage for its state and its feed */
-/* Requests more of the feed if needed; call once per loop iteration. */
+/* Asks storage to include more detail in its feed of applied entries, if clients need it; call once
+ * per loop iteration. */
 void interest_raise(struct api *api);
-void interest_lower(struct api *api); /* requests less of the feed if possible; call periodically */
+/* Asks storage for a less detailed feed if that is enough for the clients; call periodically. */
+void interest_lower(struct api *api);
 
 #endif

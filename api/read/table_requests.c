@@ -42,8 +42,9 @@ void tables_list(struct api *api, const struct frontend_route *route, const stru
         bytes_close(&rows[i]);
 }
 
-/* The consumer name or pattern is passed in `query.keys.prefix`, because a pending read keeps a
- * copy of `keys`. */
+/* The consumer name or pattern is passed in `query.keys.prefix`, although it is not a key prefix,
+ * because a pending read copies the strings in `query.keys` and so keeps them valid while it
+ * waits. */
 void consumers_request(struct api *api, const struct frontend_route *route,
                        const struct message *message)
 {

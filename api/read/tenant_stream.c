@@ -1,9 +1,11 @@
-/* tenant_stream.c - the live stream for SUB sockets at the keyed request endpoint.
+/* tenant_stream.c - the live stream for tenants (clients that may read only some tags). Their SUB
+ * sockets connect to the authenticated request endpoint.
  *
- * libzmq cannot send to chosen subscribers, so its stream is only for clients that may read
- * everything. Here the key of each connection is known. A subscription is active while its key
- * could `list` the tag. A failed subscription is kept, because a SUB socket sends it only once, and
- * may do so before its client has presented a certificate. */
+ * libzmq cannot send to selected subscribers, so the stream that it publishes is only for clients
+ * that may read everything. At the request endpoint, the client's public key is known for each
+ * connection, so permissions can be checked. A subscription is active as long as its client is
+ * allowed to read the tag with a `list` request. A failed subscription is kept, because a SUB
+ * socket sends it only once, and may do so before its client has presented a certificate. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -14,10 +16,10 @@ enum { CHECK_MS = 1000 };
  * connection has at most FEW_SUBSCRIPTIONS subscriptions. */
 enum { FAILED_MAX = 65536, FEW_SUBSCRIPTIONS = 8 };
 
-/* What the key of a subscriber may do at present. */
+/* The current permissions of a subscriber. */
 struct permission {
     struct refusal refusal;           /* an error that applies to all topics, if any */
-    const struct certificate *limits; /* NULL if the key may read every tag */
+    const struct certificate *limits; /* NULL if the client may read every tag */
     struct usage *usage;
 };
 
@@ -131,7 +133,8 @@ static void deactivate(struct api *api, struct tenant_subscription *subscription
     usage_release(&subscription->hold);
 }
 
-/* Sends `failed` or the first progress message. Returns false if the message was dropped. */
+/* Answers a subscription: sends an error if it was rejected, and otherwise its first progress
+ * message. Returns false if the message was dropped. */
 static bool answer(struct api *api, const struct tenant_subscription *subscription,
                    struct refusal refusal)
 {
@@ -245,7 +248,8 @@ static void emit(void *owner, struct span topic, const struct message *message)
             is_event ? conn_publish_in_share(conn, topic, body) : conn_publish(conn, topic, body);
         api->frontend.published += is_sent;
         api->frontend.lost += !is_sent;
-        /* After a drop, a later progress message reveals the gap. */
+        /* If the message was dropped, clear `is_answered`. The next check then sends a progress
+         * message, from which the subscriber detects the gap. */
         at->is_answered = at->is_answered && is_sent;
     }
 }
@@ -288,8 +292,8 @@ void tenant_stream_on_left(void *owner, struct conn *conn)
         remove_subscriber(owner, conn->user);
 }
 
-/* All subscribers of a key hold the same certificate, so checking the first subscriber shows
- * whether the certificate has changed. */
+/* All subscribers with the same public key hold the same certificate, so checking the first
+ * subscriber shows whether the certificate has changed. */
 void tenant_stream_on_hello(struct api *api, const uint8_t key[KEY_SIZE])
 {
     struct tenant_subscriber *at =

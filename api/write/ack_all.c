@@ -14,7 +14,8 @@ enum { WAIT_MS = 2000, ASK_MS = 10, REPLY_MS = 200 };
 static void ask(struct api *api)
 {
     struct message message = {.type = MESSAGE_MEMBERS_ASK};
-    if (api->ack_all.ticket == 0) /* a distant leader may still reply to the last request */
+    /* Keep the ticket of an unanswered request, because a distant leader may still reply to it. */
+    if (api->ack_all.ticket == 0)
         api->ack_all.ticket = ++api->member_ticket;
     message.members_ask.ticket = api->ack_all.ticket;
     api->ack_all.sent_ms = api->base.loop.now_ms;

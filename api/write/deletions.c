@@ -1,24 +1,25 @@
-/* deletions.c - proposes the writes of a connection that deletes keys without naming tags, or
- * writes keys whose private marks it keeps.
+/* deletions.c - proposes the writes that inherit from the previous change of a key. A deletion
+ * without tags inherits the key's tags, and a put can keep the key's private mark (private_mark.h).
  *
- * The queue of such a connection (write_queues.h) is proposed in rounds. A round begins when none
- * of its writes is in flight. It looks up the tags of the keys that its writes delete, puts them
- * into the bodies, and proposes the writes together. Each write names its predecessor, so that if a
- * write turns out to be stale when it is applied, all later writes are stale too and go into the
- * next round.
+ * The queue of a connection that sends such writes (write_queues.h) is proposed in rounds. A round
+ * begins when none of its writes is in flight. It looks up the tags of the keys that its writes
+ * delete, puts them into the bodies, and proposes the writes together. A write is *stale*, and has
+ * no effect, if the looked-up values are outdated when it is applied. Each write carries the txid
+ * of its predecessor, so all writes after a stale write are stale too, and go into the next round.
  *
  * A write that inherits no tags, and none of whose keys is in the filter of private keys, is
- * *optimistic*: it joins the writes in flight without a lookup. After a stale write, the queue uses
- * only rounds until the rounds have their full size again.
+ * *optimistic*: it joins the writes in flight without a lookup. After a stale write, rounds restart
+ * with one write and then double in size, and no write is proposed optimistically until they have
+ * reached their full size again.
  *
  * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
  * one connection. So an unordered write that is held moves to a side queue, followed by the later
  * writes that need a validator or share a key with the side queue. All other writes overtake the
  * side queue.
  *
- * An unordered write that waits only for its marks gets a solo queue as soon as no write is before
- * it. In a round it would wait for the validation of the other writes, and become stale if any of
- * them is rejected. */
+ * An unordered write that needs a lookup only for private marks gets a solo queue as soon as no
+ * write is before it. In a round it would wait for the validation of the other writes, and become
+ * stale if any of them is rejected. */
 #include "api/core/inherited_body.h"
 #include "api/write/write.h"
 
@@ -123,8 +124,8 @@ static uint32_t set_aside(struct api *api, struct write_queue *queue)
 }
 
 /* Returns true if the write may join the current round. Either all writes of a round concern a
- * validator or none does, so that they move aside together and none of them names a write of the
- * other queue. */
+ * validator or none does, so that they move aside together and no write has its predecessor in a
+ * different queue. */
 static bool fits_round(struct api *api, struct queued_write *queued, const struct entry *proposal)
 {
     queued->is_validated = writes_concerns_validator(api, proposal);
@@ -137,8 +138,8 @@ static bool fits_round(struct api *api, struct queued_write *queued, const struc
 
 /* ---- the second half of a round -------------------------------------------------------------- */
 
-/* Charges the inherited tags to the rate limits of tag rules. Returns false if the write was
- * rejected. */
+/* Charges the inherited tags to the rate limits of tag rules. Returns false if the write exceeded a
+ * limit and was rejected. */
 static bool charge_tags(struct api *api, struct queued_write *queued, struct span body,
                         const struct inheritance *mark)
 {
@@ -186,7 +187,7 @@ enum chain_step { CHAIN_NAME, CHAIN_SKIP, CHAIN_WAIT };
  * an earlier write is stale.
  *
  * If `before` is a put with a deadline that only keeps private marks, it must not end the round, or
- * a library could send only two such puts at a time. A put without a deadline may overtake
+ * a client library could send only two such puts at a time. A put without a deadline may overtake
  * `before`, and so skips it. A put with a deadline names `before`, unless `before` was already late
  * on arrival or the queue needs an unbroken chain. The queue needs such a chain if it has a
  * deletion or a put without a deadline. */
@@ -274,7 +275,7 @@ static bool extend_chain(struct api *api, struct queued_write *queued)
     if (previous != NULL && (previous->proposal.size == 0 || previous->is_validated))
         return false;
     struct entry entry = entry_of(queued);
-    /* The filter may have grown while the write has waited. */
+    /* Check again, because keys may have become private while the write was waiting. */
     queued->is_optimistic = !inherited_body_may_differ(entry.body, &api->private_keys);
     if (!queued->is_optimistic || api->write_queues.proposal_bytes > PENDING_WRITES_BYTES_MAX ||
         !set_after(queued, &mark) || !inherited_body_add_mark(entry.body, &mark, &body))
@@ -327,7 +328,8 @@ static void look_up(struct api *api, struct write_queue *queue, uint32_t round_m
 }
 
 /* Fails the writes that follow a write that the client must retry, so that they do not overtake it.
- * A write without a waiter stays, because no client would send it again. */
+ * A write for which no client is waiting stays in the queue, because no client would send it
+ * again. */
 static void refuse_later_writes(struct api *api, struct write_queue *queue)
 {
     for (struct queued_write *at = queue->first, *next; at != NULL; at = next) {
@@ -345,8 +347,8 @@ static void send_all_unchanged(struct api *api, struct write_queue *queue)
         release_first(api, queue);
 }
 
-/* Moves the unordered writes at the front of the queue to solo queues. This waits while there is a
- * side queue, because such a write may share a key with the side queue. */
+/* Moves the unordered writes at the front of the queue to solo queues. Does nothing while there is
+ * a side queue, because such a write may touch the same key as a write in the side queue. */
 static void set_solo(struct api *api, struct write_queue *queue)
 {
     if (queue->is_solo || queue->side != NULL || queue->refused != 0 || queue->in_flight > 0)

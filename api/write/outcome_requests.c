@@ -24,7 +24,8 @@ static struct pending_read *begin(struct api *api, const struct frontend_route *
     return pending;
 }
 
-/* Replies to a put with this error, unless an earlier copy of it is in the log. */
+/* Starts an outcome lookup for a rejected put. If an earlier attempt with the same txid is in the
+ * log, the client gets that attempt's outcome; otherwise it gets `err`. */
 void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter,
                               const struct entry *entry, enum err err, struct span detail)
 {
@@ -36,8 +37,9 @@ void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter
     bytes_append_string(&pending->texts, detail);
 }
 
-/* Replies to a rejected put with the outcome of an earlier copy, or with the rejection if there is
- * none. An earlier copy may have been committed before the validator was configured. */
+/* Replies to a rejected put with the outcome of an earlier attempt with the same txid, or with the
+ * rejection if there is no such outcome. An earlier attempt may have been committed before the
+ * rejecting validator was configured. */
 static void answer_refused_put(struct api *api, const struct pending_read *pending,
                                const struct message_outcomes_are *are)
 {

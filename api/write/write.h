@@ -13,12 +13,14 @@ void writes_refuse_all(struct api *api, struct pending_write *write, enum err er
                        const char *detail);
 void writes_refuse(struct api *api, struct pending_write *write, enum err err, const char *detail);
 void writes_refuse_over_quota(struct api *api, struct pending_write *write, uint64_t wait_ms);
-/* Replies with `err` if no copy of the write is in flight, and with E_OPEN otherwise. */
+/* Fails the write with `err` if no proposal of it is in flight. Otherwise the write may still
+ * commit, so the reply is E_OPEN (outcome unknown). */
 void writes_give_up(struct api *api, struct pending_write *write, enum err err, const char *detail);
 bool writes_may_propose(const struct api *api);
 bool writes_concerns_validator(const struct api *api, const struct entry *entry);
 void writes_propose(struct api *api, struct pending_write *write);
-/* Proposes the retried write that waits for a lookup, if there is one. */
+/* Proposes `api->held_write`, if it is set: a retried write that was held back while storage looked
+ * up whether it already has an outcome. */
 void writes_propose_held(struct api *api);
 /* Proposes the pending writes again. Call this when the leader or the link to it has changed, or
  * consensus has restarted. */
@@ -33,8 +35,8 @@ void writes_open(struct api *api);
 
 /* ---- writer_names.c -------------------------------------------------------------------------- */
 
-/* Adds a pending write that records the name of `key`, the sender of a put. Returns the write for
- * the caller to propose, or NULL if none is needed. */
+/* Adds a pending write that records the name of the client that sent a put; `key` is that client's
+ * public key. Returns the write for the caller to propose, or NULL if none is needed. */
 struct pending_write *writer_names_record(struct api *api, const struct frontend_route *route,
                                           const uint8_t *key);
 request_handler writer_names_request;
@@ -56,7 +58,8 @@ void writes_answer_outcome(struct api *api, const struct frontend_route *route, 
 /* ---- write_refusals.c ------------------------------------------------------------------------ */
 
 link_handler writes_on_refused;
-/* Replies with `err`, unless an earlier copy of the write is in the log and decides the reply. */
+/* Fails the write with `err`, unless an earlier attempt with the same txid is in the log. In that
+ * case, replies with that attempt's outcome. */
 void writes_refuse_unless_done(struct api *api, struct pending_write *write, enum err err,
                                struct span detail);
 

@@ -1,6 +1,7 @@
-/* write_refusals.c - handles a copy of a write that consensus has rejected.
+/* write_refusals.c - handles proposals that consensus has rejected.
  *
- * The reply depends on whether other copies of the write can still reach the log. */
+ * A write can be proposed several times with the same txid; each proposal is called a "copy". The
+ * reply to the client depends on whether other copies can still reach the log. */
 #include "api/write/write.h"
 
 #include "api/clients/clients.h"
@@ -9,8 +10,8 @@
 #include <stdio.h>
 
 /* Returns the pending put, abort or rejection with this txid if exactly one copy is in flight
- * across the three tables, and otherwise NULL. A `refused` message does not say which copy it
- * refers to. */
+ * across the three tables, and otherwise NULL. With several copies in flight, the rejected copy
+ * cannot be identified, because a `refused` message does not say which copy it refers to. */
 static struct pending_write *find_only_copy(struct api *api, const uint8_t *txid, uint64_t scope)
 {
     struct pending_writes *tables[] = {&api->pending_writes, &api->pending_aborts,
@@ -81,9 +82,9 @@ static void log_rejection(struct api *api, struct pending_write *write, struct s
         writes_propose(api, rejection);
 }
 
-/* Records that one of several copies was rejected; the put keeps waiting for the other copies.
- * answer_ended() may need the reason for a rejection. After a temporary failure, the client's next
- * retry proposes the put again. */
+/* Records that one of several copies was rejected; the put keeps waiting for the other copies. A
+ * validator's reason is saved, because answer_ended() in write_replies.c may need it for the reply.
+ * After a temporary failure, the client's next retry proposes the put again. */
 static void note_refusal(struct pending_write *put, enum err err, struct span reason)
 {
     if (put == NULL)

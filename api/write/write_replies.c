@@ -69,8 +69,8 @@ static bool applies_to(const struct write_waiter *waiter, const struct effect *e
     return effect->err != ERR_TXID_REUSED || effect->body_hash == waiter->body_hash;
 }
 
-/* Builds the reply to a write of settings, holders, rules or clients. Such a write creates no
- * change, so the reply carries this node's head. */
+/* Builds the reply to a write to a replicated table, such as the settings, rules or clients. Such a
+ * write creates no change, so the reply carries the id and hash of this node's newest change. */
 static void answer_without_change(struct api *api, const struct effect *effect,
                                   struct message *reply)
 {
@@ -165,9 +165,10 @@ static void answer_abort(struct api *api, const struct effect *effect)
     pending_writes_remove(&api->pending_aborts, abort);
 }
 
-/* Answers the clients of a pending rejection. The entry of a different rejection does not complete
- * it, because copies of the put may have been sent after that entry. If the rejection was not
- * stored when it was applied, the reply covers only this attempt. */
+/* Answers the clients that wait for an ENTRY_REJECTION to be applied (see write_refusals.c). A
+ * different ENTRY_REJECTION for the same txid is ignored, because the put may have been proposed
+ * again after that entry. If storage applied the entry without recording the rejection, the error
+ * is not marked as final, and applies only to this attempt of the put. */
 static void answer_rejection(struct api *api, const struct effect *effect)
 {
     struct pending_write *rejection =
@@ -194,8 +195,8 @@ static void answer_rejection(struct api *api, const struct effect *effect)
     pending_writes_remove(&api->pending_rejections, rejection);
 }
 
-/* Fails the pending put whose copies were cancelled by a rejection in the log. A put that is newer
- * than the rejection is not affected. */
+/* Fails the pending put whose proposals were cancelled by a rejection in the log. A put that is
+ * newer than the rejection is not affected. */
 static void answer_ended(struct api *api, const struct effect *effect)
 {
     struct pending_write *write =
@@ -228,7 +229,9 @@ void writes_on_effect(struct api *api, const struct effect *effect)
             pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
         if (stale == NULL)
             return;
-        if (effect->first_id == 0) { /* no ticket: it was proposed as the client sent it */
+        /* For a stale write, `first_id` holds the proposal's ticket. It is 0 if the write was
+         * proposed as the client sent it, without a lookup. */
+        if (effect->first_id == 0) {
             write_queues_require_lookup(&api->write_queues, stale);
             return;
         }
@@ -246,7 +249,8 @@ void writes_on_effect(struct api *api, const struct effect *effect)
         pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
     if (write == NULL)
         return;
-    if (effect->err != ERR_NONE || effect->links.size == 0) /* a duplicate has no links */
+    /* A duplicate of an applied write, whose `links` is empty, also counts as a failure. */
+    if (effect->err != ERR_NONE || effect->links.size == 0)
         limits_count_failure(api, write);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < write->waiter_count; i++) {

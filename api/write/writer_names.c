@@ -5,7 +5,8 @@
 #include "api/clients/clients.h"
 #include "common/clock.h"
 
-/* Within this time the entries for a key have the same txid, so only one of them is in flight. */
+/* Within one period of this length, all ENTRY_WRITER entries for a client get the same txid, so
+ * that only one such entry is in flight. */
 static const uint64_t TXID_PERIOD_NS = 10 * TABLE_NS_PER_S;
 
 /* Derives the txid from a secret of this process, so that no client can predict the txid and use it
@@ -52,8 +53,8 @@ struct pending_write *writer_names_record(struct api *api, const struct frontend
     return body.size > 0 ? add_pending(api, bytes_span(&body)) : NULL;
 }
 
-/* Returns the name of a writer, or an empty span if it is unknown. To a tenant, the key of another
- * tenant appears as unknown. */
+/* Returns the name of a writer, or an empty span if it is unknown. A tenant (a client that may not
+ * read everything) is not told the names of other tenants. */
 static struct span find_name(const struct node_state *state, const struct certificate *limits,
                              const uint8_t *writer)
 {
