@@ -14,8 +14,8 @@
 
 enum { VERSION = 1 };
 
-/* Nothing is read from a draft that a crash has left, so it needs no journal and no sync. With
- * secure_delete, pages contain no bytes of what was deleted. */
+/* The draft database is discarded after a crash, so it needs no journal and no sync. secure_delete
+ * keeps the bytes of deleted rows out of its pages. */
 static const char settings_sql[] = "PRAGMA page_size = 4096;"
                                    "PRAGMA journal_mode = OFF;"
                                    "PRAGMA synchronous = OFF;"
@@ -23,8 +23,8 @@ static const char settings_sql[] = "PRAGMA page_size = 4096;"
                                    "PRAGMA secure_delete = ON;"
                                    "PRAGMA cache_size = -16384;";
 
-/* Changes that remove their key are kept until the end, because older changes of the key may be
- * added later. */
+/* Deletions stay in the draft until the final file is written, because they must override older
+ * changes of the same key that are added later. The table `removed` holds their ids. */
 static const char begin_sql[] = "CREATE TABLE removed (id INTEGER PRIMARY KEY);"
                                 "BEGIN";
 
@@ -86,8 +86,8 @@ static enum err check_version(struct checkpoint_writer *file)
     return version == VERSION ? ERR_NONE : version > VERSION ? ERR_VERSION : ERR_CORRUPT;
 }
 
-/* SQLite progress handler that yields the CPU, because the threads of a node do not preempt this
- * process (SCHED_BATCH). */
+/* SQLite progress handler that yields the CPU, because the threads of a node on the same machine do
+ * not preempt this process (SCHED_BATCH). */
 static int give_way(void *unused)
 {
     worker_yield();

@@ -1,9 +1,10 @@
 /* checkpoint_writer.h - writes the SQLite file of a checkpoint, which holds the newest change of
  * each key.
  *
- * Changes are added to a draft in any order, and the final file is then written in one pass. Equal
- * states produce identical files, however the draft was built. The tables are described in
- * docs/checkpoints.md. state_reader.h decides which changes belong in the file. */
+ * Changes are added to a temporary database, the draft, in any order, and the final file is then
+ * written in one pass. Equal states produce identical files, however the draft was built. The
+ * tables are described in docs/checkpoints.md. state_reader.h decides which changes belong in the
+ * file. */
 #ifndef CHECKPOINTER_CHECKPOINT_WRITER_H
 #define CHECKPOINTER_CHECKPOINT_WRITER_H
 

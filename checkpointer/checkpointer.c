@@ -28,7 +28,7 @@ struct checkpointer {
     struct schedule_settings settings;
     struct maker makers[OPTION_LIST_MAX];              /* one for each scope */
     uint32_t next;                                     /* the scope that is looked at first */
-    uint64_t verify_ms;                                /* when the listed files are read again */
+    uint64_t verify_ms;                                /* when to verify the listed files next */
     char outage[sizeof((struct ca_error *)0)->detail]; /* why no node replies, as last logged */
     bool is_stale;  /* no node has a leader, and that was logged */
     bool is_denied; /* the nodes deny access, and that was logged */
@@ -214,7 +214,8 @@ static enum err look(struct checkpointer *self, struct ca_checkpoints *listed, s
     return checkpointer_context_set_cluster(&self->context, head->cursor);
 }
 
-/* Protects finished files that are not listed yet from being deleted. */
+/* Prevents the deletion of files that are finished, but not yet in the cluster's list of
+ * checkpoints. */
 static void keep_made(struct checkpointer *self, uint64_t now)
 {
     for (uint32_t i = 0; i < self->options.scopes.count; i++)
@@ -223,8 +224,9 @@ static void keep_made(struct checkpointer *self, uint64_t now)
 }
 
 /* Resets the makers and schedules a verification, at startup and when the history changes. A
- * restored cluster lists the files from its backup, which may have been deleted since. It has also
- * lost the records that the makers have sent. */
+ * cluster that was restored from a backup has a new history. It lists the checkpoints that existed
+ * at the time of the backup, whose files may have been deleted since. It has also lost the start
+ * and end records that the makers have sent. */
 static void start_history(struct checkpointer *self)
 {
     self->verify_ms = 0;
@@ -362,7 +364,7 @@ int checkpointer_main(int argc, char **argv)
         "creates checkpoints of the log, from which new consumers start\n\n"
         "  --once                      create the checkpoints that are due, then exit (for cron)",
         argc, argv, &self.options, &done);
-    /* With --help, no options were read. */
+    /* Skip the check after --help, which reads no options and so leaves `every_s` at 0. */
     if (err == ERR_NONE && !(done && self.options.every_s == 0))
         err = checkpointer_options_check(&self.options);
     int code = err == ERR_NONE && !done ? run_all(&self, tables) : service_exit_code(err);

@@ -2,9 +2,9 @@
  * store, and the directory `work`.
  *
  * `work` contains the file `lock`, the unfinished files `draft.sqlite` and `packed.sqlite`, the
- * table `sent` (sent_files.h), and `verified`, which records the last check of the listed files. A
- * subdirectory named after the cluster id holds the newest file of each scope, under the same path
- * as in the store. */
+ * table `sent` (sent_files.h), and `verified`, which records the last check of the files in the
+ * cluster's list of checkpoints. A subdirectory named after the cluster id holds the newest file of
+ * each scope, under the same path as in the store. */
 #ifndef CHECKPOINTER_CHECKPOINTER_CONTEXT_H
 #define CHECKPOINTER_CHECKPOINTER_CONTEXT_H
 
@@ -22,7 +22,8 @@ struct checkpointer_context {
     uint8_t cluster[CLUSTER_ID_SIZE];
     uint64_t history;
     char prefix[2 * CLUSTER_ID_SIZE + 2]; /* common prefix of this cluster's paths */
-    /* `work` had no table of sent files, and the list of checkpoints has not been read yet. */
+    /* Set at startup if the file `sent` does not exist in `work`. Cleared once the cluster's list
+     * of checkpoints has been read. */
     bool is_new;
     int lock; /* descriptor of the lock file, or -1 if it is not open */
 };

@@ -17,8 +17,8 @@ struct file_store {
     const char *url;   /* the URL under which consumers read the store */
     const char *maker; /* this checkpointer's name, used in the names of unfinished files */
     uint32_t stale_s;  /* age at which unfinished files of other checkpointers are removed */
-    /* The user's original umask; the process runs with its own umask to protect the work
-     * directory. */
+    /* The umask that the process was started with, which is used for files in the store. At other
+     * times the process uses a stricter umask, to protect the work directory. */
     mode_t umask;
     struct url_transfer transfer;
 };

@@ -23,8 +23,8 @@ static uint64_t hold_s(const struct checkpointer_context *context)
                                                        .hold_s = context->options->hold_s});
 }
 
-/* Returns the error with which a record failed. Logs it, except for the two errors that the callers
- * handle. */
+/* Returns the error of a failed attempt to write a start or end record. Logs the error unless it is
+ * ERR_PRECONDITION or ERR_UNSUPPORTED, which the callers handle. */
 static enum err record_failed(const struct checkpointer_context *context, const char *scope,
                               const char *record)
 {
@@ -68,7 +68,7 @@ static const char *url_advice(const struct file_store *store, enum err err)
 }
 
 /* Uploads the file and reads it back. The file is first added to the table of sent files, so that
- * it is deleted if it is never listed. */
+ * it is deleted if it never gets into the cluster's list of checkpoints. */
 static enum err send_file(struct maker *maker, struct checkpointer_context *context, uint64_t now)
 {
     struct file_store *store = &context->store;

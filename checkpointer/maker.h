@@ -1,6 +1,9 @@
 /* maker.h - creates one checkpoint of one scope: writes the start record, builds the file, stores
  * it, and writes the end record.
  *
+ * The two records are log entries. The start record announces the build to other checkpointers, and
+ * the end record adds the checkpoint to the cluster's list.
+ *
  * schedule.h decides when a checkpoint is due. After a failure, a later run resumes the work: a
  * finished file is kept until it is listed, or until another checkpointer finishes first. */
 #ifndef CHECKPOINTER_MAKER_H

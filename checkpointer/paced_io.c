@@ -19,8 +19,8 @@ static void rest_since(uint64_t begin_us)
 static bool flush(int fd, off_t from, off_t to)
 {
     uint64_t begin_us = clock_now_us();
-    /* Linux reports a write error only once, so a later fsync() would not report an error returned
-     * here. */
+    /* An error must be returned here: Linux reports a write error only once, so a later fsync()
+     * would succeed. */
     if (sync_file_range(fd, from, to - from,
                         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                             SYNC_FILE_RANGE_WAIT_AFTER) != 0 &&

@@ -3,7 +3,7 @@
  *
  * Otherwise the file system writes or frees a whole file in one operation, which blocks every other
  * sync on that disk, including the syncs of a node. ext4 also writes out unsynced data whenever it
- * commits its journal, so drafts are flushed in chunks too. */
+ * commits its journal, so temporary databases, which need no sync, are flushed in chunks too. */
 #ifndef CHECKPOINTER_PACED_IO_H
 #define CHECKPOINTER_PACED_IO_H
 

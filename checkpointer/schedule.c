@@ -29,8 +29,9 @@ static uint64_t ms_until(uint64_t now, uint64_t time)
     return time > now ? (time - now + 999999) / 1000000 : 0;
 }
 
-/* Handles the case that nothing was written since the newest checkpoint: renews its hold on the log
- * once half of the hold time has passed. */
+/* Handles the case that nothing was written since the newest checkpoint: the cluster retains the
+ * log after a checkpoint only for a limited time, so the retention is renewed once half of that
+ * time has passed. */
 static enum schedule_action keep_hold(const struct schedule_settings *settings,
                                       const struct schedule_scope *scope, uint64_t *wait_ms)
 {

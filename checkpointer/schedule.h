@@ -1,8 +1,8 @@
 /* schedule.h - PURE: when the next checkpoint of a scope is due, and when a failed one is tried
  * again.
  *
- * All times are log time, in nanoseconds since 1970, so all makers of a scope come to the same
- * result, whatever their own clocks say. */
+ * All times are log time, in nanoseconds since 1970, so all checkpointers of a scope come to the
+ * same result, whatever their own clocks say. */
 #ifndef CHECKPOINTER_SCHEDULE_H
 #define CHECKPOINTER_SCHEDULE_H
 
@@ -42,8 +42,8 @@ uint64_t schedule_retry_ms(const struct schedule_settings *settings, uint32_t fa
 /* Returns the polling interval: 10 s, or every_s if that is shorter. */
 uint64_t schedule_look_ms(const struct schedule_settings *settings);
 
-/* Returns `hold_s` for a record: the log after a checkpoint is kept until the next one is due, and
- * then for the time that the operator has set. */
+/* Returns how many seconds the cluster must retain the log after a checkpoint: `every_s`, until the
+ * next checkpoint is due, plus the configured `hold_s`. */
 uint64_t schedule_hold_s(const struct schedule_settings *settings);
 
 #endif

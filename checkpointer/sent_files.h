@@ -1,5 +1,5 @@
 /* sent_files.h - PURE: tracks the files that this program has put into the store or has seen there,
- * so that they can be deleted when they are no longer listed.
+ * so that they can be deleted when they are no longer in the cluster's list of checkpoints.
  *
  * The table is saved as text, with one line per file: the log time since which the file has been
  * unlisted (0 if it is listed), and its path relative to the store. Paths begin with the cluster

@@ -102,9 +102,9 @@ static enum err find_copy(struct build *build, const struct ca_checkpoint *liste
     return ERR_NONE;
 }
 
-/* Reuses the listed file for the new checkpoint, because nothing has changed in the scope. Unless
- * `is_stored` says that consumers can read the file, it is later uploaded to this checkpointer's
- * store. */
+/* Reuses the listed file for the new checkpoint, because nothing has changed in the scope.
+ * `is_stored` is true if consumers can already read the file. Otherwise the file is later uploaded
+ * to this checkpointer's store. */
 static void use_again(struct build *build, const struct ca_checkpoint *listed, bool is_stored)
 {
     struct made_file *made = build->made, own;

@@ -1,5 +1,5 @@
-/* state_build.h - builds the file of a checkpoint in `work`, from the cheapest source: the newest
- * checkpoint that can be read, the whole log, or a scan of the current keys. */
+/* state_build.h - builds the file of a checkpoint in the work directory, from the cheapest source:
+ * the newest checkpoint that can be read, the whole log, or a scan of the current keys. */
 #ifndef CHECKPOINTER_STATE_BUILD_H
 #define CHECKPOINTER_STATE_BUILD_H
 
@@ -7,7 +7,8 @@
 
 /* A finished file. */
 struct made_file {
-    uint64_t id, newest, bytes, rows; /* as in an end record; `id` is 0 if there is no file */
+    /* See struct ca_checkpoint_end; `id` is 0 if there is no file. */
+    uint64_t id, newest, bytes, rows;
     uint8_t sha256[32], hash[HASH_SIZE];
     char history[20], by[40], url[CHECKPOINT_URL_MAX + 1];
     char path[CHECKPOINT_PATH_MAX]; /* relative to both the store and `work` */

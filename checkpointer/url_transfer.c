@@ -77,7 +77,9 @@ static CURL *begin(struct url_transfer *transfer, struct request *request, const
     return curl;
 }
 
-/* Gets the keys for a signed request. The profile may have changed since the start. */
+/* Checks the AWS credentials for a signed request, and runs credential_process if needed. The check
+ * is repeated for each request, because the AWS profile may have changed since the program
+ * started. */
 static enum err get_keys(struct url_transfer *transfer, struct s3_settings *settings)
 {
     const char *failure = s3_check_credentials(settings);
@@ -110,7 +112,7 @@ static enum err finish(struct url_transfer *transfer, const struct request *requ
     const struct s3_reply *reply = &request->reply;
     transfer->was_denied =
         advice != NULL ? s3_reply_may_need_signature(reply) : s3_reply_is_denial(reply);
-    /* Discard the cached keys, which may have been revoked. */
+    /* Discard the cached AWS credentials, which may have been revoked. */
     if (advice == NULL && s3_reply_may_need_signature(reply))
         transfer->process.keys = (struct s3_process_keys){0};
     if (request->full || (request->code == CURLE_OK && is_success(reply))) {

@@ -1,7 +1,7 @@
 /* url_transfer.h - sends, reads and deletes files by URL, with libcurl.
  *
- * What counts as success is strict: a status of 2xx, the whole body, and at least one byte a
- * minute. Requests that change something follow no redirect. Reads are signed for S3 as
+ * A transfer succeeds only if the status is 2xx, the whole body is transferred, and the data never
+ * stalls for a minute. PUT and DELETE requests do not follow redirects. Reads are signed for S3 as
  * s3_access.h describes. */
 #ifndef CHECKPOINTER_URL_TRANSFER_H
 #define CHECKPOINTER_URL_TRANSFER_H
