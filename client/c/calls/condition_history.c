@@ -23,8 +23,9 @@ uint64_t condition_history_of_read(const struct ca *ca)
     return ca->reply_history;
 }
 
-/* Only a restore can lower the feature level, so a sufficient level is read again only when the
- * history changes. */
+/* The cluster's feature level is cached. Only a restore from a backup can lower it, and a restore
+ * changes the history id. So once the level is high enough, it is read again only when `history`
+ * changes. */
 uint64_t condition_history_if_supported(struct ca *ca, uint64_t history)
 {
     bool is_due =

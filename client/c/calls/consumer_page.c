@@ -130,8 +130,9 @@ static void keep_requested(struct ca_consumer_page *page, const struct ca_consum
     page->count = page->at_end ? kept : query->limit;
 }
 
-/* Fallback for nodes that do not support pages: reads the whole list and filters it locally. All
- * consumers of a cluster with an older node fit into one reply. */
+/* Fallback for nodes that do not support pages: reads the whole list and filters it locally. One
+ * request is enough: as long as a cluster has such an old node, all its consumers fit into one
+ * reply. */
 static enum ca_code read_unpaged(struct ca *ca, const struct ca_consumer_query *query,
                                  struct ca_consumer_page *page)
 {

@@ -25,8 +25,9 @@ static const struct reply_column columns[] = {
     {0},
 };
 
-/* The names follow the rows in the same allocation. With its NUL, a name is no longer than the
- * msgpack encoding of its row. */
+/* Copies the rows into one allocation, with the names stored after the array of rows. `rest.size`
+ * bytes are enough for all names, because a name with its NUL is no longer than the msgpack
+ * encoding of its row. */
 static enum err copy_rows(struct ca_presence_page *page, struct span rest)
 {
     const struct reply_rows rows = {.columns = columns};

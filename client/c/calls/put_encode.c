@@ -128,7 +128,7 @@ static bool has_ttl_header(const struct ca_headers *headers)
     return false;
 }
 
-/* Returns a constant sentence that says why the changes cannot have this TTL, or NULL. */
+/* Returns a static error message that says why the changes cannot have this TTL, or NULL. */
 static const char *check_ttl(uint64_t ttl_s, const struct ca_change *changes, size_t count)
 {
     bool writes_key = false;

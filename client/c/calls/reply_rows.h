@@ -5,8 +5,9 @@
 #include "common/err.h"
 #include "protocol/wire.h"
 
-/* A field of a row, and the member that receives it. A string is truncated to fit and ends with a
- * NUL; a binary must fill the member exactly. A field of another kind is ignored. */
+/* Maps a field of a msgpack row to the struct member that receives its value. A string is truncated
+ * to fit, and NUL-terminated. A binary value is copied only if it has exactly the member's size. A
+ * value whose type differs from `kind` is ignored. */
 struct reply_column {
     const char *name;
     enum wire_kind kind; /* WIRE_TEXT, WIRE_BIN, WIRE_U64 (uint64_t) or WIRE_BOOL */

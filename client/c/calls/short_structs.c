@@ -1,6 +1,6 @@
-/* short_structs.c - ca_members and ca_validators for programs that were built when their structs
- * had less room for addresses. An address that does not fit is left empty, because a part of it
- * could name another host. */
+/* short_structs.c - ABI-compatible versions of ca_members and ca_validators, for programs compiled
+ * with an older header whose structs had shorter address fields. An address that does not fit is
+ * left empty, because a truncated address could name another host. */
 #include "client/c/handle/client.h"
 
 #include "common/text.h"

@@ -20,8 +20,8 @@ static enum err fail(struct checkpoint_fetch *fetch, enum err err, const char *r
     return err;
 }
 
-/* Appends data to the copy. Bytes beyond the listed size are dropped; the hash check detects a
- * wrong file. */
+/* Appends data to the local file. Bytes beyond the checkpoint's expected size are dropped; the hash
+ * check detects a wrong file. */
 static enum err append(void *owner, struct span data)
 {
     struct checkpoint_fetch *fetch = owner;
@@ -170,7 +170,8 @@ static enum err receive(struct checkpoint_fetch *fetch, uint32_t wait_ms)
 
 /* ---- both ------------------------------------------------------------------------------------ */
 
-/* Hashes what has been written, which the kernel still has in memory. */
+/* Hashes the next part of the downloaded data by reading it back from the local file. Data that was
+ * just written is still in the page cache. */
 static enum err hash_slice(struct checkpoint_fetch *fetch)
 {
     uint8_t buffer[BUFFER];

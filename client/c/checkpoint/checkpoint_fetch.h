@@ -32,9 +32,9 @@ void checkpoint_fetch_open(struct checkpoint_fetch *fetch, const struct ca_check
                            int fd, bool resumes, uint32_t silence_ms);
 
 /* Continues the download, and waits up to wait_ms for data. Returns ERR_BUSY while it is in
- * progress, and ERR_NONE once the copy is complete and has the listed hash.
+ * progress, and ERR_NONE once the copy is complete and has the SHA-256 given in `checkpoint`.
  *
- * Fails with ERR_CORRUPT if the file differs from the listing, ERR_NOT_FOUND if it does not exist,
+ * Fails with ERR_CORRUPT if the file's size or hash is wrong, ERR_NOT_FOUND if it does not exist,
  * ERR_UNREACHABLE if its server fails or denies access, ERR_NOSPACE or ERR_IO if the copy cannot be
  * written, ERR_UNSUPPORTED if libcurl is unavailable, or ERR_NOMEM. */
 MUST_USE enum err checkpoint_fetch_step(struct checkpoint_fetch *fetch, uint32_t wait_ms);

@@ -276,8 +276,8 @@ enum err checkpoint_file_open(struct checkpoint_file **gives, const char *path,
                    &file->rows);
 }
 
-/* One substring search covers both encodings, because a header name has the same bytes in JSON and
- * in msgpack. */
+/* Searches the `headers` column for PRIVATE_HEADER. The column holds JSON or msgpack, but one
+ * substring search covers both, because a header name has the same bytes in either encoding. */
 bool checkpoint_file_may_be_private(const char *path)
 {
     static const char sql[] =

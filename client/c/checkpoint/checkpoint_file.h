@@ -34,7 +34,8 @@ MUST_USE enum err checkpoint_file_next(struct checkpoint_file *file, const struc
 /* Returns the id that checkpoint_file_find_last has found, or 0 if no change matches. */
 uint64_t checkpoint_file_last_id(const struct checkpoint_file *file);
 
-/* Reads the whole file. Returns false only if it is certain that no change has the private mark. */
+/* Returns true if any change in the file is marked as private (private_mark.h), or if the file
+ * cannot be checked. May read the whole file. */
 bool checkpoint_file_may_be_private(const char *path);
 
 void checkpoint_file_close(struct checkpoint_file *file); /* `file` may be NULL */

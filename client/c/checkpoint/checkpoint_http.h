@@ -27,7 +27,8 @@ MUST_USE enum err checkpoint_http_open(struct checkpoint_http **gives, const cha
  * may help. */
 MUST_USE enum err checkpoint_http_step(struct checkpoint_http *http, uint32_t wait_ms);
 
-/* Returns true while the transfer waits for credential_process, which has its own time limit. */
+/* Returns true while the transfer waits for AWS credentials from the credential_process command,
+ * which has its own time limit. */
 bool checkpoint_http_awaits_keys(const struct checkpoint_http *http);
 
 /* Returns a description of the failure, which is valid until checkpoint_http_close. */

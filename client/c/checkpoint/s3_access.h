@@ -34,7 +34,8 @@ bool s3_is_trusted(const struct s3_settings *settings, const char *url);
  * Returns false if it does not fit. */
 bool s3_encode_url(const char *url, char *encoded, size_t capacity);
 
-/* The next request of a read. */
+/* The state of one download, which may take several HTTP requests. It describes the next request to
+ * send. */
 struct s3_read {
     char url[S3_URL_MAX];
     char region[S3_REGION_MAX]; /* the signing region; empty if the request is not signed */

@@ -7,8 +7,9 @@
 
 enum { REDIRECTS_MAX = 5 };
 
-/* Uses the CA file named by an environment variable, if it is readable. libcurl ignores
- * SSL_CERT_FILE, which the curl command and Python respect. */
+/* Uses the CA file named by an environment variable, if it is readable. This must be done
+ * explicitly, because libcurl itself ignores SSL_CERT_FILE, although the curl command and Python
+ * respect it. */
 static bool set_authorities(const struct s3_curl *curl, const char *variable)
 {
     const char *file = secure_getenv(variable);
@@ -46,7 +47,8 @@ bool s3_curl_prepare_read(struct s3_curl *curl, const struct s3_settings *settin
 {
     if (read->region[0] != '\0')
         return s3_curl_prepare(curl, settings, read->url, read->region);
-    /* After a signed request, the URL is the target of a redirect and must not be a local file. */
+    /* An unsigned request that follows a signed request goes to the target of a redirect. Allow
+     * only web protocols, so that the redirect cannot lead to a local file. */
     if (read->signed_count > 0 &&
         curl->setopt(curl->easy, ALLOW_PROTOCOLS, PROTOCOLS_WEB) != CURLE_OK)
         return false;

@@ -1,7 +1,8 @@
 /* s3_curl.h - the options of libcurl for a request to a store, which may be signed for S3.
  *
- * The checkpointer is linked with libcurl and the client library loads it, so the caller provides
- * the functions. Each request needs a handle that is new or was reset. */
+ * The checkpointer is linked with libcurl and the client library loads it at run time, so the
+ * caller passes in pointers to libcurl's functions. Each request needs a handle that is new or was
+ * reset. */
 #ifndef CLIENT_C_CHECKPOINT_S3_CURL_H
 #define CLIENT_C_CHECKPOINT_S3_CURL_H
 
@@ -21,8 +22,7 @@ struct s3_curl {
 };
 
 /* Prepares a request that follows no redirect. It is signed for `region` unless that is NULL, and
- * the settings must then have valid keys. Returns false if libcurl rejects an option.
- */
+ * the settings must then have valid AWS credentials. Returns false if libcurl rejects an option. */
 bool s3_curl_prepare(struct s3_curl *curl, const struct s3_settings *settings, const char *url,
                      const char *region);
 
@@ -30,7 +30,8 @@ bool s3_curl_prepare(struct s3_curl *curl, const struct s3_settings *settings, c
 bool s3_curl_prepare_read(struct s3_curl *curl, const struct s3_settings *settings,
                           const struct s3_read *read);
 
-/* Fills in everything but the body. The location is borrowed until the handle is used again. */
+/* Fills in the status and the redirect information of `reply`, but not its body. `reply->location`
+ * is borrowed until the libcurl handle is used again. */
 void s3_curl_inspect(const struct s3_curl *curl, struct s3_reply *reply);
 
 #endif

@@ -14,8 +14,9 @@ struct s3_profile {
     char command[S3_COMMAND_MAX + 2];
 };
 
-/* Does nothing if `settings` has a key id. Otherwise it replaces all credentials in `settings` with
- * those of the profile, as pointers into `profile`. An unreadable file is treated as empty. */
+/* Loads the AWS profile into `profile`, and points all credentials in `settings` at the loaded
+ * values. Does nothing if `settings` already has an access key id. An unreadable file is treated as
+ * empty. */
 void s3_profile_load(struct s3_profile *profile, struct s3_settings *settings);
 
 #endif

@@ -1,7 +1,7 @@
 /* s3_reply.h - an unsuccessful HTTP reply from a store, and the error that S3 reports in it.
  *
- * Only Code, Message and Region are read from the body. The rest can repeat the request, including
- * its session token. */
+ * Only Code, Message and Region are read from the body. The rest is ignored, because it can echo
+ * the request, including the secret session token. */
 #ifndef CLIENT_C_CHECKPOINT_S3_REPLY_H
 #define CLIENT_C_CHECKPOINT_S3_REPLY_H
 
@@ -17,7 +17,8 @@ struct s3_reply {
     size_t size;
 };
 
-/* Adds to the body. Returns false if it does not fit; the rest need not be received. */
+/* Appends `data` to the body. Returns false if the buffer overflows, in which case the caller can
+ * stop receiving the reply. */
 bool s3_reply_append(struct s3_reply *reply, struct span data);
 
 /* Returns true for the statuses 401 and 403. */

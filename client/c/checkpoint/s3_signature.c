@@ -68,7 +68,8 @@ static void hash_request(const struct s3_signature *signature, const char *metho
     hex_encode(hash, sizeof hash, hex);
 }
 
-/* The HMAC of each part is the key for the next. */
+/* Computes the signature as a chain of HMACs over `parts`. The first HMAC key is derived from
+ * `secret`, and each result is the key for the next part. */
 static bool sign_parts(const char *secret, const char *const *parts, size_t count,
                        char hex[HEX_SIZE])
 {
@@ -104,7 +105,8 @@ static bool add_authorization(struct s3_signature *signature, const struct s3_se
     return add_header(signature, "Authorization", SPAN_TEXT(text));
 }
 
-/* The headers are added in the order and the spelling in which they are signed. */
+/* The signed headers are added in lowercase and in sorted order, because hash_request() hashes them
+ * in the order and spelling in which they were added. */
 bool s3_signature_create(const struct s3_settings *settings, const struct s3_request *request,
                          struct s3_signature *signature)
 {

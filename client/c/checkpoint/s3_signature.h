@@ -1,8 +1,8 @@
 /* s3_signature.h - the headers that sign a request to S3 (AWS Signature Version 4).
  *
  * libcurl can sign requests too, but S3 rejects the signatures of its older versions. The body is
- * not signed, because it would have to be read twice. The checkpointer reads each file back
- * instead. */
+ * not signed, because it would have to be read twice. Instead, the checkpointer verifies each
+ * upload by reading the file back. */
 #ifndef CLIENT_C_CHECKPOINT_S3_SIGNATURE_H
 #define CLIENT_C_CHECKPOINT_S3_SIGNATURE_H
 
@@ -25,8 +25,8 @@ struct s3_signature {
     char text[2 * S3_TOKEN_MAX + 1024];
 };
 
-/* Creates the headers for a request. The settings must have valid keys. Returns false if the URL
- * has no scheme, or the headers are too long. */
+/* Creates the headers for a request. The settings must have valid AWS credentials. Returns false if
+ * the URL has no scheme, or the headers are too long. */
 bool s3_signature_create(const struct s3_settings *settings, const struct s3_request *request,
                          struct s3_signature *signature);
 

@@ -2,7 +2,7 @@
  * never need it are not linked with it.
  *
  * A static program must not load libraries, because they would bring another version of the C
- * library. It contains SQLite, and does without libcurl. */
+ * library. The static build therefore has SQLite linked in, and cannot use libcurl. */
 #ifndef CLIENT_C_CHECKPOINT_SHARED_LIBRARY_H
 #define CLIENT_C_CHECKPOINT_SHARED_LIBRARY_H
 

@@ -27,7 +27,9 @@ enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *opti
                            "a follower that starts from a checkpoint accepts a cursor and tags, "
                            "but not since, now, all_tags or no_tags");
     if (own.cursor != NULL && own.cursor[0] == '\0')
-        own.cursor = NULL; /* an empty cursor was saved before the state was complete */
+        /* Treat an empty cursor as none: the program saved it before it had received the complete
+         * state. */
+        own.cursor = NULL;
     enum ca_code code = ca_follow_open(ca, &own, follow);
     if (code == CA_OK)
         code = stream_state_open(*follow, own.cursor != NULL);
@@ -101,7 +103,9 @@ static enum ca_code target_finish(struct target *target, struct ca *ca)
     if (is_synced && rename(target->part, target->path) == 0)
         return CA_OK;
     int cause = errno;
-    if (!is_synced) /* a second sync would succeed without writing the lost pages */
+    /* Delete the file after a failed fsync, because a later fsync would succeed without writing the
+     * lost pages. */
+    if (!is_synced)
         (void)unlink(target->part);
     return fail_about(ca, target->path, cause == ENOSPC ? ERR_NOSPACE : ERR_IO, strerror(cause));
 }

@@ -53,8 +53,8 @@ static bool covers(const char *scope, const struct texts *terms)
     return has_all || strcmp(scope, "*") == 0;
 }
 
-/* Returns true if a checkpoint of this scope can serve the request. A node lists only the scopes
- * that the client may read. */
+/* Returns true if a checkpoint of this scope can serve the request. Read access to the scope need
+ * not be checked here, because a node lists only the scopes that the client may read. */
 static bool is_wanted(const struct checkpoint_loader *loader, const char *scope)
 {
     if (loader->scope != NULL)

@@ -1,4 +1,4 @@
-/* checkpoint_loader.h - finds the newest checkpoint of a scope that is intact, and copies it. */
+/* checkpoint_loader.h - downloads the newest intact checkpoint of a scope. */
 #ifndef CLIENT_C_FOLLOW_CHECKPOINT_LOADER_H
 #define CLIENT_C_FOLLOW_CHECKPOINT_LOADER_H
 
@@ -21,8 +21,9 @@ struct checkpoint_loader {
 };
 
 /* Prepares to load a checkpoint into `fd`. Pass either a scope, or the tags of a follower. For
- * tags, the scopes that cover all of them are tried, the narrowest first. An empty list stands for
- * all that the client may read. `node` is the endpoint to ask first, or CLIENT_ANY. */
+ * tags, the scopes that cover all of them are tried, the narrowest first. An empty list of tags
+ * selects everything that the client may read. `node` is the endpoint to ask first, or
+ * CLIENT_ANY. */
 void checkpoint_loader_open(struct checkpoint_loader *loader, struct ca *ca, const char *scope,
                             const struct texts *tags, int fd, uint32_t node);
 

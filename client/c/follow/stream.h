@@ -1,4 +1,5 @@
-/* stream.h - the state of a follower, shared by poll.c and the files that implement followers. */
+/* stream.h - the state of a follower (a client-side reader of the log, not a Raft follower), shared
+ * by poll.c and the files that implement followers. */
 #ifndef CLIENT_C_FOLLOW_STREAM_H
 #define CLIENT_C_FOLLOW_STREAM_H
 
@@ -12,7 +13,7 @@ struct stream_place; /* stream_place.h */
 struct ca_follow {
     struct ca_follow *next; /* the next follower of the same handle */
     struct ca *ca;
-    struct follow core; /* decides what is returned */
+    struct follow core; /* decides which changes are returned to the program */
     struct topics topics;
     char key[CHANGE_KEY_MAX + 1], prefix[CHANGE_KEY_MAX + 1]; /* the key filter; empty if not set */
     bool has_had_page;
@@ -25,10 +26,11 @@ struct ca_follow {
     uint64_t sampled_ms; /* when the socket was last checked for incoming bytes */
     uint32_t page_bytes; /* see page_size.h */
     bool from_now;       /* the head of the log must be requested before anything else */
-    /* Start at the oldest change: until the first page arrives, a trim only moves the starting
-     * point. */
+    /* The follower starts at the oldest change in the log. If the log is trimmed before the first
+     * page arrives, the starting point moves forward instead of causing an error. */
     bool from_oldest;
-    /* The follower has no position, unless it is a consumer with a stored position. */
+    /* The follower was opened by ca_follow_state without a cursor, so it must begin with a reset
+     * (stream_state.h), unless it is a named consumer with a stored position. */
     bool needs_reset;
     bool is_held_back; /* changes may be waiting, but a position must be stored first */
     /* The follower has stopped, because all endpoints belong to another cluster. */
@@ -40,7 +42,7 @@ struct ca_follow {
     uint64_t pause_ms;     /* earliest time for the next request */
     uint64_t ahead_due_ms; /* deadline for lagging nodes to catch up; 0 if no node lags */
     struct ca_error error; /* the error that stopped the follower */
-    /* The error that will stop the follower if a change of its topics was trimmed. */
+    /* The error that will stop the follower if a change that matches its topics was trimmed. */
     struct ca_error truncated;
     struct ca_row row; /* the current change from the live stream */
     struct ca_bytes row_tags[TEXTS_MAX];

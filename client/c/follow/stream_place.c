@@ -20,17 +20,21 @@ enum place_phase {
 
 struct stream_place {
     char name[CONSUMER_LONG_NAME_MAX + 1];
-    uint64_t hold_s; /* CONSUMER_UNCHANGED if no hold is set */
+    /* How long the cluster holds (retains) the log for this consumer; CONSUMER_UNCHANGED if not
+     * set. */
+    uint64_t hold_s;
     enum place_phase phase;
     bool was_denied;         /* the last request was denied */
     bool has_done, has_sent; /* whether `done` and `sent` are set; 0 is a valid position */
     struct client_request *request;
-    /* The highest change id that is processed, being stored, and stored. */
+    /* Change ids: `done` is the last change that the program has processed, `sending` is the
+     * position last sent to the cluster, and `sent` is the position that the cluster has
+     * confirmed. */
     uint64_t done, sending, sent;
     /* The earliest time for the next request, and when the hold must be renewed. */
     uint64_t due_ms, renew_ms;
-    uint64_t acked;    /* log time of our last message; 0: not known */
-    uint64_t check_ms; /* when to look for other users of the name */
+    uint64_t acked;    /* log time at which our last position report was stored; 0 if unknown */
+    uint64_t check_ms; /* when to check next whether another process uses this consumer name */
     /* When control last returned to the program, and when to poll for replies next. */
     uint64_t left_ms, poll_ms;
     /* Until this time, the next change is held back while the position is being stored. */
@@ -365,7 +369,8 @@ void stream_place_close(struct ca_follow *follow)
         bool is_in_flight = place->request != NULL && place->sending == place->done &&
                             place->request->message.type == MESSAGE_PUT;
         if (!is_in_flight && place->request != NULL)
-            /* The cancelled request cannot move the position back if it arrives late. */
+            /* Cancelling is safe: even if the old request arrives late, it cannot move the stored
+             * position backwards. */
             requests_cancel(follow->ca, place->request);
         if (!is_in_flight)
             send_place(follow, place->done, now);

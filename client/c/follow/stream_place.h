@@ -1,9 +1,9 @@
 /* stream_place.h - the stored position of a follower that is a named consumer.
  *
- * The follower starts at the position stored in the cluster. A new consumer stores its start before
- * it returns a change, so that a restart cannot begin at a later change. A change counts as
- * processed when the program asks for the next change. The position is sent at most once a second,
- * and when the follower is closed. */
+ * The follower starts at the position stored in the cluster. A new consumer stores its starting
+ * position before it returns a change, so that a restart cannot begin at a later change. A change
+ * counts as processed when the program asks for the next change. The position is sent at most once
+ * a second, and when the follower is closed. */
 #ifndef CLIENT_C_FOLLOW_STREAM_PLACE_H
 #define CLIENT_C_FOLLOW_STREAM_PLACE_H
 
@@ -13,7 +13,8 @@
  * or `hold_s` is invalid, or with CA_NOMEM. */
 enum ca_code stream_place_open(struct ca_follow *follow, const struct ca_follow_options *options);
 
-/* Returns false until the stored position was read. Nothing else may be requested before. */
+/* Returns false until the stored position was read. The follower must send no other request until
+ * then. */
 bool stream_place_is_known(const struct ca_follow *follow);
 
 /* Returns true if no change may be returned yet, because a position must be stored first. Also
@@ -29,8 +30,9 @@ void stream_place_leave(struct ca_follow *follow);
 /* Marks all changes returned so far as processed. */
 void stream_place_done(struct ca_follow *follow);
 
-/* Stops storing positions at the start of a reset, until the state is complete. With `forget`, the
- * stored position is removed first: after a crash, it would look like a position to resume at. */
+/* stream_place_suspend stops storing positions when a reset begins, and stream_place_resume starts
+ * again once the program has received the complete state. If `forget` is true, the stored position
+ * is also removed, so that the consumer does not resume at that position after a crash. */
 void stream_place_suspend(struct ca_follow *follow, bool forget);
 void stream_place_resume(struct ca_follow *follow);
 

@@ -96,11 +96,14 @@ static enum ca_code begin_load(struct ca_follow *follow)
         client_log(follow->ca, "checkpoint loaded too late:",
                    "the changes after it were trimmed in the meantime; every_s of the checkpointer "
                    "is too short");
-    if (state->cause.code == CA_REFUSED) /* other reads must not wait for ids of a lost history */
+    /* The cluster no longer has the history that we followed, so other reads must not wait for its
+     * change ids. */
+    if (state->cause.code == CA_REFUSED)
         follow->ca->seen = 0;
     stream_place_suspend(follow, state->cause.code == CA_REFUSED);
-    /* With a filter, the stored position must be removed. Another node might find that the trim
-     * lost no matching change, and let a half-loaded consumer resume at that position. */
+    /* If the follower reads only some tags, its stored position must be removed before the reset.
+     * Otherwise, after a restart, another node might find that no matching change was trimmed, and
+     * let the consumer resume at that position with a half-loaded state. */
     state->forgets_position = follow->place != NULL && state->cause.code == CA_TRUNCATED &&
                               (state->tags.count > 0 || follow->ca->reads_some);
     leave_log(follow);
@@ -123,8 +126,9 @@ static void close_copy(struct stream_state *state)
     state->file = NULL;
 }
 
-/* Without a checkpoint, the log is read from its first change on. A caller that is reset drops its
- * rows, so the reset waits until a page has shown that no match was trimmed. */
+/* Starts to read the log from its first change, because there is no checkpoint. CA_RESET makes the
+ * caller discard its data, so it is returned only after the first page has shown that no matching
+ * change was trimmed. */
 static enum ca_code start_without(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;

@@ -1,5 +1,7 @@
-/* stream_state.h - what a follower of ca_follow_state returns besides the changes of the log: a
- * reset, and the rows of a checkpoint. */
+/* stream_state.h - loads the state from a checkpoint for a follower opened with ca_follow_state.
+ *
+ * In a "reset", the follower returns CA_RESET, which tells the program to discard its data. It then
+ * returns the rows of a checkpoint, and continues with the changes in the log. */
 #ifndef CLIENT_C_FOLLOW_STREAM_STATE_H
 #define CLIENT_C_FOLLOW_STREAM_STATE_H
 

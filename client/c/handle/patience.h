@@ -2,9 +2,9 @@
  * transit.
  *
  * The traffic on a connection may be this request or its reply, or may belong only to other
- * requests. A PING tells which: its PONG arrives after the node has read the request, and after
- * each reply that the node had sent by then. So traffic cannot keep a lost request waiting forever.
- * Pure. */
+ * requests. A PING distinguishes the two cases: its PONG arrives after the node has read the
+ * request, and after each reply that the node had sent by then. So traffic cannot keep a lost
+ * request waiting forever. Pure. */
 #ifndef CLIENT_C_HANDLE_PATIENCE_H
 #define CLIENT_C_HANDLE_PATIENCE_H
 

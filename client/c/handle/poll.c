@@ -11,9 +11,11 @@ enum {
     TICK_MS = 10,
     SLOW_TICK_MS = 50, /* the longest wait while the next step depends on both a reply and timers */
     WAITING_MS = 250,  /* the longest wait while a request is in flight */
-    BORN_ELSEWHERE_MS = 200, /* after this, all nodes are asked for the log time */
-    QUIET_MS = 1000,         /* the longest wait when nothing is in progress */
-    BORN_MS = 50,            /* interval between hellos while a put needs the log time */
+    /* If the current node has not reported the log time after this long, all nodes are asked for
+     * it. */
+    BORN_ELSEWHERE_MS = 200,
+    QUIET_MS = 1000, /* the longest wait when nothing is in progress */
+    BORN_MS = 50,    /* interval between hellos while a put needs the log time */
     DENIED_COUNT = 7,
     /* Denied hellos before giving up; the second is sent after rereading the credentials file. */
     HELLO_DENIED_COUNT = 2,
@@ -50,7 +52,7 @@ static void send_hellos(struct ca *ca, uint64_t now)
 }
 
 /* Periodically sends a hello to learn the current members and their addresses. Nodes report them
- * only to clients with keys. */
+ * only to clients that authenticate with a key. */
 static void refresh_members(struct ca *ca, uint64_t now)
 {
     uint32_t slot;
@@ -87,7 +89,8 @@ static void on_lost(const struct ca *ca, struct client_request *request)
 
 /* Returns how long to sleep while a request is still unsent. A request that waits for a handshake
  * or a hello is sent as soon as the reply arrives. That reply wakes the handle, so the sleep can be
- * long. A fleet that waits for busy nodes must not spin. */
+ * long. A long sleep keeps a large number of clients from spinning while they wait for busy
+ * nodes. */
 static uint64_t unsent_wait_ms(const struct ca *ca, uint64_t now)
 {
     uint32_t slot;
@@ -138,10 +141,10 @@ static void tick_request(struct ca *ca, struct client_request *request, const bo
     ca->requests_due_ms = min_u64(ca->requests_due_ms, due_ms_of(ca, request, now));
 }
 
-/* Returns true if every node has rejected this client too often in a row for the cause to be
- * temporary, such as a starting node that does not know its clients yet. Repeatedly rejected
- * handshakes mean that the client key or the server key is wrong. All nodes judge a certificate
- * alike, so once one node has rejected the certificate, unreachable nodes are ignored. */
+/* Returns true if every node has rejected this client several times in a row. A few rejections are
+ * tolerated, because a node that is starting does not know its clients yet. Repeatedly rejected
+ * handshakes mean that the client key or the server key is wrong. All nodes validate a certificate
+ * in the same way, so once one node has rejected the certificate, unreachable nodes are ignored. */
 static bool is_denied(const struct ca *ca)
 {
     uint32_t denying = 0, unreachable = 0;
@@ -200,7 +203,8 @@ static void tick(struct ca *ca)
     if (now < ca->tick_due_ms)
         return;
     ca->tick_due_ms = now + TICK_MS;
-    /* The two requests allow for a watch and a report. */
+    /* A handle that only watches can still have two requests: the watch itself, and a progress
+     * report. */
     bool only_watches = ca->watches != NULL && ca->request_count <= 2;
     ca->requests_due_ms = now + (only_watches ? QUIET_MS : WAITING_MS);
     ca->has_changed = false;
@@ -209,7 +213,8 @@ static void tick(struct ca *ca)
     ca->denied = is_denied(ca);
     find_disconnected(ca, disconnected, now);
     tick_requests(ca, disconnected, now);
-    home_tick(ca, now); /* before the requests that want another node are sent again */
+    /* Choose the node again now, before the requests that need another node are resent. */
+    home_tick(ca, now);
     wait_log_tick(ca, now);
     pipeline_tick(ca);
     send_hellos(ca, now);
@@ -239,7 +244,7 @@ static uint32_t run_once(struct ca *ca)
 }
 
 /* Returns how many followers have a change to return. Reading the state of a ZeroMQ socket also
- * makes its descriptor report the next message. */
+ * re-arms its file descriptor to signal the next message. */
 static uint32_t ready_followers(struct ca *ca)
 {
     uint32_t found = 0;

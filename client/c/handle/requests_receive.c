@@ -93,8 +93,9 @@ static void note_history(struct ca *ca, struct span history)
     span_to_string(ca->history, sizeof ca->history, history);
 }
 
-/* Records the history of the node that served a request. If the nodes have different histories, the
- * last hello does not show which history the handle is using. */
+/* Records the history id of the node that served a request. The id from the last hello is not
+ * enough: if the nodes have different histories, that hello may have come from a node that is not
+ * serving the handle. */
 static void note_served(struct ca *ca, uint32_t slot, const struct message *reply)
 {
     const struct node *node = &ca->nodes[slot];
@@ -197,7 +198,8 @@ static bool may_not_exist(const struct ca *ca, const struct message *request)
     }
 }
 
-/* E_AHEAD for a position that this handle has seen only means that the node lags: a retry helps. */
+/* Returns true if E_AHEAD only means that the node is lagging, so that a retry can help. This is
+ * the case if the handle has already seen the requested position. */
 static bool is_lag(const struct ca *ca, const struct message *request, enum err err)
 {
     return err == ERR_AHEAD && request->type != MESSAGE_PUT && !may_not_exist(ca, request);
@@ -263,8 +265,8 @@ static void rename_write(struct ca *ca, struct client_request *request)
 }
 
 /* Returns true if the only attempt of a put was rejected as too old, and the library chose its
- * txid. No other copy can exist, so the write has not taken effect. The reply has provided a newer
- * `born`. */
+ * txid. No other attempt can exist, so the write has not taken effect. It can safely be retried
+ * with a newer creation time (`born`), which the reply has provided. */
 static bool was_born_too_early(const struct client_request *request, enum err err)
 {
     return err == ERR_OUTCOME_EXPIRED && request->message.type == MESSAGE_PUT && !request->named &&
@@ -280,8 +282,10 @@ static void renew_born(struct ca *ca, struct client_request *request)
     pipeline_refused(ca, request);
 }
 
-/* Retries a write whose rejection predates this call, because this call is a new attempt. Replies
- * to its earlier sends no longer count: they say nothing about sends with the newer `born`. */
+/* Retries a write that failed only because a validator had rejected the same txid before the
+ * program's current call began. The call is a new attempt, so the write's creation time (`born`) is
+ * advanced to the time of that rejection. Replies to earlier transmissions are then ignored,
+ * because they say nothing about transmissions with the newer `born`. */
 static void pass_rejection(struct ca *ca, struct client_request *request, uint64_t rejected_at)
 {
     if (request->message.put.born < rejected_at)
@@ -325,7 +329,9 @@ static void on_failed(struct ca *ca, struct client_request *request, uint32_t se
     error->current = failed->current;
     if (checkpoint_reply_copy_one(failed->checkpoint, &ca->checkpoint))
         error->checkpoint = &ca->checkpoint;
-    if (err == ERR_DENIED) /* the next attempt has the new certificate */
+    /* Delay the retry until the credentials file has been reloaded, so that it uses the new
+     * certificate. */
+    if (err == ERR_DENIED)
         refusal.retry_after_ms = credentials_renewal_wait_ms(ca, clock_now_ms());
     attempt_refused(&request->attempt, send, &refusal, clock_now_ms(), (uint32_t)request->number);
     if (request->retry_after_ms != NULL && attempt_skip_futile_wait(&request->attempt))
@@ -385,7 +391,8 @@ static bool accept_push(struct ca *ca, struct client_request *request, uint32_t 
         !request->push(ca, request, &reply->watch_page))
         return false;
     request->attempt.former = send - 1;
-    /* Discard the probe: an earlier PONG says nothing about the next reply that the node owes. */
+    /* Forget the last PING (patience.h): its PONG cannot show whether the next pushed page is
+     * overdue. */
     request->patience.probe_ms = 0;
     return true;
 }
@@ -432,8 +439,8 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
     }
 }
 
-/* Frees large receive buffers. A watch is idle after a large page, and the next handle of this
- * process can use the memory. */
+/* Frees large receive buffers. A watch is usually idle after a large page, so the memory is better
+ * left to other handles in this process. */
 static void free_large_buffers(struct ca *ca)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)

@@ -50,8 +50,9 @@ static bool is_connecting(const struct ca *ca, const struct node *node, uint64_t
     return now_ms < (conn->up ? node->hello_ms : conn->heard_ms) + silence_ms(ca, node);
 }
 
-/* Returns true if the request is waiting for a hello (which provides the log time) or for earlier
- * puts, while the connection is still transferring data. */
+/* Returns true if the request is delayed only by a busy connection. A put waits for a hello (which
+ * provides the log time) or for earlier puts, and the hello or those puts are themselves waiting
+ * for the connection, which is still transferring data. */
 static bool is_in_line(const struct ca *ca, const struct client_request *request,
                        const struct node *node, uint64_t now_ms)
 {

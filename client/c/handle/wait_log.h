@@ -12,7 +12,8 @@ struct wait_log {
     uint64_t since_ms; /* when the wait began; 0 if the handle is not waiting */
     bool logged;
     bool has_news; /* an endpoint has turned out to belong to another cluster */
-    /* The last request timed out, so the absence of requests does not mean progress. */
+    /* The last request timed out. A logged wait then continues even though no request is
+     * pending. */
     bool has_timed_out;
     bool is_stuck;    /* a request was found stuck since the last tick */
     enum err error;   /* the stuck request's last error */

@@ -39,8 +39,8 @@ static const char *find_fault(const struct credentials *credentials, const uint8
     return NULL;
 }
 
-/* An older certificate is rejected, because a rollback or a restore would otherwise lock the client
- * out. */
+/* A certificate that expires before the current certificate is rejected. Otherwise a rollback or a
+ * restore could bring back an old credentials file, and lock the client out. */
 const char *credentials_objection(const struct credentials *last, const struct credentials *next)
 {
     uint64_t until = 0, last_until = 0;
@@ -93,7 +93,8 @@ static void forget_secret(struct credentials *credentials)
     credentials->has_secret = false;
 }
 
-/* Reads a file that is trusted, provided that it belongs to the key. */
+/* Reads a trusted credentials file, which need not be a renewal of earlier credentials. Fails if
+ * its certificate is not valid for the public key `key`. */
 static enum err read_trusted(const char *path, const uint8_t key[KEY_SIZE], struct credentials *to,
                              char wrong[CREDENTIALS_WRONG_MAX])
 {

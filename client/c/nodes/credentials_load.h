@@ -10,8 +10,8 @@
 #include "common/credentials.h"
 
 /* Fills `found`, including its secret key, and updates KEYFILE.cred. `key_file` may be NULL, and so
- * may `current`, the credentials in use. Returns false if there are no usable credentials. `wrong`
- * then has the reason; after success it is empty, or has a warning. */
+ * may `current`, the credentials in use. Returns false if there are no usable credentials. On
+ * failure, `wrong` contains the error message. On success, it is empty or contains a warning. */
 bool credentials_load(const char *path, const char *key_file, const struct credentials *current,
                       struct credentials *found, char wrong[CREDENTIALS_WRONG_MAX]);
 

@@ -48,7 +48,8 @@ static bool has_server_key(const struct credentials *credentials, const uint8_t 
     return false;
 }
 
-/* The first authority of a file is the one that has signed its certificate. */
+/* Returns true if the same authority has signed both certificates. A credentials file lists the
+ * signer of its certificate as its first authority. */
 static bool has_same_signer(const struct credentials *a, const struct credentials *b)
 {
     return memcmp(a->authorities[0], b->authorities[0], SIGNING_KEY_SIZE) == 0;
@@ -88,8 +89,9 @@ void credentials_read_again(struct ca *ca)
     credentials_renewal_tick(ca, clock_now_ms());
 }
 
-/* A warning begins with the path of the file that it concerns, truncated to 200 bytes. A warning
- * about KEYFILE.cred does not count as a rejection. */
+/* Only a warning about the credentials file counts as a rejection; a warning about the saved copy,
+ * KEYFILE.cred, does not. They are told apart by the path at the start of the warning, which is
+ * truncated to 200 bytes. */
 bool credentials_rejection(const struct ca *ca, char text[CREDENTIALS_REJECTION_MAX])
 {
     const struct credentials_renewal *renewal = ca->renewal;

@@ -1,8 +1,8 @@
 /* credentials_renewal.h - the credentials file of a handle: its keys and its certificate.
  *
  * The file is read again when a node denies a request, because the certificate may have been
- * renewed or the key replaced. With a key file it is also read every few seconds, so that a good
- * renewal is not missed. */
+ * renewed or the key replaced. If the secret key is in a separate key file, the credentials file is
+ * also read every few seconds, so that a valid renewal is not missed. */
 #ifndef CLIENT_C_NODES_CREDENTIALS_RENEWAL_H
 #define CLIENT_C_NODES_CREDENTIALS_RENEWAL_H
 

@@ -105,7 +105,9 @@ bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint
         return true;
     }
     if (has_survey && survey->pending == 0) {
-        ca->seen = 0; /* reads must not wait for ids of the lost history */
+        /* The watch accepts the new history, so reads must not wait for change ids of the old
+         * history. */
+        ca->seen = 0;
         return false;
     }
     repeat_at(request, send, slot, min_u64(now_ms - survey->began_ms, PAUSE_MAX_MS));
@@ -123,7 +125,7 @@ static void log_histories(struct ca *ca, const struct node *a, const struct node
 }
 
 /* The warning is skipped if another ready node has the same history as this node, so that it is not
- * repeated for each node of a site. */
+ * repeated for each node that shares a history. */
 void history_survey_on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello)
 {
     struct node *node = &ca->nodes[slot];

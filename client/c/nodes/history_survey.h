@@ -1,9 +1,11 @@
 /* history_survey.h - decides whether a watch may follow a node into another history.
  *
- * A single node that was restored by mistake looks like a restored cluster. So before a watch
- * accepts a page of another history, the handle asks its other endpoints for a linearizable head,
- * which only a node with a leader can give. If one of them has the history of the watch, the watch
- * continues there. All watches of a handle share one survey. */
+ * Restoring from a backup starts a new history of the log, with a new history id. A single node
+ * that was restored by mistake looks like a restored cluster. So before a watch accepts a page of
+ * another history, the handle asks its other endpoints for a linearizable read of the log's head,
+ * which only a node with a leader can serve. This is the "survey". If one of those nodes still has
+ * the watch's history, the watch continues at that node. All watches of a handle share one
+ * survey. */
 #ifndef CLIENT_C_NODES_HISTORY_SURVEY_H
 #define CLIENT_C_NODES_HISTORY_SURVEY_H
 
@@ -15,7 +17,7 @@ struct message;
 struct message_hello_is;
 
 struct history_survey {
-    /* The history that each endpoint serves with a leader, or 0. */
+    /* For each endpoint, the history id that it reported while it had a leader, or 0 if unknown. */
     uint64_t histories[ENDPOINTS_MAX];
     uint32_t pending; /* requests in flight */
     uint64_t began_ms;

@@ -4,13 +4,14 @@
 #include "common/clock.h"
 
 enum {
-    /* How long to wait for a node that has sent its greeting; more handshakes would only add to its
-     * work. */
+    /* How long to wait for a node that has sent its ZMTP greeting but is not ready yet. Such a node
+     * is alive but busy, and more handshakes would only add to its work. */
     BUSY_MS = 10000,
     /* Delay between connection attempts that get no reply, not even from the kernel. */
     NEXT_MS = 100,
-    /* Delay before moving from one stale node to the next; 16 moves must take less time than a
-     * release trial may go without contact. */
+    /* Delay before moving from one stale node to the next. A machine that is testing a release (a
+     * release trial) may be out of contact with the cluster only for a limited time, and 16 moves
+     * must fit into that time. */
     STALE_FIRST_MS = 1000,
     STALE_AGAIN_MS = 10000, /* the same delay once all nodes have been tried */
     STALE_UNUSED_MS = 2000,
@@ -119,7 +120,9 @@ static uint64_t patience_end_ms(const struct ca *ca, uint32_t slot)
 static void begin_search(struct ca *ca)
 {
     ca->home.is_searching = true;
-    if (ca->home.moves == 0) /* after a move, keep `tried`, because those nodes were stale */
+    /* Forget which nodes were tried, unless the handle has only found stale nodes since its last
+     * up-to-date page. */
+    if (ca->home.moves == 0)
         ca->home.tried = 0;
     ca->home.unvisited = 0;
     ca->home.visited = CLIENT_ANY;
@@ -139,7 +142,8 @@ static void search(struct ca *ca, uint64_t now_ms)
 {
     uint64_t closed = 0, due = 0;
     uint32_t ready;
-    /* During a search, a ready node is one that is being avoided. */
+    /* A search runs only while no node is usable, so any node that is ready here is being avoided
+     * (see home_avoid). */
     bool has_ready = endpoints_next(&ca->endpoints, 0, &ready);
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         const struct endpoint *endpoint = &ca->endpoints.at[slot];
@@ -192,8 +196,8 @@ static void plan_return(struct ca *ca, uint64_t now_ms)
     ca->home.return_ms = now_ms + RETURN_MS + random % RETURN_MS;
 }
 
-/* A slow reply may only mean that either end was busy, so a few more round trips are measured.
- * Returns false after the last probe. */
+/* Measures a few more round trips to the visited node, because one slow reply may only mean that
+ * either end was busy. Returns false after the last probe. */
 static bool measure_again(struct ca *ca, struct conn *conn, uint64_t now_ms)
 {
     if (now_ms >= conn->probed_ms + PROBE_MS) {
@@ -257,8 +261,8 @@ static void end_search(struct ca *ca, uint64_t now_ms)
 
 /* ---- ticks ----------------------------------------------------------------------------------- */
 
-/* Returns the nodes that can serve the handle. A connection that has ended is closed, so that the
- * search decides which node is tried next. */
+/* Returns a bit set of the nodes that can serve the handle. Also closes failed connections instead
+ * of letting them reconnect, so that search() decides which node is tried next. */
 static uint64_t inspect_nodes(struct ca *ca, uint64_t now_ms)
 {
     uint64_t usable = 0;
@@ -397,8 +401,9 @@ bool home_delays(const struct ca *ca, const struct client_request *request)
     return false;
 }
 
-/* A page that is requested without blocking shows immediately whether the node is stale, and tells
- * a running release trial that it has contact with the cluster. */
+/* Disables long polling for a watch's first request to a node, and for a retry after a lost reply.
+ * The immediate reply shows whether the node is stale. It also tells a machine that is testing a
+ * release that it has contact with the cluster. */
 void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
 {
     struct node *node = &ca->nodes[slot];

@@ -15,8 +15,8 @@
 enum ca_code node_list_open(struct ca *ca, const char *const *endpoints, size_t count);
 void node_list_close(struct ca *ca);
 
-/* Replaces the endpoints of one source, and connects to the new ones while there is room. An empty
- * list changes nothing. DNS passes its endpoints in the order of preference. */
+/* Replaces the endpoints that were learned from `source`, and connects to the new ones while there
+ * is room. An empty list changes nothing. DNS passes its endpoints in the order of preference. */
 void node_list_update(struct ca *ca, enum endpoint_source source, const struct span *endpoints,
                       uint32_t count);
 
@@ -27,7 +27,8 @@ void node_list_tick(struct ca *ca, uint64_t now_ms);
  * lookup that has failed. `only` selects one slot; CLIENT_ANY selects all. */
 void node_list_explain(const struct ca *ca, uint32_t only, char *text, size_t capacity);
 
-/* Says which cluster a foreign endpoint belongs to. Returns `text`. */
+/* For an endpoint that belongs to another cluster, writes a message with both cluster ids into
+ * `text`. Returns `text`. */
 enum { NODE_LIST_FOREIGN_MAX = 128 };
 const char *node_list_describe_foreign(const struct ca *ca, uint32_t slot,
                                        char text[NODE_LIST_FOREIGN_MAX]);
