@@ -1,8 +1,10 @@
-/* private_keys.h - PURE: a filter that shows that a key is not private, without reading state.db.
+/* private_keys.h - PURE: an in-memory filter that can prove, without reading state.db, that a key's
+ * value is not marked private (private_mark.h).
  *
- * It is a bit set of hashes that is kept only in memory. Apply adds the key of each private change,
- * and state_source.h adds the keys that were private at the start. No key is ever removed, so the
- * filter only saves reads and never changes a result. The api has a copy, from the feed. */
+ * The filter is a Bloom filter with one hash function. A key is added whenever a private change to
+ * it is applied, and state_source.h adds the keys that were already private at startup. No key is
+ * ever removed, so the filter only saves reads and never changes a result. The api process keeps a
+ * copy, which storage updates through FEED messages. */
 #ifndef PROTOCOL_LOG_PRIVATE_KEYS_H
 #define PROTOCOL_LOG_PRIVATE_KEYS_H
 

@@ -8,9 +8,11 @@
 
 #define PRIVATE_HEADER "changeagent-private"
 #define PRIVATE_VALUE  "true"
-#define PUBLIC_VALUE   "false" /* lets a put remove a mark that would otherwise be kept */
+/* Makes a value public even if it would otherwise inherit the private mark from the key's previous
+ * value. */
+#define PUBLIC_VALUE "false"
 
-/* Returns true if the encoded headers, which may be empty, contain the mark. */
+/* Returns true if the encoded headers, which may be empty, set PRIVATE_HEADER to PRIVATE_VALUE. */
 bool private_mark_is_in(struct span headers);
 
 /* Returns true if PRIVATE_HEADER is set to PRIVATE_VALUE or PUBLIC_VALUE. */

@@ -8,7 +8,8 @@ static bool fail(const char **reason, const char *why)
     return false;
 }
 
-/* U+0000 to U+001F, U+007F, and U+0080 to U+009F, which are c2 80 to c2 9f in UTF-8. */
+/* The control characters are U+0000 to U+001F, U+007F, and U+0080 to U+009F. UTF-8 encodes the last
+ * range as c2 80 to c2 9f. */
 static bool has_control_character(struct span text)
 {
     for (size_t i = 0; i < text.size; i++)

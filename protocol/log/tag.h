@@ -14,8 +14,9 @@ enum { TAG_BYTES_MAX = 256 };
  * same. */
 bool tag_check(struct span tag, const char **reason);
 
-/* Like tag_check(), but for a term: a tag, or PATH/ followed by a star. A star anywhere else is
- * rejected, because it would match only a literal star. */
+/* Like tag_check(), but for a search or permission term, which is either a tag or a wildcard (PATH/
+ * followed by a star). A star anywhere else is rejected, because it would match only a literal
+ * star. */
 bool tag_check_term(struct span term, const char **reason);
 
 #endif

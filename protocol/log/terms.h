@@ -1,5 +1,5 @@
-/* terms.h - PURE: the read and write permissions of a client, as lists of terms. A term is a tag,
- * PATH/star for all tags below a path, or a star for everything.
+/* terms.h - PURE: the read and write permissions of a client, as lists of terms. A term is a tag, a
+ * path followed by a slash and a star (all tags below that path), or a single star (everything).
  *
  * The key of a write is checked against the terms as if it were a tag. Otherwise one tenant could
  * overwrite the keys of another.
@@ -31,7 +31,7 @@ static inline bool terms_allow_any(const struct terms *terms)
 /* Returns true if one of the terms covers `tag`, which may also be a key or a term of a query. */
 bool terms_cover(const struct terms *terms, struct span tag);
 
-/* True if all keys that begin with this prefix lie within a term. */
+/* Returns true if one of the terms covers every key that begins with `prefix`. */
 bool terms_cover_prefix(const struct terms *terms, struct span prefix);
 
 /* Returns true if a change with these tags may be read: the terms allow everything, or cover at

@@ -1,7 +1,7 @@
 /* ttl.h - PURE: the time to live of a key, which is a header of its newest change.
  *
- * Because it is a header, hashes, dumps and older clients need no new field. When keys expire is
- * decided in storage/apply/expiry.h. */
+ * Because it is a header, hashes, dumps and older clients need no new field. storage/apply/expiry.h
+ * decides when keys expire. */
 #ifndef PROTOCOL_LOG_TTL_H
 #define PROTOCOL_LOG_TTL_H
 
@@ -11,11 +11,12 @@
 
 enum {
     TTL_MAX_S = 315360000, /* ten years */
-    /* Whatever the clocks do, a key lives for its TTL or for this long, whichever is shorter. */
+    /* Even if wall clocks jump, a key lives at least for its TTL or for this long, whichever is
+     * shorter. */
     TTL_GUARANTEED_S = 30,
 };
 
-/* Returns the TTL in seconds, or 0 if the change has none that is valid. */
+/* Returns the TTL in seconds, or 0 if the change has no valid TTL. */
 uint64_t ttl_of(const struct change *change);
 
 /* Returns a static message that says what is wrong with the TTL of a change, or NULL. */

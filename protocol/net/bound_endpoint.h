@@ -12,7 +12,7 @@ struct bound_endpoint {
     /* The endpoint, with the port that the kernel chose; empty if not bound. */
     char text[ADDRESS_TEXT_MAX];
     int fd;       /* the listening descriptor; libzmq gets a duplicate */
-    bool is_lost; /* its path was removed, and could not be created again yet */
+    bool is_lost; /* the ipc:// socket file was removed, and could not be recreated yet */
 };
 
 /* Returns the errors of listener_open. */

@@ -75,16 +75,16 @@ static void on_event(void *owner, enum channel_event event, int fd)
         dialer->is_rejected = true;
 }
 
-/* Returns true if the server seems to have aborted the handshake because of a key. A server does so
- * immediately, whereas a frozen server aborts only at its handshake timeout, which is one second in
- * earlier releases. */
+/* Returns true if the server seems to have aborted the handshake because of a wrong CURVE key. A
+ * server that objects to a key aborts immediately, whereas a frozen server aborts only at its
+ * handshake timeout, which is one second in earlier releases. */
 static bool has_objected(const struct dialer *dialer)
 {
     bool is_early = clock_now_ms() - dialer->began_ms < OBJECTION_MS + dialer->allowance_ms / 2;
     return dialer->state == DIALER_GREETING && (is_early || dialer->is_rejected);
 }
 
-/* The connection has ended, or none could be made. */
+/* Called when the connection has ended, or when the attempt to connect has failed. */
 static void on_settled(void *owner)
 {
     struct dialer *dialer = owner;

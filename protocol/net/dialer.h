@@ -1,4 +1,4 @@
-/* dialer.h - a DEALER that keeps one connection to an endpoint open.
+/* dialer.h - a ZeroMQ DEALER socket that keeps one connection to an endpoint open.
  *
  * Each attempt uses a new socket. Left to itself, libzmq gives up silently after a protocol error,
  * resolves names in its I/O thread, where a slow name server would delay all connections, and tries
@@ -15,7 +15,7 @@ struct dialer_options {
     void (*up)(void *owner);
     /* The connection was up and has ended. Its last messages have been handled. */
     void (*down)(void *owner);
-    /* As in channel.h. */
+    /* Called for each received message and ping, like the handlers in channel.h. */
     void (*message)(void *owner, struct span body);
     void (*ping)(void *owner);
     /* Called when the server has aborted 4, 8, 16, ... handshakes in a row; `dialer->unproven` has

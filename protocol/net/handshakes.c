@@ -6,7 +6,7 @@
 
 enum {
     CHECK_MS = 4,
-    RECEIVED_BYTES_MAX = 4096, /* a peer sends about 600 */
+    RECEIVED_BYTES_MAX = 4096, /* a normal peer sends about 600 bytes in its handshake */
     /* libzmq does not report which connection has completed its handshake, so we infer it from the
      * bytes written (rfc.zeromq.org/spec/26): 234 for the greeting and WELCOME, and then either 12
      * for ERROR or more than 32 for READY. */
@@ -57,7 +57,8 @@ static bool check_one(const struct handshake *handshake, uint64_t now_ms)
     bool is_late = now_ms >= due_ms && now_ms >= due_ms + tcp_path_allowance_ms(handshake->path);
     if (facts.received_bytes <= RECEIVED_BYTES_MAX && !is_late)
         return true;
-    if (tcp_path_written_bytes(handshake->path) < READY_BYTES) /* the first count can be low */
+    /* Read the count again, because the first reading may have been too low. */
+    if (tcp_path_written_bytes(handshake->path) < READY_BYTES)
         tcp_path_shut_down(handshake->path);
     return false;
 }

@@ -2,9 +2,9 @@
  * of libzmq.
  *
  * libzmq allows a frame of the handshake to be as large as a message, and asks the ZAP handler only
- * afterwards. So each connection is watched until its key is accepted. It is closed if it sends
- * more bytes than a handshake needs, takes too long given its round-trip time, or is evicted by a
- * newer connection. */
+ * afterwards. So each connection is watched until the peer's public key is accepted. It is closed
+ * if it sends more bytes than a handshake needs, takes too long given its round-trip time, or is
+ * evicted by a newer connection. */
 #ifndef PROTOCOL_NET_HANDSHAKES_H
 #define PROTOCOL_NET_HANDSHAKES_H
 
@@ -13,7 +13,8 @@
 
 enum {
     HANDSHAKES_MAX = 128,
-    HANDSHAKES_WAIT_MS = 5000, /* the timeout of a handshake, plus tcp_path_allowance_ms */
+    /* The timeout of a handshake; tcp_path_allowance_ms() is added to it. */
+    HANDSHAKES_WAIT_MS = 5000,
 };
 
 struct handshake {

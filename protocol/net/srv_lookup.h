@@ -1,8 +1,8 @@
 /* srv_lookup.h - asks DNS where the servers of a cluster are: SRV records (RFC 2782) of
  * _changeagent._tcp.NAME.
  *
- * The lookup uses the resolver of the C library, with its search domains, and over TCP for long
- * answers. It blocks, so it runs in a thread of its own. */
+ * The lookup uses the resolver of the C library, which applies the search domains and switches to
+ * TCP for long answers. It blocks, so it runs in a thread of its own. */
 #ifndef PROTOCOL_NET_SRV_LOOKUP_H
 #define PROTOCOL_NET_SRV_LOOKUP_H
 
@@ -34,9 +34,10 @@ struct srv_lookup;
 
 /* Begins a lookup. `server` is the DNS server to query, as IPV4:PORT, or NULL for the system's DNS
  * servers. An explicit server is also asked for the addresses of the targets, which replace their
- * names. A name that begins with _ is taken as it is. If another name has no SRV record and
- * `fallback_port` is not 0, the targets are the addresses of the name itself with that port.
- * Returns NULL if the name or the server is invalid, or if there is no memory or thread. */
+ * names. A name that begins with _ is queried without the service prefix. For all other names, if
+ * there is no SRV record and `fallback_port` is not 0, the targets are the addresses of the name
+ * itself with that port. Returns NULL if the name or the server is invalid, or if there is no
+ * memory or thread. */
 struct srv_lookup *srv_lookup_open(const char *name, const char *server, uint16_t fallback_port);
 
 /* Returns ERR_BUSY until the lookup is complete, and ERR_NOT_FOUND, ERR_TIMEOUT or ERR_BAD_MESSAGE

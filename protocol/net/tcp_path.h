@@ -1,8 +1,8 @@
 /* tcp_path.h - the kernel's statistics of a TCP connection: round-trip time and byte counts.
  *
- * libzmq exposes only whole messages. It also closes its descriptors in another thread, so a
- * tcp_path records the inode of its socket, and reports nothing once the descriptor has been
- * reused. */
+ * These come from the kernel because libzmq exposes only whole messages. libzmq closes its
+ * descriptors in another thread, so a tcp_path records the inode of its socket, and reports nothing
+ * once the descriptor has been reused. */
 #ifndef PROTOCOL_NET_TCP_PATH_H
 #define PROTOCOL_NET_TCP_PATH_H
 
@@ -26,7 +26,7 @@ struct tcp_path tcp_path_of(int fd);
 /* Returns false, and zeroes the facts, if the connection has been closed or does not use TCP. */
 bool tcp_path_read(struct tcp_path path, struct tcp_path_facts *facts);
 
-/* Returns 0 where tcp_path_read returns false. */
+/* Returns the round-trip time, or 0 if the connection has been closed or does not use TCP. */
 uint32_t tcp_path_round_trip_ms(struct tcp_path path);
 
 /* Returns the time to add to a timeout for a distant server: enough round trips for a handshake, or

@@ -1,5 +1,5 @@
-/* checkpoint_list.h - PURE: the checkpoints as clients see them: where the files are, and the
- * cursor that continues from each. */
+/* checkpoint_list.h - PURE: describes checkpoints (checkpoints.h) to clients: the URL of each file,
+ * and the cursor from which to read the log after loading the file. */
 #ifndef PROTOCOL_TABLES_CHECKPOINT_LIST_H
 #define PROTOCOL_TABLES_CHECKPOINT_LIST_H
 
@@ -9,7 +9,8 @@
 #include "protocol/message.h"
 
 enum {
-    /* CLUSTER/tag-SCOPE/NUMBER-DIGEST.sqlite and a NUL; each byte of the scope can become three. */
+    /* The size of CLUSTER/tag-SCOPE/NUMBER-DIGEST.sqlite and a NUL. Escaping can turn each byte of
+     * the scope into three. */
     CHECKPOINT_PATH_MAX = 2 * CLUSTER_ID_SIZE + 5 + 3 * CHECKPOINT_SCOPE_MAX + 1 + 20 + 1 + 16 + 8,
     CHECKPOINT_FULL_URL_MAX = CHECKPOINT_URL_MAX + 1 + CHECKPOINT_PATH_MAX,
 };
@@ -24,7 +25,7 @@ size_t checkpoint_path(const uint8_t cluster[CLUSTER_ID_SIZE], struct span scope
  * CHECKPOINT_FILE_URL_MAX. */
 size_t checkpoint_url_room(struct span scope);
 
-/* The log that the table belongs to. */
+/* Describes the log from which the checkpoints were made. */
 struct checkpoint_log {
     uint8_t cluster[CLUSTER_ID_SIZE];
     uint64_t history, first_id, ts;
@@ -40,8 +41,8 @@ void checkpoint_fill(const struct checkpoint_scope *scope, const struct checkpoi
                      const struct checkpoint_log *log, struct checkpoint_texts *texts,
                      struct message *out);
 
-/* Appends the array `checkpoints` of checkpoints_are. Within each scope, the newest checkpoint
- * comes first. */
+/* Appends the array `checkpoints` of the reply `checkpoints_are`. Within each scope, the newest
+ * checkpoint comes first. */
 void checkpoint_list_encode(const struct checkpoints *table, const struct checkpoint_log *log,
                             struct bytes *out);
 
@@ -49,9 +50,9 @@ void checkpoint_list_encode(const struct checkpoints *table, const struct checkp
 void checkpoint_list_encode_building(const struct checkpoints *table,
                                      const struct checkpoint_log *log, struct bytes *out);
 
-/* Returns the scope whose newest checkpoint a consumer with this filter starts from. If the filter
- * is a single tag, that tag's scope is preferred; the fallback is the scope `*`. Returns NULL if
- * neither has a usable checkpoint. */
+/* Chooses the scope for a consumer with this filter. The consumer starts from that scope's newest
+ * checkpoint. If the filter is a single tag, that tag's scope is preferred; the fallback is the
+ * scope `*`. Returns NULL if neither has a usable checkpoint. */
 const struct checkpoint_scope *checkpoint_list_find(const struct checkpoints *table,
                                                     const struct filter *filter, uint64_t first_id);
 

@@ -1,5 +1,5 @@
-/* checkpoint_record.h - PURE: the body of an entry that changes the table of checkpoints, and of
- * the put that requests it.
+/* checkpoint_record.h - PURE: the record that changes the table of checkpoints. It is both the body
+ * of the client's put and the body of the resulting log entry.
  *
  * A msgpack map with `scope` and at most one of:
  *   start  {after, by, takeover_s, hold_s}: a builder begins a checkpoint as of change `start`
@@ -17,7 +17,7 @@ enum {
     CHECKPOINT_SCOPE_MAX = 64,
     CHECKPOINT_NAME_MAX = 32,
     CHECKPOINT_URL_MAX = 304,
-    CHECKPOINT_SHORT_URL_MAX = 96, /* below feature level 9 */
+    CHECKPOINT_SHORT_URL_MAX = 96, /* the URL limit below feature level 9 */
     CHECKPOINT_FILE_URL_MAX = 383, /* includes the file's path, as in struct ca_checkpoint */
     CHECKPOINT_BODY_MAX = 720,
     CHECKPOINT_TAKEOVER_S_MAX = 86400,

@@ -18,8 +18,8 @@ static bool is_by(const char by[CHECKPOINT_NAME_MAX], struct span name)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* Holds the log from the oldest listed checkpoint on, because a client may have begun to load that
- * checkpoint. */
+/* Protects the log after the scope's oldest checkpoint from trimming, because a client may have
+ * begun to load that checkpoint. */
 static void update_hold(struct checkpoint_scope *scope)
 {
     const struct checkpoint *oldest = scope->older.id != 0 ? &scope->older : &scope->newest;
@@ -28,8 +28,8 @@ static void update_hold(struct checkpoint_scope *scope)
 }
 
 /* Applies a start record. The first build of a scope holds the whole log, which it has to read.
- * Later starts do not renew that hold, because a store that stays broken would then fill the
- * disks. */
+ * Later starts do not renew that hold, because the log would then fill the disks if the checkpoint
+ * store stayed broken. */
 static enum err start(struct checkpoints *table, const char *name, struct checkpoint_scope *scope,
                       const struct checkpoint_record *record, const struct table_context *log)
 {

@@ -1,10 +1,11 @@
 /* checkpoints.h - PURE: the replicated table of checkpoints. For each scope it records the two
  * newest checkpoints, the builder of the next one, and the part of the log that they need.
  *
- * A checkpoint is a file with the newest change of each key, made outside of the servers, from
- * which a consumer starts instead of reading the whole log. The table stores only the file's
- * location and metadata. Entries change the table (checkpoint_record.h); clients get it as maps
- * (checkpoint_list.h). How holds affect retention is decided in storage/apply/retention.h. */
+ * A checkpoint is a file with the newest change of each key in a scope (a tag, the tags below a
+ * path, or everything). It is built outside the servers, and a consumer loads it instead of reading
+ * the whole log. The table stores only the file's location and metadata. Log entries change the
+ * table (checkpoint_record.h), and checkpoint_list.h encodes it for clients. A scope can hold part
+ * of the log, that is, protect it from trimming; see storage/apply/retention.h. */
 #ifndef PROTOCOL_TABLES_CHECKPOINTS_H
 #define PROTOCOL_TABLES_CHECKPOINTS_H
 
@@ -19,9 +20,9 @@ struct checkpoint {
     char by[CHECKPOINT_NAME_MAX], url[CHECKPOINT_URL_MAX];
     uint8_t sha256[32];      /* the digest of the file */
     uint8_t hash[HASH_SIZE]; /* change hash at `id` */
-    uint64_t id;             /* the state as of this change; 0: there is no checkpoint */
+    uint64_t id;             /* the file has the state as of this change; 0: no checkpoint */
     uint64_t newest;         /* the newest change of the scope up to `id` */
-    uint64_t time;           /* log time at which it was listed */
+    uint64_t time;           /* log time at which it was added to the table */
     uint64_t bytes, rows;
 };
 
@@ -40,7 +41,7 @@ struct checkpoint_scope {
 struct checkpoints {
     struct checkpoint_scope at[CHECKPOINTS_MAX];
     uint64_t count;
-    uint8_t short_rows[CHECKPOINTS_MAX * 592]; /* for table_save() */
+    uint8_t short_rows[CHECKPOINTS_MAX * 592]; /* a buffer for table_save() */
 };
 
 extern const struct table_def checkpoints_table;

@@ -1,16 +1,19 @@
-/* consumer_expiry.h - PURE: when the name of a watcher expires.
+/* consumer_expiry.h - PURE: decides when a watcher that has stopped reporting is removed from the
+ * named consumers (consumer_set.h).
  *
- * A name expires only if the silence of its watcher means that the machine is gone. It therefore
- * stays if its certificate is no longer accepted, or if it has not reported since a restore, and it
- * gets more time after an outage of the cluster. An expired row is no longer listed, and is removed
- * when a row is added, a key is revoked or a term begins. */
+ * A watcher's row expires only if its silence means that the machine is gone. The row therefore
+ * stays if the watcher's certificate is no longer accepted, or if the watcher has not reported
+ * since a restore. It also gets more time after an outage of the cluster. An expired row is no
+ * longer listed, and is removed when a row is added, a public key is revoked or a Raft term
+ * begins. */
 #ifndef PROTOCOL_TABLES_CONSUMER_EXPIRY_H
 #define PROTOCOL_TABLES_CONSUMER_EXPIRY_H
 
 #include "protocol/tables/consumer_set.h"
 #include "protocol/tables/revocations.h"
 
-/* Listings have this as the failure of a rejected consumer, and `authority revoke` looks for it. */
+/* The failure text that listings show for a consumer whose public key was revoked. The command
+ * `authority revoke` looks for this text. */
 #define CONSUMER_LOCKOUT_REVOKED "its key was revoked"
 
 struct consumer_expiry {
@@ -24,7 +27,7 @@ const char *consumer_expiry_lockout(const struct consumer_expiry *at,
 
 bool consumer_expiry_is_due(const struct consumer_expiry *at, const struct consumer_row *row);
 
-/* Removes the expired rows, and appends their updates. */
+/* Removes the expired rows, and records the removals in `updates`. */
 void consumer_expiry_sweep(const struct consumer_expiry *at, struct consumer_set *set,
                            struct bytes *updates);
 
@@ -32,9 +35,9 @@ void consumer_expiry_sweep(const struct consumer_expiry *at, struct consumer_set
  * time may now have to be removed. */
 void consumer_expiry_reconsider(struct consumer_set *set);
 
-/* Begins a term at log time `ts`; `at` describes the preceding entry. Watchers may have been unable
- * to report between the two entries, so the expiry period restarts for each row that has used more
- * than half of it. */
+/* Handles the first entry of a Raft term, which has log time `ts`; `at` describes the preceding
+ * entry. Watchers may have been unable to report between the two entries, so the expiry period
+ * restarts for each row that has used more than half of it. */
 void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
                                 struct consumer_set *set, struct bytes *updates);
 

@@ -9,8 +9,9 @@
  * empty pattern matches every name. */
 bool consumer_listing_matches(struct span pattern, struct span name);
 
-/* Returns true if the row's name matches the pattern. A rejection row also matches if the pattern
- * matches a consumer name that the row stands for. */
+/* Returns true if the row's name matches the pattern. A row for rejected watchers
+ * (consumer_rejections.h) also matches if the pattern matches a consumer name that the row
+ * represents. */
 bool consumer_listing_matches_row(struct span pattern, const struct consumer_row *row);
 
 /* Returns the part of a pattern before its first `*` or `?`. */
@@ -20,7 +21,7 @@ struct consumer_slots {
     uint32_t first, end;
 };
 
-/* The slots in which rows can match a pattern. It is valid until the set changes. */
+/* The ranges of slots whose rows may match a pattern. They are valid until the set changes. */
 struct consumer_search {
     struct consumer_slots names, rejected, shared;
 };
@@ -30,20 +31,21 @@ struct consumer_search consumer_listing_search(const struct consumer_set *set, s
 /* Returns the first slot of `search` at or after `slot`, or UINT32_MAX. */
 uint32_t consumer_listing_next(const struct consumer_search *search, uint32_t slot);
 
-/* Appends a row of `consumer_page_is`. `lockout` is the result of consumer_expiry_lockout().
- * `lockout` and `state` may be NULL. */
+/* Appends one row of the reply `consumer_page_is`. `lockout` is the result of
+ * consumer_expiry_lockout(). `lockout` and `state` may be NULL. */
 void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,
                              struct bytes *out);
 
-/* Appends the rows of `consumers_are`, without the header of their array, and returns their number.
- * If `name` is given, at most one row is appended. Otherwise the rows are the consumers of `owner`
- * whose names fit into struct ca_consumer, at most CONSUMERS_MAX. Watchers and long names are left
- * out first, because a follower of an earlier release looks for its position in this list. */
+/* Appends the rows of the unpaged reply `consumers_are`, without the header of their array, and
+ * returns their number. If `name` is given, at most one row is appended. Otherwise the rows are the
+ * consumers of `owner` whose names fit into struct ca_consumer, at most CONSUMERS_MAX. If there are
+ * too many, watchers and long names are left out first, because a client of an earlier release that
+ * follows the log looks for its own position in this list. */
 uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
                                          struct span name, struct bytes *out);
 
-/* Returns false if the unpaged list omits a row that a follower of an earlier release may be
- * looking for. */
+/* Returns false if the unpaged list omits a row that a client of an earlier release may need in
+ * order to find its position. */
 bool consumer_listing_fits_older_rows(const struct consumer_set *set, struct span owner);
 
 #endif

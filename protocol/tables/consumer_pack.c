@@ -10,7 +10,7 @@ static const uint8_t number_offsets[] = {
     AT(until_s),         AT(flags), AT(writer),   AT(writer) + 8,
 };
 
-/* Two more words hold `has_prefix` and `kind`. */
+/* The "+ 2" accounts for the members `has_prefix` and `kind`. */
 _Static_assert(sizeof(struct consumer_row) <=
                    4 * sizeof(struct span) + (COUNT_OF(number_offsets) + 2) * sizeof(uint64_t),
                "a pack has every member of a row");

@@ -1,7 +1,7 @@
 /* consumer_pack.h - PURE: a row of consumer_set.h as it is kept in memory.
  *
- * Most numbers of a row are zero. A pack leaves those out, which halves the size of a large set. It
- * is never stored or sent. */
+ * Most numeric fields of a row are zero. The packed form omits them, which halves the memory of a
+ * large set. It is never written to disk or sent. */
 #ifndef PROTOCOL_TABLES_CONSUMER_PACK_H
 #define PROTOCOL_TABLES_CONSUMER_PACK_H
 
@@ -12,7 +12,7 @@ struct consumer_pack {
     uint16_t numbers; /* one bit for each number that is not zero */
     uint8_t kind;
     bool has_prefix;
-    uint8_t data[]; /* the four strings, followed by those numbers */
+    uint8_t data[]; /* the four strings, followed by the nonzero numbers */
 };
 
 static inline struct span consumer_pack_name(const struct consumer_pack *pack)
@@ -20,7 +20,8 @@ static inline struct span consumer_pack_name(const struct consumer_pack *pack)
     return SPAN(pack->data, pack->name_size);
 }
 
-/* Copies a row whose strings have at most UINT16_MAX bytes. The caller calls bytes_free(). */
+/* Returns a packed copy of the row, which the caller frees with bytes_free(). Each string must have
+ * at most UINT16_MAX bytes. */
 struct consumer_pack *consumer_pack_new(const struct consumer_row *row);
 
 /* The strings are borrowed from the pack. */

@@ -1,8 +1,9 @@
-/* consumer_rejections.h - PURE: rows that stand for watchers whose reports are rejected.
+/* consumer_rejections.h - PURE: placeholder rows for watchers whose progress reports the cluster
+ * has rejected.
  *
  * Such a watcher is running, so a rollout must not succeed without it. From feature level 7 on, its
  * rejected report leaves a row NAME@CLIENT in the set of consumers. No consumer can have such a
- * name, so a client never changes the row of another. The row expires unless the report is
+ * name, so a client never changes another client's row. The row expires unless the report is
  * repeated, and does not count toward a limit of consumers. */
 #ifndef PROTOCOL_TABLES_CONSUMER_REJECTIONS_H
 #define PROTOCOL_TABLES_CONSUMER_REJECTIONS_H
@@ -11,8 +12,8 @@
 
 enum {
     CONSUMER_REJECTIONS_MAX = 10000,
-    /* Once a client has this many named rows, its further rejections share one row per prefix. A
-     * shared row stands for all names that the client owns. */
+    /* Once a client has this many NAME@CLIENT rows, its further rejections share one row per
+     * watched key prefix. A shared row represents all consumer names that the client owns. */
     CONSUMER_REJECTIONS_NAMED_MAX = 512,
     CONSUMER_REJECTIONS_SHARED_MAX = 16,
     CONSUMER_REJECTION_S = 600, /* the libraries repeat a rejected report every 180 s */
@@ -26,13 +27,14 @@ struct consumer_rejection {
     uint64_t ts;
 };
 
-/* Stores the row of a rejection if there is room, and appends its update. */
+/* Stores the row of a rejection if there is room, and records the row in `updates`. */
 void consumer_rejections_add(struct consumer_set *set, const struct consumer_rejection *rejection,
                              struct bytes *updates);
 
-/* Removes the rejections of a consumer, and appends their updates. Returns false if it had none. If
- * the rejected client does not own the name, its rejection is removed only if the prefix equals
- * that of the consumer's row, because that client must not learn of other rows. */
+/* Removes the rejection rows for the consumer `name`, and records the removals in `updates`.
+ * Returns false if no row was removed. If the rejected client does not own the name, its rejection
+ * row is removed only if the consumer watches the same prefix. Otherwise the removal would reveal a
+ * consumer that this client must not learn about. */
 bool consumer_rejections_remove(struct consumer_set *set, struct span name, struct bytes *updates);
 
 /* These functions return the parts of a row's name before and after the `@`. If there is no `@`,

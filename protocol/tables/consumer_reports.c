@@ -98,8 +98,8 @@ static enum err parse_detail(const struct wire_value *value, void *to)
 }
 
 /* Returns true if the report is not from a watcher, and its sender's name is long or contains a
- * dot. Consumers other than watchers normally count toward the limit of their name up to the first
- * dot, so their reports include the sender only for such names. */
+ * dot. Only in this case does a report from a non-watcher include `sender`. Otherwise the
+ * consumer's name up to the first dot identifies the client whose limit applies. */
 static bool names_follower(const struct consumer_report *report)
 {
     return report->prefix.data == NULL &&
@@ -151,7 +151,7 @@ static enum err check(const struct table_request *parsed, const char **detail)
 
 /* ---- applying -------------------------------------------------------------------------------- */
 
-/* One report while it is applied. */
+/* The context for applying one report. */
 struct step {
     struct consumer_set *set;
     struct consumer_report report;
@@ -167,8 +167,8 @@ static bool is_removal(const struct consumer_report *report)
     return report->history.size == 0 && !report->starting;
 }
 
-/* Returns the name whose consumer limit applies. The limit counts that name and the names below
- * it. */
+/* Returns the name whose consumer limit applies. The limit counts that name and all names that
+ * extend it with a dot. */
 static struct span limited_name(const struct step *step)
 {
     struct span name = step->report.name;
@@ -202,7 +202,7 @@ static enum err reject(const struct step *step, enum err err, const char *cause)
 }
 
 /* Returns ERR_DENIED, and records the rejection unless the name already has a row for this prefix.
- * A rollout waits for such a row in any case. */
+ * In that case a rollout already waits for the existing row, so no rejection row is needed. */
 static enum err deny(const struct step *step)
 {
     sweep(step);
@@ -224,7 +224,8 @@ static uint32_t cluster_limit(uint64_t feature_level)
 }
 
 /* Removes expired rows, and returns ERR_LIMIT if there is still no room for a new consumer. The
- * cause is stored in a replicated row, so its wording must not change within a feature level. */
+ * text in `cause` is stored in a replicated row, so its wording must not change within a feature
+ * level. */
 static enum err make_room(const struct step *step)
 {
     char cause[CONSUMER_FAILURE_MAX];
@@ -275,7 +276,8 @@ static void merge(struct consumer_row *row, const struct consumer_report *report
     }
     if (report->hold_s != CONSUMER_UNCHANGED)
         row->hold_s = report->hold_s;
-    if (is_watcher || !report->move) { /* an operator who moves the position keeps the status */
+    /* When an operator moves the position, the stored status is left unchanged. */
+    if (is_watcher || !report->move) {
         row->flags = report->flags;
         row->detail = report->detail;
     }

@@ -1,8 +1,9 @@
 /* consumer_reports.h - PURE: how a log entry changes the named consumers from feature level 5 on.
  *
- * The body is that of consumers.h, with a longer name and with the fields that a watcher reports:
- * {prefix, failure, failed_at}. Level 7 adds {live, expire_s, starting}, and {sender, until_s},
- * which the api sets for a client with a certificate. Level 9 adds the status, {flags, detail}. */
+ * The body of such an entry is called a report. It has the fields described in consumers.h, allows
+ * a longer name, and adds the fields that a watcher (a consumer of a key prefix) sends: {prefix,
+ * failure, failed_at}. Level 7 adds {live, expire_s, starting}, and {sender, until_s}, which the
+ * api sets for a client with a certificate. Level 9 adds the status, {flags, detail}. */
 #ifndef PROTOCOL_TABLES_CONSUMER_REPORTS_H
 #define PROTOCOL_TABLES_CONSUMER_REPORTS_H
 
@@ -12,13 +13,16 @@ enum { CONSUMER_EXPIRE_S_MIN = 3, CONSUMER_EXPIRE_S_MAX = 30 * 86400 };
 
 extern const char consumer_reports_expiry_rule[];
 
-/* For table_parse(). It accepts every body that consumers_table accepts. */
+/* The definition with which table_parse() parses a report. It accepts every body that
+ * consumers_table accepts. */
 extern const struct table_def consumer_reports_table;
 
-/* The spans are borrowed from the body. */
+/* The spans are borrowed from the body. "Left out" means that the body omits the field. */
 struct consumer_report {
     struct span name;
-    struct span history; /* 16 hex digits; empty: removes the consumer, unless it is starting */
+    /* The history as 16 hex digits. If it is empty and `starting` is false, the report removes the
+     * consumer. */
+    struct span history;
     uint64_t position, hold_s; /* CONSUMER_UNCHANGED: left out */
     bool move;                 /* the position may also go back */
     struct span prefix;        /* left out if `prefix.data` is NULL */
@@ -32,7 +36,7 @@ struct consumer_report {
     uint64_t feature_level; /* the level that the report needs; set by consumer_reports_parse() */
 };
 
-/* What apply knows about a report besides its body. */
+/* The information besides the body that is needed to apply a report. */
 struct consumer_origin {
     uint32_t limit;        /* the maximum number of consumers for the sender */
     const uint8_t *writer; /* the writer recorded in the log entry */
@@ -48,19 +52,19 @@ void consumer_reports_encode(const struct consumer_report *report, struct bytes 
 /* Returns the errors of table_check(). */
 MUST_USE enum err consumer_reports_parse(struct span body, struct consumer_report *report);
 
-/* True if `owner` may send the report. A client may only change the consumer of its own name and
- * those below it (`billing.eu`), and may not set a hold. An empty owner, which is an operator or a
- * client without a key, may change every consumer. */
+/* True if `owner` may send the report. The client `billing` may change only the consumer `billing`
+ * and names such as `billing.eu`, and may not set `hold_s`. `owner` is empty for an operator or an
+ * unauthenticated client, who may change every consumer. */
 bool consumer_reports_may_send(const struct consumer_report *report, struct span owner);
 
 /* The message for an error of consumer_reports_apply(), or NULL. */
 const char *consumer_reports_explain(enum err err, uint64_t feature_level);
 
-/* Applies the body of an entry, and appends the updates of the rows. A consumer is not added if its
- * sender has reached its limit. For a watcher, from feature level 7 on, the limit counts the names
- * that the sender owns. Otherwise it counts the names that are the same up to the first dot.
- * Returns the errors of table_check() and of consumers_table; ERR_DENIED and ERR_LIMIT can come
- * with updates. */
+/* Applies the body of an entry, and records the changed rows in `updates`. A consumer is not added
+ * if its sender has reached its limit. For a watcher, from feature level 7 on, the limit counts the
+ * names that the sender owns. Otherwise it counts the names that are the same up to the first dot.
+ * Returns the errors of table_check() and of consumers_table. Rows may have changed even if the
+ * result is ERR_DENIED or ERR_LIMIT. */
 MUST_USE enum err consumer_reports_apply(struct consumer_set *set, struct span body,
                                          const struct table_context *context,
                                          const struct consumer_origin *origin,

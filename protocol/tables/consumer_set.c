@@ -154,7 +154,7 @@ static struct consumer_block *block_before(const struct consumer_set *set, struc
     return &set->blocks[low - 1];
 }
 
-/* Returns the block that has this slot. The last one also has the slot set->count. */
+/* Returns the block that contains this slot, or the last block if `slot` is set->count. */
 static struct consumer_block *block_of(const struct consumer_set *set, uint32_t slot)
 {
     uint32_t low = 1, high = set->block_count;

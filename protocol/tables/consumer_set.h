@@ -10,19 +10,20 @@
 
 enum {
     CONSUMER_SET_MAX = 500000,
-    CONSUMER_SET_SMALL_MAX = 10000, /* below feature level 10 */
+    CONSUMER_SET_SMALL_MAX = 10000, /* the limit below feature level 10 */
     CONSUMER_LONG_NAME_MAX = 128,
     CONSUMER_PREFIX_MAX = 1024,
     CONSUMER_FAILURE_MAX = 200,
-    PRESENCE_SILENT_MS = 30000, /* a watcher that no node has heard for this long is silent */
+    /* A watcher counts as silent if no node has heard from it for this long. */
+    PRESENCE_SILENT_MS = 30000,
     CONSUMER_DETAIL_MAX = 200,
 };
 
 /* These values are stored on disk. */
 enum consumer_kind {
     CONSUMER_REPORTED = 0,
-    CONSUMER_STARTING = 1, /* the watcher is running, and does not know yet which state it has */
-    CONSUMER_REJECTED = 2, /* a rejected watcher; see consumer_rejections.h */
+    CONSUMER_STARTING = 1,      /* the watcher is running, but does not know its position yet */
+    CONSUMER_REJECTED = 2,      /* a rejected watcher; see consumer_rejections.h */
     CONSUMER_REJECTED_MANY = 3, /* rejected watchers that have no row of their own */
 };
 
@@ -31,12 +32,13 @@ struct consumer_row {
     struct span name, prefix, failure; /* the failure is empty if there is none */
     bool has_prefix;                   /* the consumer is a watcher */
     uint64_t position, acked, hold_s;  /* as in struct consumer */
-    uint64_t failed_at;                /* the id of the state that the consumer could not use */
+    /* The change id of the version that the consumer could not use. */
+    uint64_t failed_at;
     /* The histories in which `position` and `failed_at` were reported. */
     uint64_t history, failure_history;
     /* From feature level 7 on, and only for watchers: */
     enum consumer_kind kind;
-    uint64_t live;           /* with a failure: the id of the state that is in place, or 0 */
+    uint64_t live;           /* after a failure, the change id of the version in use, or 0 */
     uint64_t expire_s;       /* the expiry period (consumer_expiry.h); 0: never expires */
     uint64_t reprieved;      /* if later than `acked`, expire_s counts from this log time */
     uint64_t report_history; /* the history in which the last report was stored */
@@ -52,7 +54,8 @@ static inline bool consumer_set_is_rejection(const struct consumer_row *row)
     return row->kind == CONSUMER_REJECTED || row->kind == CONSUMER_REJECTED_MANY;
 }
 
-/* The log time at which the row expires unless consumer_expiry.h keeps it, or UINT64_MAX. */
+/* Returns the log time at which the row's expiry period ends, or UINT64_MAX if it has none.
+ * consumer_expiry.h may keep the row beyond that time. */
 static inline uint64_t consumer_set_expires_at(const struct consumer_row *row)
 {
     return row->expire_s == 0
@@ -71,7 +74,7 @@ struct consumer_order {
 struct consumer_block {
     struct consumer_order rows;
     uint64_t sweep_at;   /* no row expires before this log time, apart from overdue rows */
-    uint64_t held_until; /* no row holds a change from this log time on */
+    uint64_t held_until; /* from this log time on, no row protects the log from trimming */
     uint32_t first;      /* the slot of its first row */
     bool has_overdue;    /* a sweep has kept a row whose time was up */
     bool has_older_rows;
@@ -120,20 +123,21 @@ MUST_USE enum err consumer_set_remove(struct consumer_set *set, struct span name
 /* Stores the rows of a table of an earlier feature level. */
 void consumer_set_import(struct consumer_set *set, const struct consumers *table);
 
-/* True if a follower of an earlier release can have stored this row. */
+/* Returns true if a client of an earlier release could have stored this row: it has a short name
+ * and no prefix. */
 bool consumer_set_is_older_row(const struct consumer_row *row);
 
 /* Copies the rows that satisfy consumer_set_is_older_row() into an empty table. Returns false if
  * they do not fit. */
 bool consumer_set_export(const struct consumer_set *set, struct consumers *table);
 
-/* The first change that a consumer holds at log time `ts`, or 0. */
+/* Returns the first change that a consumer protects from trimming at log time `ts`, or 0. */
 uint64_t consumer_set_first_needed(const struct consumer_set *set, uint64_t ts, uint64_t first_id);
 
 /* ---- updates --------------------------------------------------------------------------------- */
 
-/* The new state of one row. `saved` is the format of state.db; if it is empty, the row is removed.
- */
+/* The new state of one row. `saved` is the row as encoded in state.db; if it is empty, the row is
+ * removed. */
 struct consumer_update {
     struct span name, saved;
 };

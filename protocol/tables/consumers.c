@@ -31,7 +31,8 @@ static enum err check(const struct table_request *parsed, const char **detail)
     if (request->row.hold_s > CONSUMER_HOLD_S_MAX)
         return table_reject(ERR_LIMIT, consumers_hold_rule, detail);
     bool has_more = has_history || table_given(parsed, HOLD_S) || request->move;
-    if (has_more && !has_position) /* a forgotten position must not remove the consumer */
+    /* A request that omits the position by mistake must not remove the consumer. */
+    if (has_more && !has_position)
         return table_reject(ERR_BAD_REQUEST, consumers_position_rule, detail);
     if (has_position && !has_history)
         return table_reject(ERR_BAD_REQUEST, consumers_history_rule, detail);
@@ -100,8 +101,8 @@ static enum err apply(void *table, const struct table_request *parsed,
     return table_remove(&consumers_table, table, parsed->values);
 }
 
-/* Returns the first change that a consumer holds at log time `ts`, or 0. A consumer whose next
- * change was already trimmed holds nothing. */
+/* Returns the first change that a consumer protects from trimming at log time `ts`, or 0. A
+ * consumer whose next change was already trimmed is ignored. */
 static uint64_t first_needed(const void *consumers, uint64_t ts, uint64_t first_id)
 {
     const struct consumers *table = consumers;

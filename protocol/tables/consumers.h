@@ -1,7 +1,7 @@
 /* consumers.h - PURE: named consumers, whose positions in the log are stored in the cluster.
  *
- * The table is replicated state: log entries move the positions. A consumer may also hold the log
- * from its position on, for some time after each message; how that affects retention is decided in
+ * The table is replicated state: log entries move the positions. A consumer may also protect the
+ * log after its position from trimming, for `hold_s` seconds after each of its messages; see
  * storage/apply/retention.h. The body of such an entry, and of the request for it, is a msgpack map
  * {name, position, history, hold_s, move}; a name alone removes the consumer.
  *
@@ -13,7 +13,8 @@
 
 enum {
     CONSUMERS_MAX = 1024,
-    CONSUMERS_ALIKE_MAX = 64, /* consumers whose names are the same up to the first dot */
+    /* The limit on consumers whose names are the same up to the first dot. */
+    CONSUMERS_ALIKE_MAX = 64,
     CONSUMER_NAME_MAX = 32,
     CONSUMER_HOLD_S_MAX = 30 * 86400,
     CONSUMERS_BODY_MAX = 256,
@@ -21,7 +22,7 @@ enum {
 
 struct consumer {
     char name[CONSUMER_NAME_MAX]; /* padded with zeros */
-    uint64_t position;            /* everything up to this change is done; 0: nothing */
+    uint64_t position;            /* the last change that the consumer has processed; 0: none */
     uint64_t acked;               /* log time of its last message */
     uint64_t hold_s; /* the log after `position` is retained for this long after `acked` */
 };
@@ -35,7 +36,8 @@ struct consumers {
 extern const struct table_def consumers_table;
 extern const char consumers_position_rule[], consumers_history_rule[], consumers_hold_rule[];
 
-/* True if the name is `owner` or begins with `owner` and a dot. An empty owner has all names. */
+/* True if the name is `owner` or begins with `owner` and a dot. An empty `owner` matches every
+ * name. */
 bool consumers_is_owned(struct span name, struct span owner);
 
 #define CONSUMER_UNCHANGED TABLE_UNCHANGED

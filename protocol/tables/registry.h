@@ -1,7 +1,7 @@
 /* registry.h - PURE: the list of all replicated tables.
  *
- * Apply, state.db, the feed, the api and the client library derive their handling of a table from
- * its line here and from its struct table_def (table.h). */
+ * Storage, the api and the client library derive their handling of a table from its line here and
+ * from its struct table_def (table.h). */
 #ifndef PROTOCOL_TABLES_REGISTRY_H
 #define PROTOCOL_TABLES_REGISTRY_H
 
@@ -16,11 +16,12 @@
 #include "protocol/tables/validators.h"
 #include "protocol/tables/writers.h"
 
-/* Columns: the name in upper and lower case, and the flag in the message `put`. The lower-case name
- * is that of the struct, of the definition (name_table) and of the fields in `watching` and `feed`.
- * The macro says where the table is kept:
+/* Each line gives a table's name in upper and lower case, and the flag that selects the table in
+ * the message `put`. The lower-case name is also used for the table's struct, for its definition
+ * (name_table) and for its fields in the messages `watching` and `feed`. The macro says where the
+ * table is kept:
  *
- *   MARK     In the mark of the state, which is copied with every commit. The format of the mark
+ *   MARK     In struct apply_mark, which is copied with every commit. The format of that struct
  *            is fixed, so no table can be added here.
  *   FEED     In its own row of state.db. The api receives a copy after every change.
  *   STORAGE  In its own row of state.db. It changes often, so the api asks for it when needed. */
@@ -35,11 +36,12 @@
     FEED(REVOCATIONS, revocations, revoke)
 /* clang-format on */
 
-/* Tables that are kept like those with FEED, but have no flag, because only nodes write them. */
+/* Tables that are stored like FEED tables. They have no flag in `put`, because only nodes write
+ * them. */
 #define NODE_TABLES(X) X(WRITERS, writers, none)
 
-/* Subsets of the tables. The settings and the erasure are also kept in the mark, but have no
- * rows. */
+/* Subsets of the tables. `settings` and `erasure` are single values without rows; like MARK tables,
+ * they are kept in struct apply_mark. */
 #define TABLE_SKIP(NAME, name, flag)
 #define SINGLE_VALUES(X) X(SETTINGS, settings, settings) X(ERASURE, erasure, erase)
 #define ALL_TABLES(X)    SINGLE_VALUES(X) ROW_TABLES(X, X, X)
@@ -71,8 +73,8 @@ bool table_put_needs_operator(const struct message_put *put);
 /* Marks the body of the put as a request for this table. */
 void table_set_put_flag(const struct table_def *def, struct message_put *put);
 
-/* True if a client, or the api on its behalf, requested the entry: then its txid gets an outcome.
- */
+/* Returns true if entries of this kind are requested by a client, or by the api on its behalf. The
+ * outcome of such an entry is recorded under its txid. */
 static inline bool entry_is_request(enum entry_kind kind)
 {
     return entry_is_write(kind) || kind == ENTRY_ABORT || kind == ENTRY_REJECTION ||

@@ -10,7 +10,8 @@ static bool has_floor(const struct revocations *table)
     return table->count > 0 && memcmp(table->at[0].writer, zeros, sizeof zeros) == 0;
 }
 
-/* Drops the rows that the new floor covers, including a lower floor. */
+/* Drops the rows that expire at or before `floor`, and stores the new floor unless a higher floor
+ * is already stored. */
 static void raise_floor(struct revocations *table, uint64_t floor)
 {
     uint64_t kept = 0;
@@ -46,8 +47,9 @@ bool revocation_floor_begin(struct revocations *table, uint64_t now_s)
     find_earliest(table, &first, &second);
     if (table->count == 0 || (table->count == REVOCATIONS_MAX && first > now_s))
         return false;
-    /* Every row, except the one added last, expires later than all dropped rows. The second
-     * earliest expiry therefore covers the dropped rows. */
+    /* Lower feature levels dropped the expired rows before each insertion. So every remaining row,
+     * except possibly the one added last, expires later than all dropped rows. The second earliest
+     * expiry is therefore high enough as a floor. */
     raise_floor(table, second <= now_s ? second : now_s);
     return true;
 }

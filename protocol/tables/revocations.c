@@ -10,7 +10,8 @@ static const char form_rule[] = "body: must be a msgpack map {writer, until}: th
 
 enum { WRITER, UNTIL };
 
-/* Both fields are required, and neither may be repeated in another msgpack encoding. */
+/* Requires exactly the two fields. Counting them also rejects a field that appears twice, with its
+ * name in different msgpack encodings. */
 static enum err check(const struct table_request *request, const char **detail)
 {
     if (request->field_count != 2 || !table_given(request, UNTIL))
@@ -72,7 +73,8 @@ const struct table_def revocations_table = {
     .columns = columns,
     .body_max = ENTRY_BODY_MAX,
     .rule = form_rule,
-    .binary_names = true, /* feature level 2 accepts binary field names, so every node must */
+    /* Binary field names are valid at feature level 2, so every node must keep accepting them. */
+    .binary_names = true,
     .check = check,
     .apply = apply,
     .errors = errors,

@@ -1,10 +1,10 @@
-/* revocations.h - PURE: the replicated table of keys that were revoked before their certificates
- * expired.
+/* revocations.h - PURE: the replicated table of public keys that were revoked before their
+ * certificates expired.
  *
  * The body of an entry that changes it, and of the request for it, is a msgpack map {writer,
  * until}: the first 16 bytes of the public key, and the expiry of its last certificate in seconds
- * since 1970. Below feature level 4 the next entry after that time removes the row; for later
- * levels see revocation_floor.h. */
+ * since 1970. Below feature level 4 the first revocation entry after that time removes the row; for
+ * later levels see revocation_floor.h. */
 #ifndef PROTOCOL_TABLES_REVOCATIONS_H
 #define PROTOCOL_TABLES_REVOCATIONS_H
 

@@ -1,9 +1,9 @@
 /* selector.h - PURE: which changes a rule or a validator applies to.
  *
- * A selector is a tag, PATH/ and a star, or a key prefix; an empty one selects every change. It is
- * stored as text, padded with zeros. A key prefix is marked by a leading control character, which
- * no tag in a table can contain, so rows have the same layout at every feature level. Requests and
- * listings have the separate fields `tag` and `prefix`. */
+ * A selector is a tag, a tag wildcard (PATH/ followed by a star), or a key prefix; an empty one
+ * selects every change. It is stored as text, padded with zeros. A key prefix is marked by a
+ * leading control character, which no tag in a table can contain, so rows have the same layout at
+ * every feature level. Requests and listings have the separate fields `tag` and `prefix`. */
 #ifndef PROTOCOL_TABLES_SELECTOR_H
 #define PROTOCOL_TABLES_SELECTOR_H
 
@@ -25,7 +25,7 @@ bool selector_matches(struct span selector, const struct change *change);
  * it. */
 MUST_USE enum err selector_parse_prefix(const struct wire_value *value, void *to);
 
-/* The tag of a selector that is a key prefix is empty. */
+/* Encodes the column `tag`, which is empty if the selector is a key prefix. */
 void selector_encode_tag(const void *from, struct bytes *out);
 void selector_encode_prefix(const void *from, struct bytes *out);
 bool selector_has_prefix(const void *from);

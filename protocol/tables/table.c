@@ -151,7 +151,8 @@ const char *table_explain(const struct table_def *def, enum err err)
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-/* As with strchr(), the result may be written to only if the argument may. */
+/* Casts away const, like strchr(). The caller may write through the result only if `table` is
+ * writable. */
 static uint8_t *byte_at(const void *table, size_t offset)
 {
     union {

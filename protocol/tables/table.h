@@ -19,7 +19,7 @@
 enum { TABLE_COLUMNS_MAX = 32, TABLE_REQUEST_MAX = 1024 };
 
 #define TABLE_NS_PER_S  UINT64_C(1000000000) /* log time is in nanoseconds */
-#define TABLE_UNCHANGED UINT64_MAX           /* a number that a client leaves as it is */
+#define TABLE_UNCHANGED UINT64_MAX           /* in a request: keep the stored number */
 
 /* ---- describing a table ---------------------------------------------------------------------- */
 
@@ -51,7 +51,7 @@ struct column {
     void (*encode)(const void *from, struct bytes *out);
 };
 
-/* The first four members of a struct column. */
+/* Initializes the first four members of a struct column. */
 #define COLUMN(column_name, column_type, request, member)                              \
     .name = (column_name), .type = (column_type), .offset = offsetof(request, member), \
     .size = sizeof(((request *)0)->member)
@@ -68,7 +68,8 @@ struct table_request {
 /* The state of the log at the entry that is being applied. */
 struct table_context {
     uint64_t ts, first_id, last_id, history;
-    struct span owner; /* the name of the sending client; empty for an operator or without a key */
+    /* The name of the sending client; empty for an operator or an unauthenticated client. */
+    struct span owner;
     uint64_t feature_level;
 };
 
@@ -84,7 +85,8 @@ struct table_listing {
     size_t first_id; /* 0: the reply has no such field */
 };
 
-/* The bytes that feature level 9 has added to the end of a text in a row. */
+/* Feature level 9 enlarges some string fields. An extension is the range of bytes in a row by which
+ * such a field has grown. */
 struct table_extension {
     size_t offset, size;
 };
@@ -113,9 +115,9 @@ struct table_def {
     struct table_listing listing;                      /* see TABLE_LISTING */
     const struct table_growth *growth;                 /* optional */
 
-    /* The key comes first, and a column without a name ends the array. Bodies and listings have
-     * the columns in this order. Columns that share a member are alternatives. NULL: check and
-     * apply parse request->body themselves. */
+    /* The columns, in the order used by bodies and listings. The key comes first, and a column
+     * without a name ends the array. Two columns with the same offset are alternative ways to set
+     * one member. If `columns` is NULL, `check` and `apply` parse request->body themselves. */
     const struct column *columns;
     size_t body_max;
     const char *rule;  /* the error message for a malformed body */
@@ -148,8 +150,8 @@ extern const char table_name_rule[], table_needs_level_2[];
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* Checks a body without a table, at the highest feature level. Returns ERR_BAD_REQUEST or ERR_LIMIT
- * if it is invalid, and then sets `detail` to a constant message. */
+/* Validates a body without applying it, at the highest feature level. Returns ERR_BAD_REQUEST or
+ * ERR_LIMIT if it is invalid, and then sets `detail` to a constant message. */
 MUST_USE enum err table_check(const struct table_def *def, struct span body, const char **detail);
 
 /* Like table_check(), but also returns the parsed body in `request`. */
@@ -220,10 +222,11 @@ void table_merge(const struct table_def *def, const struct table_request *reques
 struct span table_save(const struct table_def *def, const void *table);
 
 /* Replaces all rows by saved ones. Returns ERR_BAD_MESSAGE, and leaves the table empty, if the size
- * is not that of a possible number of rows. */
+ * does not correspond to a valid number of rows. */
 MUST_USE enum err table_load(const struct table_def *def, void *table, struct span saved);
 
-/* Append what clients see: a row as a msgpack map, or all rows as an array of such maps. */
+/* These functions encode rows for clients. They append a row as a msgpack map, or all rows as an
+ * array of such maps. */
 void table_encode_row(const struct table_def *def, const void *row, struct bytes *out);
 void table_encode(const struct table_def *def, const void *table, struct bytes *out);
 

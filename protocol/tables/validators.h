@@ -1,5 +1,5 @@
-/* validators.h - PURE: the replicated table of validators, programs that the leader asks before it
- * logs a put.
+/* validators.h - PURE: the replicated table of validators, which are HTTP services that approve or
+ * reject a put before the leader appends it to the log.
  *
  * consensus/raft/checks.h decides when validators are called, and validator/ makes the calls. The
  * body of an entry that changes the table, and of the request for it, is a msgpack map {name, url,
@@ -14,7 +14,7 @@ enum {
     VALIDATORS_MAX = 64,
     VALIDATOR_NAME_MAX = 32,
     VALIDATOR_URL_MAX = 511,
-    VALIDATOR_SHORT_URL_MAX = 255, /* below feature level 9 */
+    VALIDATOR_SHORT_URL_MAX = 255, /* the URL limit below feature level 9 */
     VALIDATOR_TAG_MAX = SELECTOR_SIZE,
     VALIDATOR_TIMEOUT_MS_MIN = 50,
     VALIDATOR_TIMEOUT_MS_MAX = 3000,
@@ -37,7 +37,7 @@ struct validator {
 struct validators {
     struct validator at[VALIDATORS_MAX];
     uint64_t count;
-    uint8_t short_rows[VALIDATORS_MAX * 400]; /* for table_save() */
+    uint8_t short_rows[VALIDATORS_MAX * 400]; /* a buffer for table_save() */
 };
 
 extern const struct table_def validators_table;

@@ -1,12 +1,13 @@
-/* writers.h - PURE: the replicated table of the names of the keys that have written changes.
+/* writers.h - PURE: the replicated table that maps the public key of each writing client to the
+ * client's name.
  *
  * No client can write this table. The node that accepts a put proposes a row ahead of the put, with
  * the name from the writer's certificate or from the list of clients. The body of such an entry is
  * a msgpack map {writer, name, operator}.
  *
  * A row is renewed at most once a day. In a full table, a new row replaces the one that was renewed
- * longest ago, unless even that row is less than a day old. So a row costs at most one entry a
- * day. */
+ * longest ago, unless even that row is less than a day old. Each row therefore causes at most one
+ * log entry per day. */
 #ifndef PROTOCOL_TABLES_WRITERS_H
 #define PROTOCOL_TABLES_WRITERS_H
 
@@ -25,7 +26,7 @@ struct writer {
 struct writers {
     struct writer at[WRITERS_MAX];
     uint64_t count;
-    uint8_t short_rows[WRITERS_MAX * 64]; /* for table_save() */
+    uint8_t short_rows[WRITERS_MAX * 64]; /* a buffer for table_save() */
 };
 
 extern const struct table_def writers_table;

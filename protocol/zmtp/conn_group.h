@@ -11,8 +11,9 @@
  * `incomplete_max`. */
 enum { CONN_GROUP_INCOMPLETE_MIN = 16384 };
 
-/* When the owner rejects a request at a limit, this many slices of the group count as rejected.
- * More than one, so that a client that keeps exceeding a limit is slowed down as a whole. */
+/* When a request is rejected for exceeding a limit, this many of the group's time slices
+ * (conn_turns.h) are charged at the higher rate for rejected work. Charging several slices slows
+ * down all requests of a client that keeps exceeding a limit. */
 enum { CONN_GROUP_REJECTED_SLICES = 8 };
 
 struct conn;
@@ -30,15 +31,16 @@ struct conn_group {
     uint64_t cpu_percent; /* the group's CPU share while another group is active; 0: no limit */
     struct conn_group_turns turns;
     uint64_t count;
-    /* Bytes that the peers have not read. At the maximum, connections that have such bytes are not
-     * writable. */
+    /* The bytes still waiting to be sent, and their limit. At the limit, a connection that has
+     * unsent bytes is not writable. */
     uint64_t unsent, unsent_max;
     /* Bytes of messages that have arrived in part. A connection that exceeds the maximum is closed.
      */
     uint64_t incomplete, incomplete_max;
     uint64_t closed; /* connections closed for exceeding `incomplete_max`; the owner may reset it */
     uint64_t queued; /* the memory of messages that wait for subscribers; not part of `unsent` */
-    /* The time at which the group's CPU share will have paid off the time spent publishing. */
+    /* Rate-limits publishing: the time by which the group, at its CPU share, will have earned the
+     * CPU time that was already spent publishing to it. */
     uint64_t publish_paid_us;
 };
 

@@ -30,7 +30,8 @@ static void ping(struct conn *conn, uint64_t now_ms)
 
 /* Returns true if the connection should stay open although its silence timeout has expired. A
  * silent peer whose kernel has acknowledged all our bytes is frozen or overloaded. Reconnecting
- * would not help, and the handshakes of a whole fleet would keep the peer overloaded. */
+ * would not help, and the handshakes of many reconnecting clients would keep the peer
+ * overloaded. */
 static bool stays_while_silent(struct conn *conn, uint64_t now_ms)
 {
     struct tcp_sample counters;
@@ -46,7 +47,8 @@ static bool stays_while_silent(struct conn *conn, uint64_t now_ms)
 void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
 {
     if (!conn->zmtp.knows_ping && !conn->blocked)
-        conn->heard_ms = now_ms; /* a peer without PING need not reply; see conn_keep_alive */
+        /* A peer that does not support PING is allowed to stay silent; see conn_keep_alive. */
+        conn->heard_ms = now_ms;
     if (conn_silence_needs_sample(conn))
         sample(conn, now_ms);
     uint64_t ping_ms = conn_silence_ping_due_ms(conn);

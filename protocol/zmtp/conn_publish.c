@@ -1,4 +1,5 @@
-/* conn_publish.c - sends to a subscriber, which loses messages instead of delaying anyone else. */
+/* conn_publish.c - sends messages to a subscriber. Messages for a slow subscriber are dropped, so
+ * that it does not delay anyone else. */
 #include "protocol/zmtp/conn.h"
 
 #include "common/clock.h"
@@ -10,12 +11,13 @@
 
 enum {
     WAITING_MAX = 1 << 20, /* bytes queued for one subscriber */
-    /* Bytes queued for all subscribers. A group may use at most as much as remains free. */
+    /* The limit on the bytes queued for all subscribers. A group of connections may queue no more
+     * than what is still free, so one group gets at most half. */
     QUEUED_MAX = 64 << 20,
     KERNEL_MAX = 128 << 10, /* unsent bytes that the kernel buffers, beyond those in flight */
     SHORT_BYTES = 2048,     /* a message up to this size is always sent if the queue is empty */
     FLUSH_BYTES = 16 << 10,
-    BURST_US = 400000, /* a group may use its share of this much time without a pause */
+    BURST_US = 400000, /* a group may use its CPU share for this period in a single burst */
 };
 
 static bool has_room(const struct conn *conn, size_t size)

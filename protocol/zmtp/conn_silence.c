@@ -4,15 +4,17 @@
 
 #include "common/clock.h"
 
-enum { SAMPLE_BYTES_MIN = 2048 }; /* fewer bytes cannot keep a link busy */
+/* While sending, the TCP counters are sampled only if at least this many bytes are outstanding,
+ * because fewer cannot keep a link busy. */
+enum { SAMPLE_BYTES_MIN = 2048 };
 
 static bool is_resting(const struct conn *conn)
 {
     return conn->is_quiet && conn->unsent == 0 && !conn->is_arriving;
 }
 
-/* Returns the heartbeat interval. It is longer for a peer that is slow to answer, because a fleet's
- * pings would otherwise add to the load of a busy node. */
+/* Returns the heartbeat interval. It is longer for a peer that is slow to answer, because the pings
+ * of many clients would otherwise add to the load of a busy node. */
 static uint32_t heartbeat_of(const struct conn *conn)
 {
     return conn->socket->handlers->heartbeat_ms + motion_allowance_ms(&conn->motion) / 2;
@@ -24,8 +26,9 @@ static uint32_t interval_ms(const struct conn *conn)
 }
 
 /* Returns when the next PING is due. The connecting side also pings while it is only receiving,
- * because nodes of earlier releases cannot detect that their bytes are in transit. These pings also
- * keep the round-trip time of a busy connection up to date. */
+ * because a node of an earlier release cannot detect that its bytes are still in transit, and would
+ * consider the connection silent. These pings also keep the round-trip time of a busy connection up
+ * to date. */
 uint64_t conn_silence_ping_due_ms(const struct conn *conn)
 {
     uint64_t due_ms = max_u64(conn->heard_ms, conn->pinged_ms) + interval_ms(conn);

@@ -1,6 +1,6 @@
 /* conn_timers.c - a binary heap of a socket's connections, ordered by the time of their next tick,
- * so that a tick visits only the connections that are due. Position N of the heap is stored in slot
- * N. */
+ * so that a tick visits only the connections that are due. Position N of the heap is stored in the
+ * member `timed` of the socket's slot N. */
 #include "protocol/zmtp/conn.h"
 
 #include "common/clock.h"
@@ -42,7 +42,8 @@ static void move_up(struct conn *conn, uint32_t position)
     place(conn, position);
 }
 
-/* Moves the gap at `position` down to a leaf, and returns where it is then. */
+/* Moves the hole left by a removed element from `position` down to a leaf, and returns the leaf's
+ * position. */
 static uint32_t move_gap_down(const struct zmtp_socket *socket, uint32_t position)
 {
     for (uint32_t child; (child = 2 * position + 1) < socket->timed_count; position = child) {

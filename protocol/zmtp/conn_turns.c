@@ -60,9 +60,9 @@ static void charge(struct conn_group *group, uint64_t cost_us, uint64_t now_us)
         cpu_share_charge(&group->turns.share, cost_us, group->cpu_percent, now_us);
 }
 
-/* Handles a connection's messages for one time slice. The slice is measured by the clock, which is
- * cheap to read. The share is charged with CPU time, so that a client does not pay for the time in
- * which another process was running. */
+/* Handles a connection's messages for one time slice. The slice is measured in elapsed time, which
+ * is cheap to read. The group's CPU share is charged with the thread's CPU time instead, so that a
+ * client does not pay for the time in which another process was running. */
 static void serve(struct conn *conn, uint64_t began_us, uint64_t left_us)
 {
     struct conn_group *group = conn->group; /* saved, because a handler may change conn->group */

@@ -9,7 +9,8 @@
 
 #include "protocol/zmtp/zmtp_socket.h"
 
-/* Handles what has arrived on a connection with a group, or pauses the connection. */
+/* Handles the incoming messages of a connection that belongs to a group. Pauses the connection
+ * instead if it has to wait for its turn. */
 void conn_turns_on_readable(struct conn *conn);
 
 /* Continues the paused connections whose groups have time again. */

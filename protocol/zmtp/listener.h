@@ -1,7 +1,7 @@
 /* listener.h - descriptors that listen at an endpoint, for zmtp_socket.h and for libzmq.
  *
- * Endpoints mean what they mean to libzmq: a name is an interface or a host, whose IPv4 address is
- * preferred; IPv6 addresses stand in brackets. */
+ * Endpoints have the same syntax as in libzmq. A name refers to an interface or a host, and its
+ * IPv4 address is preferred. IPv6 addresses are written in brackets. */
 #ifndef PROTOCOL_ZMTP_LISTENER_H
 #define PROTOCOL_ZMTP_LISTENER_H
 

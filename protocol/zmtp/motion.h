@@ -17,7 +17,7 @@ struct motion {
     uint32_t round_trips_ms[2]; /* the last two measurements, newest first */
     bool has_round_trip;
     uint32_t kernel_round_trip_ms;
-    uint64_t written;     /* bytes that the kernel has taken */
+    uint64_t written;     /* total bytes written to the socket */
     uint64_t buffered_ms; /* until this time, a proxy may still be forwarding the written bytes */
     /* As of the last sample: the bytes that the peer had acknowledged, and the total of all bytes
      * written or waiting to be written. */
@@ -33,10 +33,10 @@ uint32_t motion_allowance_ms(const struct motion *motion);
 
 void motion_note_written(struct motion *motion, uint64_t size, uint64_t now_ms);
 
-/* `waiting` is the number of bytes that the kernel has not taken yet. Returns true if a backlog
- * that was there at the last sample has become smaller and is still there. Bytes that are
- * acknowledged immediately do not count, because the kernel of a frozen peer acknowledges bytes
- * too. */
+/* Returns true if the peer has acknowledged more data since the last sample, but not yet everything
+ * that was queued at that time. `waiting` is the number of bytes not yet written to the socket.
+ * Bytes that are acknowledged immediately do not count, because the kernel of a frozen peer
+ * acknowledges bytes too. */
 bool motion_is_sending(struct motion *motion, const struct tcp_sample *sample, uint64_t waiting);
 
 /* Returns true if segments have arrived since the last sample. This includes segments that follow a

@@ -1,13 +1,13 @@
-/* newcomers.h - connections that are not admitted yet, because their key is unknown or has too many
- * connections. Their number and their lifetime are limited; the oldest connection is closed
- * first. */
+/* newcomers.h - connections that are not admitted yet, because the client's public key is unknown
+ * or already has too many connections. Their number and their lifetime are limited; the oldest
+ * connection is closed first. */
 #ifndef PROTOCOL_ZMTP_NEWCOMERS_H
 #define PROTOCOL_ZMTP_NEWCOMERS_H
 
 #include "protocol/zmtp/zmtp_socket.h"
 
-/* The maximum allows for a fleet that connects all at once, and whose certificates are still on
- * their way. */
+/* NEWCOMERS_MAX is large enough for many clients that connect at the same time and have not yet
+ * presented their certificates. */
 enum { NEWCOMERS_MAX = 16384, NEWCOMERS_MS = 10000 };
 
 /* With more than NEWCOMERS_CROWD newcomers, the timeout drops to NEWCOMERS_CROWDED_MS. */

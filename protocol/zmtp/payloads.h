@@ -1,6 +1,7 @@
 /* payloads.h - byte strings that wait to be sent to many connections, and are kept only once.
  *
- * A payload is found by its content, so sharing needs no rules about who may read what. */
+ * A payload is looked up by its full content, which the caller must already have. Sharing payloads
+ * therefore needs no access control. */
 #ifndef PROTOCOL_ZMTP_PAYLOADS_H
 #define PROTOCOL_ZMTP_PAYLOADS_H
 

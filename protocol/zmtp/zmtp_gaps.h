@@ -1,9 +1,11 @@
-/* zmtp_gaps.h - ranges of the bytes to be sent that a connection does not store itself.
+/* zmtp_gaps.h - saves memory when many connections send the same payload (payloads.h), by leaving
+ * gaps for it in their output buffers.
  *
  * A frame is written and encrypted as usual, which gives it its nonce and its MAC. A range of it
- * that equals a shared payload is then cut out, and is copied and encrypted again when its turn
- * comes. That yields the same bytes, so the peer sees no difference, and other frames can follow in
- * the meantime. This is only for connections whose output buffer is not `soft` (bytes.h). */
+ * that equals a shared payload is then cut out of the buffer. Just before that range is sent, it is
+ * copied from the payload and encrypted again. That yields the same bytes, so the peer sees no
+ * difference, and other frames can follow in the meantime. This is only for connections whose
+ * output buffer is not `soft` (bytes.h). */
 #ifndef PROTOCOL_ZMTP_ZMTP_GAPS_H
 #define PROTOCOL_ZMTP_ZMTP_GAPS_H
 
@@ -15,8 +17,9 @@ struct zmtp_gap_source {
     size_t at, size; /* a byte range of the payload */
 };
 
-/* Cuts a range out of the frame that has just been ended. Its plain text must equal the source, and
- * `following` bytes of the frame come after it. Takes a reference of its own to the payload. */
+/* Cuts a range out of the frame that was written last. The range ends `following` bytes before the
+ * end of the frame, and its plaintext must equal `source`. Takes a reference of its own to the
+ * payload. */
 void zmtp_gaps_cut(struct zmtp *zmtp, struct zmtp_gap_source source, size_t following);
 
 /* Writes the next bytes to be sent into the buffer, with the gaps filled, and returns them. */
