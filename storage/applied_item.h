@@ -1,8 +1,8 @@
-/* applied_item.h - the item WORK_APPLIED: what the apply thread passes to the state thread after
- * each slice of the log.
+/* applied_item.h - the work item WORK_APPLIED, which the apply thread passes to the state thread
+ * after each batch of log entries.
  *
- * It contains the effects, the state after them, the tables that have changed, and the bootstrap
- * and configuration entries. */
+ * It contains the results of applying the entries (their effects), the resulting struct apply_mark,
+ * the tables that have changed, and the bootstrap and configuration entries. */
 #ifndef STORAGE_APPLIED_ITEM_H
 #define STORAGE_APPLIED_ITEM_H
 

@@ -5,17 +5,19 @@
 #include "protocol/net/link.h"
 #include "storage/state/state_source.h"
 
-/* Replies to OUTCOMES or KEY_TAGS. Errors are those of the source; no reply is sent then. */
+/* Replies to OUTCOMES or KEY_TAGS. If reading from `source` fails, returns that error and sends no
+ * reply. */
 MUST_USE enum err apply_replies_send(const struct apply *apply, struct state_source *source,
                                      const struct message *request, struct link *link,
                                      uint32_t neighbour);
 
 /* Replies to READ_CONSUMERS. Sends nothing if the consumers do not all fit in the reply, because a
- * following client might then not find its position. */
+ * client that follows the log might not find its position in a partial list. */
 void apply_replies_send_consumers(const struct apply *apply, const struct message *request,
                                   struct link *link, uint32_t neighbour);
 
-/* Replies before the state is loaded: no outcome is known, and KEY_TAGS gets no reply. */
+/* Handles a request that arrives before the state is loaded. OUTCOMES gets an empty reply, and
+ * KEY_TAGS gets no reply. */
 void apply_replies_send_empty(const struct message *request, struct link *link, uint32_t neighbour);
 
 #endif

@@ -14,19 +14,20 @@
 
 /* The argument of journal_thread_run, apply_thread_run and state_thread_run. */
 struct storage_context {
-    const struct service_base *base; /* directories and name; its loop is that of the main thread */
+    /* The directories and the name of the process. `base->loop` belongs to the main thread. */
+    const struct service_base *base;
     uint64_t life; /* identifies this run of the process; sent in LOADED and STORED */
     struct thread_queues *queues;
     const struct recovered *found;
     uint64_t disk_low_bytes, ballast_bytes;
     sem_t *ready;
-    struct recovery *recovery;   /* for the journal thread only, which takes it over */
+    struct recovery *recovery;   /* the journal thread takes ownership of this */
     struct latency sync_latency; /* recorded by the journal thread, reported by the state thread */
     _Atomic bool allows_large_pages; /* set by the state thread; see journal.h */
     _Atomic uint64_t truncated_from; /* set by the journal thread; see journal.h */
 };
 
-/* The directory of log and state. */
+/* Returns the directory that contains the log and state.db. */
 static inline const char *storage_home(const struct storage_context *context)
 {
     return context->found->home != NULL ? context->found->home : context->base->data;

@@ -25,7 +25,7 @@ static uint32_t waiting_files(const struct flush_scheduler *scheduler)
 }
 
 /* Returns true if background work must wait for the index job. The indexes of unsealed segments are
- * in memory, so writes must not outrun the sealer. */
+ * in memory, so new segments must not be filled faster than old ones are sealed. */
 static bool waits_for_index(const struct flush_scheduler *scheduler)
 {
     return index_job_is_running(&scheduler->segments->job) &&

@@ -22,7 +22,7 @@ struct flush_scheduler {
     uint32_t steps_due; /* steps of other work to do before the next flush */
 };
 
-/* The caller has set the borrowed members; the others are zero. */
+/* Before this call, the caller must set the pointer members and zero the others. */
 void flush_scheduler_open(struct flush_scheduler *scheduler);
 
 /* Returns true if the thread must not yield the processor, because its backlog would grow. */
@@ -32,11 +32,12 @@ bool flush_scheduler_is_behind(const struct flush_scheduler *scheduler);
  * error the node stops. */
 MUST_USE enum err flush_scheduler_work(struct flush_scheduler *scheduler, bool *worked);
 
-/* Waits for the running job, and reports its result to the other threads. Errors: as
+/* Waits for the running job, and reports its result to the other threads. Returns the errors of
  * state_writer_end(). */
 MUST_USE enum err flush_scheduler_end_job(struct flush_scheduler *scheduler);
 
-/* Counts the buffer toward the limit of the queue. Call it whenever the buffer has changed. */
+/* Counts the unflushed data in the state buffer toward the size limit of the state thread's queue.
+ * Call it whenever the buffer has changed. */
 void flush_scheduler_hold_unwritten(const struct flush_scheduler *scheduler);
 
 #endif

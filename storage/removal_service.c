@@ -6,8 +6,9 @@
 #include "storage/keys/deleted_keys.h"
 #include "storage/keys/expiries.h"
 
-/* Returns true if tags are due to be forgotten. Applying any entry forgets them, but a cluster that
- * is idle or low on disk space appends no entries. */
+/* Returns true if unused tags are due to be forgotten (apply_tags.h). Applying any entry would
+ * forget them, but a cluster that is idle or low on disk space appends no entries, so a trim entry
+ * must be proposed for this purpose. */
 static bool has_forgettable_tags(const struct apply_mark *at, uint64_t now_ts)
 {
     return at->settings.tags_s > 0 && at->tags.forgotten_id < at->tags.trimmed_id &&

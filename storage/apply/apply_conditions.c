@@ -23,9 +23,10 @@ static enum err find_newest(const struct apply *apply, const struct apply_source
 
 /* ---- the limit on keys, below SETTINGS_LEVEL_LARGE_PREFIXES ---------------------------------- */
 
-/* Counts the keys under a prefix. Nodes differ in which keys are in memory, and in which forgotten
- * deletions still have a row. So the result must not depend on the order of the keys, and forgotten
- * deletions do not count. */
+/* Counts the keys under a prefix. All nodes must get the same count, but they differ in which keys
+ * are in memory, and in whether they still store forgotten deletions (deletions past their
+ * retention; see deleted_keys.h). So the count must not depend on the order of the keys, and
+ * excludes forgotten deletions. */
 struct prefix_walk {
     const struct apply *apply;
     struct span prefix;
@@ -86,8 +87,9 @@ static enum err find_newest_in_prefix(struct apply *apply, const struct apply_so
 
 /* ---- the put --------------------------------------------------------------------------------- */
 
-/* Returns true if the condition's id still refers to the change that the client has read. Only the
- * last restore is recorded, so an id from before an earlier restore is not accepted. */
+/* Returns true if the condition's id still refers to the change that the client has read. A restore
+ * from a backup starts a new history, which reuses ids. Only the last restore is recorded, so an id
+ * from before an earlier restore is not accepted. */
 static bool is_in_history(const struct apply_mark *at, const struct condition *condition)
 {
     return condition->history == 0 || condition->history == at->history ||

@@ -40,7 +40,7 @@ static bool has_body(const struct outcome *outcome, uint64_t body_hash)
 }
 
 /* Returns true if outcome `a` takes precedence over `b`. The choice must not depend on the order of
- * the hash table, which differs between nodes (I19). */
+ * the hash table, which differs between nodes (I19 in docs/internals/guarantees.md). */
 static bool is_preferred(const struct outcome *a, const struct outcome *b, uint64_t body_hash)
 {
     if (has_body(a, body_hash) != has_body(b, body_hash))

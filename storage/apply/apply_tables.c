@@ -49,8 +49,9 @@ enum err apply_tables_change(struct apply_tables *tables, const struct entry *en
     if (table == APPLY_TABLE_CONSUMERS && context->feature_level >= SETTINGS_LEVEL_CONSUMER_SET)
         return consumer_reports_apply(&tables->consumer_set, entry->body, context, &origin,
                                       &tables->consumer_updates);
-    /* Remove expired consumers before a revocation is applied. Consumers of a revoked key do not
-     * expire, so the revocation would otherwise bring them back. */
+    /* Remove expired consumers before a revocation is applied. Consumers whose public key is
+     * revoked do not expire, so the revocation would otherwise make already expired consumers
+     * reappear. */
     const struct consumer_expiry expiry = {context->ts, context->history, &tables->revocations};
     if (table == APPLY_TABLE_REVOCATIONS) {
         consumer_expiry_sweep(&expiry, &tables->consumer_set, &tables->consumer_updates);

@@ -1,8 +1,9 @@
-/* apply_tables.h - PURE: the replicated tables that are stored beside the mark of the state.
+/* apply_tables.h - PURE: the replicated tables that are stored separately from struct apply_mark.
  *
  * They are large, so unlike the tables in struct apply_mark they are not copied with each commit.
  * The other threads get a table as bytes after it has changed. Entries for these tables are
- * frequent, so they do not invalidate a trim that is in flight (apply.h). */
+ * frequent, so they are not allowed to invalidate a log trim that has been proposed but not yet
+ * applied (apply.h). */
 #ifndef STORAGE_APPLY_APPLY_TABLES_H
 #define STORAGE_APPLY_APPLY_TABLES_H
 
@@ -23,7 +24,8 @@ struct apply_tables {
 /* Frees the memory of the tables, and leaves them empty. */
 void apply_tables_close(struct apply_tables *tables);
 
-/* The kind of entry that changes a table, which is also its number in state.db. */
+/* Returns the kind of entry that changes a table. The kind also identifies the table's row in
+ * state.db. */
 enum entry_kind apply_tables_kind(enum apply_table table);
 
 /* True if entries of this kind change one of these tables. */

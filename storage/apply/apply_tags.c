@@ -11,7 +11,7 @@ enum err apply_tags_find(const struct apply *apply, const struct apply_source *s
 }
 
 /* *previous is at least forgotten_id, because an unknown tag may have been forgotten. A client that
- * follows the tag must then see a gap. */
+ * follows the tag must then be able to tell that it may have missed changes. */
 enum err apply_tags_use(struct apply *apply, const struct apply_source *source, struct span tag,
                         uint64_t *previous)
 {

@@ -1,6 +1,8 @@
-/* apply_tags.h - PURE: the newest change of each tag, and when a tag is forgotten.
+/* apply_tags.h - PURE: tracks the newest change of each tag, and decides when an unused tag is
+ * forgotten, that is, treated as if it had never been used.
  *
- * Only tags that were used recently are in memory. The others are read from the source. */
+ * Only tags that were used recently are in memory. The others are read through struct
+ * apply_source. */
 #ifndef STORAGE_APPLY_APPLY_TAGS_H
 #define STORAGE_APPLY_APPLY_TAGS_H
 
@@ -11,8 +13,9 @@
 MUST_USE enum err apply_tags_find(const struct apply *apply, const struct apply_source *source,
                                   struct span tag, uint64_t *id);
 
-/* Records that the newest change has this tag. Sets *previous so that no change between *previous
- * and the newest change has the tag. Returns the errors of the source. */
+/* Records that the change being applied has this tag. Sets *previous to the id of the previous
+ * change with the tag, or to an upper bound for that id if the tag may have been forgotten. Returns
+ * the errors of the source. */
 MUST_USE enum err apply_tags_use(struct apply *apply, const struct apply_source *source,
                                  struct span tag, uint64_t *previous);
 

@@ -1,19 +1,21 @@
-/* expiry.h - PURE: decides when a key with a TTL (protocol/log/ttl.h) is due, and encodes its
+/* expiry.h - PURE: decides when a key with a TTL (protocol/log/ttl.h) expires, and encodes its
  * deletion.
  *
  * Only the leader decides. The deletion is an ordinary put on the condition that the key is
  * unchanged, so every node applies it alike, and a renewal that precedes it in the log wins.
  *
- * A key is due when its log time has passed, and the leader's monotonic clock has also run for the
- * TTL, or for TTL_GUARANTEED_S, since it applied the change and since it became leader. The second
- * rule keeps a jump of the clocks from ending a lock early, and gives holders time to renew after
- * an election. The keys are listed in storage/keys/expiries.h. */
+ * A key is due to expire when two rules are met. First, the log time has reached the key's expiry
+ * time. Second, min(TTL, TTL_GUARANTEED_S) has passed on the leader's monotonic clock, both since
+ * it applied the change and since it became leader. The second rule keeps a jump of the clocks from
+ * ending a lock early, and gives holders time to renew after an election. The keys are listed in
+ * storage/keys/expiries.h. */
 #ifndef STORAGE_APPLY_EXPIRY_H
 #define STORAGE_APPLY_EXPIRY_H
 
 #include "protocol/log/change.h"
 
-/* The steps together must span more than TTL_GUARANTEED_S. */
+/* The resolution and length of the ring in struct applied_times. The ring must span more than
+ * TTL_GUARANTEED_S. */
 enum { EXPIRY_STEP_MS = 100, EXPIRY_STEPS = 320 };
 
 /* Records when this node applied changes, by the monotonic clock. A zeroed struct is empty. */
@@ -43,8 +45,8 @@ struct expiry expiry_of(const struct change *change, uint64_t id, uint64_t ts);
 
 bool expiry_is_due(const struct expiry *expiry, const struct expiry_clocks *clocks);
 
-/* Returns true if a key must stay although it is due. As in Consul, a new leader restarts the full
- * TTL of each session. */
+/* Returns true if the key belongs to a Consul session and must not expire yet. As in Consul, a new
+ * leader restarts the full TTL of each session. */
 bool expiry_is_restarted(struct span key, uint64_t ttl_s, const struct expiry_clocks *clocks);
 
 /* Collects deletions into the bodies of entries. A zeroed batch is empty. */

@@ -1,9 +1,10 @@
 /* key_ranges.h - PURE: finds the newest change under a prefix, usually without reading any key.
  *
  * The key space is divided into ranges, each with the id of its newest change or an upper bound for
- * that id. A change makes its range exact. A search splits ranges at both ends of its prefix, and
- * reads the keys of a range only if its bound could affect the result. It divides that range as it
- * reads, so that a search for another prefix reads only a few of those keys again.
+ * that id. When a key changes, the id of its range becomes exact. A search splits ranges at both
+ * ends of its prefix, and reads the keys of a range only if its bound could affect the result. It
+ * divides that range as it reads, so that a search for another prefix reads only a few of those
+ * keys again.
  *
  * This is a cache: it starts empty and differs between nodes, but the results do not. */
 #ifndef STORAGE_APPLY_KEY_RANGES_H

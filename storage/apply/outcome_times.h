@@ -1,4 +1,5 @@
-/* outcome_times.h - PURE: a queue of the log index and the log time of each outcome.
+/* outcome_times.h - PURE: a queue of the log index and the log time of each outcome (the recorded
+ * result of a request).
  *
  * Both numbers rise from row to row, so a row is stored as two differences. That takes two to six
  * bytes instead of sixteen, for up to two million rows. The oldest row is available immediately;
@@ -24,8 +25,8 @@ struct outcome_times {
     size_t next_offset;                 /* the offset of the second oldest row in `differences` */
     struct outcome_times_block *blocks; /* a ring */
     size_t block_count;                 /* a power of two */
-    /* A cache of the newest rows, indexed by row number, because an ordered put looks up the
-     * outcome of its predecessor. */
+    /* A cache of the newest rows, indexed by row number, because a put that must follow another put
+     * looks up that put's outcome. */
     struct outcome_time recent[64];
 };
 

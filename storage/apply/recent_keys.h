@@ -1,9 +1,9 @@
 /* recent_keys.h - PURE: the newest change of each key that is applied and not yet in state.db.
  *
- * Conditions on keys and the tags that deletions inherit are looked up in this table first, and
- * then in state.db. There are two generations: once the older one is completely written to
- * state.db, it is emptied and reused for new keys. Apply has a second table of this kind for the
- * newest change of each tag. */
+ * To check a condition on a key, or to find the tags that a deletion inherits, the key is looked up
+ * in this table first, and then in state.db. There are two generations: once the older one is
+ * completely written to state.db, it is emptied and reused for new keys. struct apply has a second
+ * table of this kind for the newest change of each tag. */
 #ifndef STORAGE_APPLY_RECENT_KEYS_H
 #define STORAGE_APPLY_RECENT_KEYS_H
 

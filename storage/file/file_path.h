@@ -1,4 +1,5 @@
-/* file_path.h - the names of files that are beside one another, such as a database and its -wal. */
+/* file_path.h - helpers for the paths of files in one directory, such as a database and its
+ * -wal. */
 #ifndef STORAGE_FILE_FILE_PATH_H
 #define STORAGE_FILE_FILE_PATH_H
 
@@ -24,7 +25,7 @@ static inline char *file_path_new(const char *directory, const char *name)
     return path;
 }
 
-/* Returns true if a file is named `path` followed by `suffix`. */
+/* Returns true if the file named by `path` plus `suffix` exists. */
 static inline bool file_path_exists(const char *path, const char *suffix)
 {
     char name[PATH_MAX];

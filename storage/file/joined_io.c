@@ -90,7 +90,8 @@ static int on_write(sqlite3_file *file, const void *data, int size, sqlite3_int6
     joined->ends_commit = joined->is_wal && size == FRAME_HEADER_SIZE &&
                           load_u32((const uint8_t *)data + FRAME_COMMIT_AT) != 0;
     if (joined->ends_commit) {
-        /* After a spill, SQLite may end a commit by writing the frame headers a second time. */
+        /* After a cache spill, SQLite may end a commit by rewriting the frame headers. No page
+         * follows the rewritten commit header, so it must be flushed immediately. */
         ends_commit = offset == joined->commit_offset;
         joined->commit_offset = offset;
     }
@@ -286,7 +287,8 @@ static void register_vfs(void)
     static sqlite3_vfs vfs;
     inner_vfs = sqlite3_vfs_find(NULL);
     if (inner_vfs == NULL)
-        return; /* SQLite is out of memory; NULL names its default VFS */
+        /* SQLite is out of memory. joined_io_vfs() returns NULL, which selects the default VFS. */
+        return;
     vfs = *inner_vfs;
     vfs.zName = "joined";
     vfs.szOsFile += (int)sizeof(struct joined_file);

@@ -3,9 +3,10 @@
  * SQLite makes two system calls for each page that it appends to a WAL, and two more when it copies
  * the page into the database. These calls cost several times as much as moving the bytes.
  *
- * Writes are held back only where SQLite is certain to make another call that can report their
- * failure before anybody relies on them: in a WAL up to the commit frame, and in a database during
- * a checkpoint that ends with a sync. The files have the same content as without this VFS. */
+ * A write is buffered only if SQLite is certain to make another call, which can report a write
+ * error, before it relies on the data. This is true of WAL writes before the commit frame, and of
+ * database writes during a checkpoint that ends with a sync. The files have the same content as
+ * without this VFS. */
 #ifndef STORAGE_FILE_JOINED_IO_H
 #define STORAGE_FILE_JOINED_IO_H
 

@@ -1,5 +1,6 @@
-/* pragma.h - the pragmas of a connection (S2). Each is set and then read back, because SQLite
- * silently ignores a pragma that it does not know or cannot apply.
+/* pragma.h - the pragmas of an SQLite connection (S2 in docs/internals/guarantees.md). Each is set
+ * and then read back, because SQLite silently ignores a pragma that it does not know or cannot
+ * apply.
  *
  * The functions return the errors of store_error.h, or ERR_IO if a pragma had no effect. */
 #ifndef STORAGE_FILE_PRAGMA_H

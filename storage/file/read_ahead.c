@@ -6,7 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Linux shortens a request to the read-ahead window of the disk, which has this size by default. */
+/* The file is requested in steps, because Linux truncates each request to the disk's read-ahead
+ * window. This is the default size of that window. */
 enum { STEP_BYTES = 128 << 10 };
 
 void read_ahead_file(const char *path, const char *suffix, uint64_t *budget)

@@ -8,8 +8,9 @@
 #include <stdint.h>
 
 /* Starts to read the file whose name is `path` followed by `suffix`, and may return before that is
- * done. Stops when *budget, in bytes, is used up. Errors are left to the reads that follow. The
- * file must not be open in SQLite (S9). */
+ * done. Stops when *budget, in bytes, is used up. Errors are ignored, because the caller's later
+ * reads will report them. The file must not be open in SQLite (S9 in
+ * docs/internals/guarantees.md). */
 void read_ahead_file(const char *path, const char *suffix, uint64_t *budget);
 
 #endif

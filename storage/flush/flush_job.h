@@ -13,14 +13,14 @@ enum flush_job_kind {
     FLUSH_JOB_NONE,
     FLUSH_JOB_FLUSH,
     FLUSH_JOB_CHECKPOINT,
-    FLUSH_JOB_REWRITE, /* REWRITE and EMPTY_WAL are the two steps of an erasure */
+    FLUSH_JOB_REWRITE, /* REWRITE and then EMPTY_WAL erase deleted data from the files */
     FLUSH_JOB_EMPTY_WAL,
 };
 
 struct flush_job {
     enum flush_job_kind kind;
     struct state *state;               /* no other thread uses it while the job runs */
-    const struct state_buffer *buffer; /* what a flush writes; others may read it */
+    const struct state_buffer *buffer; /* the data to flush; other threads may read it */
     uint64_t keep_index;               /* an input of FLUSH_JOB_FLUSH */
     struct past_base past;             /* an input of FLUSH_JOB_REWRITE */
     _Atomic bool is_cold; /* the flush has to read pages from disk; any thread may read this */
@@ -28,7 +28,7 @@ struct flush_job {
     struct worker worker;
     /* the results */
     enum err err;
-    struct apply_mark mark; /* the mark read back after a checkpoint */
+    struct apply_mark mark; /* the applied state, as read back from state.db after a checkpoint */
     uint64_t first_ref;     /* the result of log_values_first() after a checkpoint */
 };
 

@@ -24,8 +24,8 @@ void flush_pace_set_cold(struct flush_pace *pace)
     pace->is_cold = true;
 }
 
-/* A flush that takes as long as the previous one releases two thirds of the room, which is about a
- * full buffer. */
+/* The limit rises with the time since the flush began. When the flush has run as long as the
+ * previous one, two thirds of `paced_bytes` are available, which is about one full state buffer. */
 size_t flush_pace_limit(const struct flush_pace *pace, uint64_t now_ms)
 {
     const uint64_t paced_bytes = FLUSH_PACE_ALL_BYTES - FLUSH_PACE_FIRST_BYTES;

@@ -1,9 +1,9 @@
 /* flush_pace.h - PURE: limits how many bytes may be queued for the next flush of state.db.
  *
- * A flush of scattered keys can take seconds. If all the room were available as soon as a flush
- * begins, fast writers would fill it immediately, and then all writes would stop until the flush
- * ends. So the room is released gradually, at a rate that follows from the duration of the previous
- * flush. The rate falls if this flush takes longer, but never reaches zero. */
+ * A flush of scattered keys can take seconds. If the queue's full capacity were available as soon
+ * as a flush begins, fast writers would fill it immediately, and then all writes would stop until
+ * the flush ends. So the capacity is released gradually, at a rate that follows from the duration
+ * of the previous flush. The rate falls if this flush takes longer, but never reaches zero. */
 #ifndef STORAGE_FLUSH_FLUSH_PACE_H
 #define STORAGE_FLUSH_FLUSH_PACE_H
 
@@ -11,8 +11,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* In bytes as the state thread's queue counts them (work_item.h). FLUSH_PACE_FIRST_BYTES are
- * available immediately, so moderate loads are never delayed. */
+/* The initial and the maximum limit of the state thread's queue. work_item.h defines how its bytes
+ * are counted. FLUSH_PACE_FIRST_BYTES are available immediately, so moderate loads are never
+ * delayed. */
 enum { FLUSH_PACE_FIRST_BYTES = 4 << 20, FLUSH_PACE_ALL_BYTES = 48 << 20 };
 
 /* A zeroed struct is the state before the first flush. */
@@ -26,11 +27,12 @@ struct flush_pace {
 
 /* Records the start of a flush. `is_replay` is true while the node is still applying the log that
  * it found at startup. A replay is not paced, because no writer waits for it, and the node is ready
- * sooner if all the room is available. */
+ * sooner if the full capacity is available. */
 void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms, bool is_replay);
 
-/* Sets `pause_end_ms`: other work may delay the next flush for half as long as this one took, but
- * at most half a second. A snapshot needs this share of the time to finish under full load. */
+/* Records the end of a flush, and sets `pause_end_ms`: other work may delay the next flush for half
+ * as long as this one took, but at most half a second. A snapshot needs this share of the time to
+ * finish under full load. */
 void flush_pace_end(struct flush_pace *pace, uint64_t now_ms);
 
 /* Records that the running flush has to read its pages from disk. If the previous flush did not,

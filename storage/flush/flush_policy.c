@@ -1,6 +1,6 @@
 #include "storage/flush/flush_policy.h"
 
-/* A checkpoint that leads to free space is also attempted on a full disk. */
+/* On a full disk, a checkpoint is attempted only if it will allow space to be freed. */
 static bool is_checkpoint_due(const struct flush_facts *facts)
 {
     if (facts->now_ms < facts->not_before_ms)

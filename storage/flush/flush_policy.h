@@ -20,12 +20,12 @@ struct flush_facts {
     bool is_disk_full;
 
     bool is_dirty, is_full; /* the state of the buffer */
-    bool has_ttl;           /* a buffered key has a TTL, and expiries are found only in state.db */
+    bool has_ttl;           /* a buffered key has a TTL, and cannot expire until it is flushed */
     uint64_t added_ms;      /* when the buffer last grew */
     uint64_t flushed_ms;    /* when the last flush began, or the buffer became dirty */
 
     bool is_durable;        /* everything that was flushed is durable */
-    bool has_checkpointed;  /* since the process started */
+    bool has_checkpointed;  /* a checkpoint has run since the process started */
     bool has_moved_data;    /* values were copied or the file was shrunk, outside of a flush */
     bool seal_waits;        /* a full segment can be sealed after a checkpoint */
     bool purge_waits;       /* a trimmed segment can be deleted after a checkpoint */

@@ -10,8 +10,8 @@ struct flush {
     bool has_expiries;
 };
 
-/* Copies a replaced row, or records its loss if it cannot be kept. The row's change is no longer in
- * the log, so reads of past states need the copy. */
+/* Copies a key's overwritten row to the table `replaced`, or records its loss if it cannot be kept.
+ * The row's change is no longer in the log, so reads of past states need the copy. */
 static enum err keep_value(struct flush *flush, struct span key, struct span row)
 {
     uint64_t next_id = collection_entry_of(flush->collection, key)->first_id;
@@ -26,8 +26,9 @@ static enum err keep_value(struct flush *flush, struct span key, struct span row
     return key_tables_write(flush->tables, KEY_REPLACED_ADD, &kept);
 }
 
-/* Reduces the budget for copies to fit the free disk space. Copies need room in the WAL, and
- * without that room the flush that frees space would fail every time. */
+/* Sets how many bytes of overwritten values this flush may copy, depending on the free disk space.
+ * Copies need room in the WAL, and without that room the flush that frees space would fail every
+ * time. */
 static void set_budget(struct flush *flush)
 {
     size_t bytes = KEY_FLUSH_KEPT_BYTES_MAX;

@@ -13,8 +13,9 @@ struct segment_handle;
 struct index_job;
 
 struct index_task {
-    /* Runs in the job's thread, and may be NULL. It can read the segment's path, summary and index
-     * in memory, but writes only to the job and to fields of the owner that nothing else uses. */
+    /* Runs in the job's thread, and may be NULL. It may read the segment's path, summary and
+     * in-memory index. It may write only to the job, and to fields of `owner` that no other thread
+     * uses. */
     enum err (*work)(struct index_job *job);
     /* Runs in the state thread with the result of `work`, and may be NULL. It can start a job. */
     enum err (*finish)(struct index_job *job, enum err err);
@@ -49,12 +50,13 @@ MUST_USE enum err index_job_end(struct index_job *job);
 /* Waits for the running job, if there is one, and discards its result. */
 void index_job_cancel(struct index_job *job);
 
-/* For `work`: writes the draft of an .index file for a segment file that has this digest. Returns
- * ERR_NOSPACE or ERR_IO. */
+/* Called from `work`. Writes a temporary .index file (the draft). `file` is the digest of the
+ * segment file. Returns ERR_NOSPACE or ERR_IO. */
 MUST_USE enum err index_job_write(struct index_job *job, const struct segment_index *index,
                                   const struct digest *file);
 
-/* For `finish`: makes the draft the segment's .index file and summary. Returns ERR_IO. */
+/* Called from `finish`. Installs the draft as the segment's .index file, and updates the segment's
+ * summary. Returns ERR_IO on a disk error. */
 MUST_USE enum err index_job_commit(struct index_job *job);
 
 #endif

@@ -24,9 +24,9 @@ static void sort(struct bytes *list, size_t item_size)
         qsort(list->data, list->size / item_size, item_size, compare_u64);
 }
 
-/* Adds a salvaged row to the runs or to the hashes. A block of runs is recognized by its checksum,
- * which includes the block's first id as the row's key. Other rows are taken as hashes without a
- * check, because wrong bytes will not match any real hash. */
+/* Adds a salvaged row to the runs or to the hashes. A block of runs is recognized by its checksum.
+ * The checksum also covers the row's primary key, which equals the first id in the block. Other
+ * rows are taken as hashes without a check, because wrong bytes will not match any real hash. */
 static bool add_row(void *owner, struct span payload, bool in_place)
 {
     struct index_remains *remains = owner;

@@ -1,8 +1,9 @@
-/* index_remains.h - recovers from a corrupt .index file which log entries took effect.
+/* index_remains.h - reads what is left of a corrupt .index file, to find out which log entries
+ * produced changes.
  *
- * The file has this information twice: in its runs and in its change hashes. The pages are read
- * without SQLite, so rows are found even if the header, the schema or an interior page is
- * corrupt. */
+ * The file has this information twice: in its runs, which map log indexes to change ids, and in the
+ * hashes of the changes. The pages are read without SQLite, so rows are found even if the header,
+ * the schema or an interior page is corrupt. */
 #ifndef STORAGE_INDEX_INDEX_REMAINS_H
 #define STORAGE_INDEX_INDEX_REMAINS_H
 

@@ -61,7 +61,8 @@ static uint32_t add_all_to_bloom(struct bytes *bloom, const struct segment_keys 
     return count;
 }
 
-/* Returns the longest path in a prefix that the Bloom filter can contain. */
+/* Shortens `prefix` to the longest slash-terminated part that can be looked up in the Bloom
+ * filter. */
 static struct span path_of(struct span prefix)
 {
     struct span path = SPAN(prefix.data, 0);

@@ -1,12 +1,13 @@
 /* key_section.h - the keys in an .index file: writing them, and finding a key or a prefix.
  *
- * The table `keys` has one record for each change with a key, sorted by key and offset, in numbered
- * blocks that fit on a page. A record is the number of bytes that its key shares with the previous
- * one in the block (2 bytes), the number of other bytes (2), those bytes, and the offset (4). The
- * table `key_summary` has the number of blocks and a Bloom filter.
+ * The table `keys` has one record for each change that has a key. A change is identified by its
+ * offset, which is its id minus the segment's first id. The records are sorted by key and offset,
+ * and stored in numbered blocks that each fit on a page. A record is the number of bytes that its
+ * key shares with the previous one in the block (2 bytes), the number of other bytes (2), those
+ * bytes, and the offset (4). The table `key_summary` has the number of blocks and a Bloom filter.
  *
- * The section is optional. Earlier versions ignore it and write files without it, which
- * maintenance/key_reindex.h completes. */
+ * The section is optional. Earlier versions ignore it and write files without it;
+ * maintenance/key_reindex.h adds it to such files. */
 #ifndef STORAGE_INDEX_KEY_SECTION_H
 #define STORAGE_INDEX_KEY_SECTION_H
 
@@ -74,8 +75,8 @@ void key_cursor_close(struct key_cursor *cursor);
 MUST_USE enum err key_cursor_seek(struct key_cursor *cursor, struct span key);
 MUST_USE enum err key_cursor_next(struct key_cursor *cursor);
 
-/* Appends the offsets that match, as uint32_t, key after key. Returns ERR_TIMEOUT if the timer
- * stops it. */
+/* Appends the offsets of the changes whose key matches the filter, as uint32_t, ordered by key.
+ * Returns ERR_TIMEOUT if the timer stops it. */
 MUST_USE enum err key_section_find(struct key_section *section, struct key_filter filter,
                                    const struct query_timer *timer, struct bytes *offsets);
 

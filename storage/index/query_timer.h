@@ -19,7 +19,7 @@ void query_timer_start(struct query_timer *timer, uint64_t (*now_us)(void), uint
 
 /* Returns true if the query must stop and return its partial result. The first call moves the
  * deadline so that at least half of the limit remains. A query thus makes progress even if loading
- * its lists of ids took all the time. */
+ * the lists of matching change ids from the indexes took all the time. */
 bool query_timer_is_late(struct query_timer *timer);
 
 /* Returns true if the limit has passed. For use after the query. */

@@ -57,7 +57,8 @@ static struct path_filter paths_of(struct span key)
     return filter;
 }
 
-/* The bits are stored inverted, because extend() fills with ones. */
+/* Returns the Bloom filter of the group that contains `offset`. Its bits are stored inverted,
+ * because extend() fills with ones. */
 static struct path_filter *missing_paths(const struct segment_keys *keys, uint32_t offset)
 {
     return (struct path_filter *)(void *)keys->paths.data + offset / GROUP_OFFSETS;

@@ -11,9 +11,9 @@
 /* A zeroed struct is empty. `names` assigns a number to each distinct key. */
 struct segment_keys {
     struct string_table names;
-    struct bytes newest; /* the last offset of each name, as uint32_t */
-    struct bytes uses;   /* for each offset, its name and the previous offset of that name */
-    struct bytes paths;  /* for each group of offsets, a Bloom filter of the paths of its keys */
+    struct bytes newest; /* the newest offset of each key, as uint32_t */
+    struct bytes uses;   /* for each offset, its key's number and that key's previous offset */
+    struct bytes paths;  /* for each group of offsets, a Bloom filter of its keys' prefixes */
     struct bytes ranges; /* for each group, the numbers of its lowest and its highest key */
 };
 
@@ -22,7 +22,8 @@ void segment_keys_close(struct segment_keys *keys);
 /* The offsets of one key must be added in rising order. An empty key is ignored. */
 void segment_keys_add(struct segment_keys *keys, struct span key, uint32_t offset);
 
-/* Appends the offsets of the name with this number, as uint32_t in rising order, from `from` on. */
+/* Appends the offsets of the changes to the key with this number, as uint32_t in rising order.
+ * Offsets below `from` are skipped. */
 void segment_keys_offsets(const struct segment_keys *keys, uint32_t number, uint32_t from,
                           struct bytes *offsets);
 
@@ -30,7 +31,7 @@ void segment_keys_offsets(const struct segment_keys *keys, uint32_t number, uint
 void segment_keys_find(const struct segment_keys *keys, struct key_filter filter, uint32_t from,
                        struct bytes *offsets);
 
-/* Returns the numbers of the names, sorted by their bytes. The caller frees them. */
+/* Returns the numbers of all keys, in key order. The caller frees the array. */
 uint32_t *segment_keys_sort(const struct segment_keys *keys);
 
 #endif

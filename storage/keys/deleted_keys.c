@@ -29,7 +29,7 @@ static enum err remove_listed(struct key_tables *tables, uint64_t forgotten_id, 
 }
 
 /* Removes deletions made below feature level 4. They are not in the table `deletions`, but are
- * older than all listed deletions, so a single pass over the collection removes them. The row
+ * older than all listed deletions, so a single pass over the table `keys` removes them. The row
  * KEY_NOTE_SWEEP stores the rowid below which the pass continues. */
 static enum err remove_unlisted(struct key_tables *tables, uint64_t forgotten_id, bool *done)
 {
@@ -49,8 +49,8 @@ static enum err remove_unlisted(struct key_tables *tables, uint64_t forgotten_id
                             &(struct key_row){.id = KEY_NOTE_SWEEP, .ts = below});
 }
 
-/* Prunes the replaced values first, and then the deletions. Forgotten changes are below first_id,
- * so no read needs the values that they replaced. */
+/* Prunes the replaced values first, and then the deletions. Changes up to `forgotten_id` have been
+ * trimmed from the log, so no read needs the values that they replaced. */
 static enum err remove_some(struct key_tables *tables, uint64_t forgotten_id, bool *done)
 {
     TRY(key_tables_create(tables));

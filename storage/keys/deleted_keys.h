@@ -1,9 +1,9 @@
-/* deleted_keys.h - forgetting deleted keys.
+/* deleted_keys.h - removes ("forgets") the records of deleted keys after their retention period.
  *
- * A deleted key keeps its row in the collection, so that a watch that returns after a trim learns
- * of the deletion. Once the deletion is trimmed and older than retention.deleted_s, the leader
- * raises forgotten_id with a trim entry. From that entry on the deletion counts as absent on every
- * node, and each node removes the row independently. */
+ * A deleted key keeps its row in state.db, so that a watch that resumes after the log was trimmed
+ * still learns of the deletion. Once the deletion is trimmed and older than retention.deleted_s,
+ * the leader raises forgotten_id with a trim entry. From that entry on the deletion counts as
+ * absent on every node, and each node removes the row independently. */
 #ifndef STORAGE_KEYS_DELETED_KEYS_H
 #define STORAGE_KEYS_DELETED_KEYS_H
 

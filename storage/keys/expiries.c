@@ -5,7 +5,8 @@
 enum {
     DELETIONS_MAX = 4096,
     BYTES_MAX = 2 << 20, /* the limit on the rows read and the bodies built for the deletions */
-    /* The limit on the rows scanned. Renewed or deleted keys stay listed until the next flush. */
+    /* The limit on the rows scanned. Not every row yields a deletion, because renewed or deleted
+     * keys stay in the table `expiries` until the next flush. */
     ROWS_MAX = 32768,
 };
 

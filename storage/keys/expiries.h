@@ -9,8 +9,9 @@
 #include "storage/keys/collection.h"
 #include "storage/state/state.h"
 
-/* Adds the deletions of some keys that are due to `batch`. *again_ms is the time until more can be
- * due, or 0 if the regular interval is enough. Returns ERR_CORRUPT or ERR_IO. */
+/* Adds deletions to `batch` for a limited number of expired keys. Sets *again_ms to the delay after
+ * which the caller should call again, or to 0 if its regular polling interval is enough. Returns
+ * ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err expiries_find(const struct collection *collection, struct state *state,
                                 const struct expiry_clocks *clocks, struct expiry_batch *batch,
                                 uint64_t *again_ms);

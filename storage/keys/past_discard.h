@@ -1,4 +1,5 @@
-/* past_discard.h - measures the values that past_values.h has kept, or discards them to free space.
+/* past_discard.h - measures the overwritten values that are kept for reads of past states
+ * (past_values.h), or discards them to free space.
  *
  * A pass goes through the tables `purged` and `replaced` in short steps. */
 #ifndef STORAGE_KEYS_PAST_DISCARD_H

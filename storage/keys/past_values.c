@@ -51,7 +51,7 @@ static enum err read_earliest(const struct past_values *past, struct key_tables 
     return ERR_NONE;
 }
 
-/* Finds the newest change that may have replaced a marked value. */
+/* Finds the newest change that may have overwritten a value that is recorded as lost. */
 static enum err read_last_lost(struct key_tables *tables, uint64_t *id)
 {
     struct key_row note;
@@ -69,8 +69,8 @@ static const uint8_t *hash_before(const struct segment_set *segments,
                                  : segments->last_hash;
 }
 
-/* Returns the base that follows the oldest segment. If the segment's last change is corrupt, the
- * only consequence is that `ts` is 0. */
+/* Returns `past->base`, advanced to the end of the oldest segment. If the segment's last change is
+ * corrupt, the only consequence is that `ts` is 0. */
 static struct past_base base_after(const struct past_values *past, struct segment_set *segments)
 {
     const struct segment_handle *oldest = segments->handles[0];
@@ -157,7 +157,7 @@ static enum err copy_value(struct copying *copying, struct span key, uint64_t id
     return key_tables_write(tables, KEY_PURGED_SET, &kept);
 }
 
-/* Leaves the cursor at the first key that is not handled. */
+/* Copies one batch of values, and leaves the cursor at the first key of the next batch. */
 static enum err copy_values(struct copying *copying, struct span from, uint64_t first_id)
 {
     struct key_cursor *cursor = &copying->cursor;
@@ -308,7 +308,7 @@ void past_values_give_up(struct past_values *past, struct segment_set *segments)
     *past = (struct past_values){.base = base, .durable_index = base.next_index};
 }
 
-/* If the next change is not flushed yet, the collection still has the value. */
+/* If change `next_id` is not flushed yet, the key's row in state.db still has the old value. */
 enum err past_values_find(const struct past_values *past, struct state *state, struct span key,
                           uint64_t next_id, struct span *row)
 {

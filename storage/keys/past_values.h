@@ -1,17 +1,19 @@
-/* past_values.h - values whose change is no longer in the log, but whose next change is.
+/* past_values.h - keeps a key's old value if the change that wrote it has left the log, while the
+ * change that overwrote it is still in the log.
  *
- * With them, the state is known at every point from first_id - 1 on. There are two ways for a value
- * to get into this situation, and a table for each (key_tables.h):
+ * These values make it possible to read the keys as of any change from first_id - 1 on. Depending
+ * on the order of events, a value is stored in one of two tables (key_tables.h):
  *
- * - `replaced`: its segment was deleted, and later the key is written again. The flush copies the
- *   old row. Rows are found by the id of the next change, so that they are appended, and a write to
- *   a random key costs no further page.
- * - `purged`: the key was written again, and later the segment is deleted. It is copied just
- * before.
+ * `replaced`: the value's segment was deleted first, and the key is overwritten later. The flush
+ * then copies the old row. The table is keyed by the id of the overwriting change, so new rows are
+ * appended, and a write to a random key dirties no additional page.
  *
- * A value that cannot be kept never delays a trim.
- * It leaves a mark, which is a row without content, so only the reads that need this value fail. If
- * the node cannot tell which keys are affected, or cannot write marks, it raises `earliest_id`. */
+ * `purged`: the key was overwritten first, and the value's segment is deleted later. The value is
+ * copied just before the segment is deleted.
+ *
+ * A value that cannot be kept never delays a trim. A row without content (a mark) is stored in its
+ * place, so only the reads that need this value fail. If the node cannot tell which keys are
+ * affected, or cannot write marks, it raises `earliest_id`. */
 #ifndef STORAGE_KEYS_PAST_VALUES_H
 #define STORAGE_KEYS_PAST_VALUES_H
 
@@ -32,7 +34,7 @@ struct past_base {
     uint8_t hash[HASH_SIZE];      /* the hash of the change before next_id */
     uint64_t earliest_id; /* a change up to this id may have replaced a value that is lost */
     /* The following fields are not stored. */
-    uint64_t keep_below; /* a flush copies rows below this id */
+    uint64_t keep_below; /* a flush saves an overwritten row if its id is below this */
     uint64_t low_bytes;  /* below this much free space the disk is low; set by the owner */
     bool has_marks;      /* the feature level allows marks for lost values */
 };
@@ -40,7 +42,7 @@ struct past_base {
 struct past_values {
     struct past_base base;
     uint64_t durable_index; /* base.next_index as of the last checkpoint */
-    /* The progress in the oldest segment. */
+    /* The progress of copying from the oldest segment. */
     bool is_pruned, has_lost;
     size_t kept_bytes; /* the bytes copied while disk space was low */
     size_t next_key_size;
@@ -50,8 +52,8 @@ struct past_values {
 /* Reads the stored base. Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err past_values_open(struct past_values *past, struct key_tables *tables);
 
-/* Raises `earliest_id` if the log begins after the base, or if the feature level keeps no values.
- * To be called after the segments are opened, and when changes are added. */
+/* Raises `earliest_id` if the log begins after the base, or if the feature level is too low to keep
+ * past values. To be called after the segments are opened, and when changes are added. */
 void past_values_update(struct past_values *past, struct segment_set *segments,
                         uint64_t feature_level);
 
@@ -82,10 +84,10 @@ static inline bool past_values_has_passed(const struct past_values *past,
     return past->base.next_index > oldest->last;
 }
 
-/* Copies some values of the oldest segment, in a transaction of its own. The values of the
- * collection must have been copied out of the segment first (log_values.h). After ERR_NOSPACE,
- * ERR_CORRUPT or ERR_NOT_FOUND (the segment has no key section) the caller gives up. Also returns
- * ERR_IO. */
+/* Copies some values of the oldest segment, in a transaction of its own. The current values of keys
+ * must have been copied out of the segment first (log_values.h). After ERR_NOSPACE, ERR_CORRUPT or
+ * ERR_NOT_FOUND (the segment has no key section) the caller must call past_values_give_up(). Also
+ * returns ERR_IO. */
 MUST_USE enum err past_values_copy(struct past_values *past, const struct collection *collection,
                                    struct state *state, struct segment_set *segments);
 
@@ -93,13 +95,14 @@ void past_values_give_up(struct past_values *past, struct segment_set *segments)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Finds the value that the change `next_id` has replaced. That change must be the first change of
- * its key in any segment. The row is empty if the key was absent, and is borrowed until `state` is
- * used again. Returns ERR_TRUNCATED if the value is not known, ERR_CORRUPT or ERR_IO. */
+/* Finds the value that the change `next_id` has replaced. That change must be the key's oldest
+ * change that is still in a segment. The row is empty if the key was absent, and is borrowed until
+ * `state` is used again. Returns ERR_TRUNCATED if the value is not known, ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err past_values_find(const struct past_values *past, struct state *state,
                                    struct span key, uint64_t next_id, struct span *row);
 
-/* Finds the point from which past_values_find() always succeeds. Returns ERR_CORRUPT or ERR_IO. */
+/* Sets *id so that no past value is missing for reads as of that change or later. Returns
+ * ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err past_values_earliest(const struct past_values *past, struct key_tables *tables,
                                        uint64_t *id);
 

@@ -1,7 +1,7 @@
 /* tag_sweep.h - removes the rows of forgotten tags from state.db.
  *
- * Apply decides which tags are forgotten (apply_tags.h), and from then on their rows have no
- * effect. Each node removes them independently, in one pass over all tags. */
+ * A tag that has not been used for a long time is forgotten (apply_tags.h), and from then on its
+ * rows are ignored. Each node removes them independently, in one pass over all tags. */
 #ifndef STORAGE_KEYS_TAG_SWEEP_H
 #define STORAGE_KEYS_TAG_SWEEP_H
 
@@ -16,8 +16,8 @@ struct tag_sweep {
 
 void tag_sweep_close(struct tag_sweep *sweep);
 
-/* Continues the pass, in a transaction of its own. `forgotten_id` comes from the mark stored in
- * state.db. Returns ERR_NOSPACE, after which the step can be repeated, ERR_CORRUPT or ERR_IO. */
+/* Continues the pass, in a transaction of its own. `forgotten_id` comes from the apply_mark stored
+ * in state.db. Returns ERR_NOSPACE, after which the step can be repeated, ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err tag_sweep_step(struct tag_sweep *sweep, struct state *state,
                                  uint64_t forgotten_id);
 

@@ -3,8 +3,8 @@
  * A prefix can have far more deleted keys than live ones, and most scans do not need them. From
  * SETTINGS_LEVEL_TOMBSTONES on, each flush therefore moves their rows from `keys` to `tombstones`,
  * oldest first. That table has the same columns, and the id of a deletion is its rowid. A key is in
- * at most one of the two. state_keys.h reads them, and deleted_keys.h decides when tombstones are
- * removed. */
+ * at most one of the two tables. state_keys.h reads both, and deleted_keys.h decides when
+ * tombstones are removed. */
 #ifndef STORAGE_KEYS_TOMBSTONES_H
 #define STORAGE_KEYS_TOMBSTONES_H
 

@@ -2,8 +2,8 @@
 
 #include "storage/file/columns.h"
 
-/* The most tags that one proof reads for all of its terms. Beyond this limit the proof gives up,
- * rather than stall other reads. */
+/* The maximum number of tags that one call of trimmed_tags_prove() reads. Beyond this limit it
+ * gives up, rather than stall other reads. */
 enum { PROOF_TAGS_MAX = 1 << 19 };
 
 static uint32_t row_crc(struct span key, uint64_t id)
@@ -89,9 +89,10 @@ static enum err write_slice(struct trimmed_tags *trimmed, struct store *store, s
     return ERR_NONE;
 }
 
-/* Shortens the range so that it ends at first_id. state.db can have recorded a trim that it has not
- * applied yet, and after a restore from such a copy, different changes get the same ids. The rows
- * of the tags may stay, because an id that is too high only prevents a proof. */
+/* Shortens the range so that it ends at first_id. A copy of state.db may contain the range of a
+ * trim that is not yet part of its applied state. After a restore from such a copy, the ids in that
+ * range can be assigned to different changes. The rows of the tags may stay, because an id that is
+ * too high only prevents a proof. */
 static enum err shorten_range(struct trimmed_tags *trimmed, struct store *store,
                               const struct segment_set *segments)
 {
@@ -124,7 +125,7 @@ static enum err check_rows(struct store *store, sqlite3_stmt *rows, struct span 
     return ERR_NONE;
 }
 
-/* Counts the terms that no trimmed change above `since` has. */
+/* Counts the filter terms that match no trimmed change after `since`. */
 static enum err count_clear(struct store *store, const struct texts *terms, uint64_t since,
                             uint32_t *budget, uint32_t *count)
 {
@@ -144,9 +145,10 @@ static enum err count_clear(struct store *store, const struct texts *terms, uint
     return err;
 }
 
-/* Returns the terms of `all` that lie within a term of `any`, or all of them if `any` is empty. A
- * tenant may name any tag in `all`, but only its own in `any`. A proof based on the other terms
- * would tell the tenant whether, and up to which id, another tenant has used a tag. */
+/* Returns the terms of filter->all that are covered by a term of filter->any. If filter->any is
+ * empty, returns every term of filter->all. A tenant may name any tag in `all`, but only its own in
+ * `any`. A proof based on the other terms would tell the tenant whether, and up to which id,
+ * another tenant has used a tag. */
 static struct texts own_terms(const struct filter *filter)
 {
     struct texts own = {0};

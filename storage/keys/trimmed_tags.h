@@ -1,13 +1,13 @@
 /* trimmed_tags.h - for each tag, the newest change with that tag that was trimmed from the log.
  *
  * A reader whose position was trimmed has missed nothing if none of the trimmed changes after it
- * matches its filter. The indexes that could tell are deleted with their segments, so the answer is
- * copied into state.db after each trim.
+ * matches its filter. The indexes needed to check this are deleted with their segments, so each
+ * tag's newest trimmed change is recorded in state.db after each trim.
  *
- * The table is not replicated state. It is complete for one range of ids, which starts over when a
- * trim could not be recorded: on a full disk, or by an earlier version. Outside of that range the
- * table cannot prove that a reader has missed nothing. The SQL tables are created by the first
- * trim; earlier versions ignore them. */
+ * The table is not replicated state. It is complete for one range of ids. The range starts over
+ * whenever a trim was not recorded, because the disk was full or an earlier version was running.
+ * Outside of that range the table cannot prove that a reader has missed nothing. The SQL tables are
+ * created by the first trim; earlier versions ignore them. */
 #ifndef STORAGE_KEYS_TRIMMED_TAGS_H
 #define STORAGE_KEYS_TRIMMED_TAGS_H
 
@@ -18,8 +18,9 @@
 enum { TRIMMED_TAGS_STEP = 1024 }; /* tags that one step looks at */
 
 struct trimmed_tags {
-    uint64_t from, to; /* the table is complete for the ids from..to - 1 */
-    /* The ids to..walk_to - 1, which are all in one segment, are being recorded; 0 if none are. */
+    uint64_t from, to; /* the table is complete for the ids in [from, to) */
+    /* The ids in [to, walk_to) are currently being recorded, and all lie in one segment. `walk_to`
+     * is 0 if no recording is in progress. */
     uint64_t walk_to;
     uint64_t next_tag; /* the number of the next tag to record in the segment */
 };

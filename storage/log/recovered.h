@@ -27,16 +27,20 @@ struct recovered {
     uint32_t segment_count;
     uint64_t incarnation;
     uint64_t first_index, last_index; /* the bounds of the log; 1 and 0 if it is empty */
-    uint64_t applied_index;           /* durable in state.db; never above last_index */
-    bool state_lost;    /* the state cannot be rebuilt, because the log has been trimmed */
-    bool may_vote;      /* false if the directory is corrupt, copied or restored (I18) */
+    /* The last entry durable in state.db; never above last_index. */
+    uint64_t applied_index;
+    bool state_lost; /* the state cannot be rebuilt, because the log has been trimmed */
+    /* False if the directory is corrupt, copied or restored (I18 in
+     * docs/internals/guarantees.md). */
+    bool may_vote;
     const char *damage; /* a human-readable description of the damage, or NULL */
 };
 
 struct recovery {
     char *data_dir;
-    char *home;  /* directory of log and state (generation.h) */
-    int lock_fd; /* holds the lock of the data directory (S11); 0: none */
+    char *home; /* directory of log and state (generation.h) */
+    /* Holds the lock of the data directory; 0: none (S11 in docs/internals/guarantees.md). */
+    int lock_fd;
     struct segment_dir dir;
     struct ballot ballot;
     struct segment **writers; /* the open unsealed segments, oldest first */
@@ -47,9 +51,10 @@ struct recovery {
      * none. */
     uint64_t base_index, base_term;
     uint8_t base_hash[HASH_SIZE];
-    bool last_unreadable; /* the last segment found is damaged; the next one has a copy of its last
-                             entry */
-    uint64_t last_term;   /* the term of the last entry; 0 if the log is empty */
+    /* True if the segment found most recently is corrupt. The next segment has a copy of the
+     * corrupt segment's last entry. */
+    bool last_unreadable;
+    uint64_t last_term; /* the term of the last entry; 0 if the log is empty */
     uint8_t last_hash[HASH_SIZE];
     struct bytes old_configs; /* the newest configuration entries of sealed files, newest first */
 };

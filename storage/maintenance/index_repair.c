@@ -6,7 +6,8 @@
 #include "storage/flush/index_rebuild.h"
 #include "storage/state/saved_runs.h"
 
-/* Reads wait during a step, so it is followed by a pause that is this many times as long. */
+/* A repair step blocks reads, so each step is followed by a pause of PAUSE_FACTOR times its
+ * duration. */
 enum { PAUSE_FACTOR = 4 };
 
 /* Rebuilds the index in the job's thread. It opens its own connection to state.db, because the

@@ -1,5 +1,7 @@
-/* index_repair.h - rebuilds corrupt .index files while the node runs, and saves the runs of intact
- * ones in state.db, so that even a file that is lost completely can be rebuilt. */
+/* index_repair.h - rebuilds corrupt .index files while the node is running.
+ *
+ * It also copies the runs of each intact index, which map log entries to change ids, into state.db
+ * (saved_runs.h). With that copy, even a file that is lost completely can be rebuilt. */
 #ifndef STORAGE_MAINTENANCE_INDEX_REPAIR_H
 #define STORAGE_MAINTENANCE_INDEX_REPAIR_H
 

@@ -1,6 +1,6 @@
 /* key_reindex.h - adds the key section (index/key_section.h) to .index files that an earlier
- * version has written, or whose section was corrupt. Until then, a query by key reads the changes
- * of such a segment. */
+ * version has written, or whose section was corrupt. Until the section exists, a query by key has
+ * to scan the changes of such a segment. */
 #ifndef STORAGE_MAINTENANCE_KEY_REINDEX_H
 #define STORAGE_MAINTENANCE_KEY_REINDEX_H
 

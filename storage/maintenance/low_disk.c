@@ -20,8 +20,8 @@ static uint64_t missing_bytes(const struct state_writer *writer)
     return disk.total_bytes > 0 ? low_bytes - min_u64(disk.free_bytes, low_bytes) : 0;
 }
 
-/* Releases free pages and empties the WAL. Moved pages go through the WAL, and only a checkpoint
- * truncates the database file. */
+/* Releases free pages and empties the WAL. The WAL must be emptied because relocated pages are
+ * written to the WAL, and only a checkpoint truncates the database file. */
 static enum err shrink(struct low_disk *low, struct store *store)
 {
     bool done = true;
@@ -42,8 +42,9 @@ static enum err continue_pass(struct low_disk *low, struct state_writer *writer)
                              writer->buffer.at.last_id);
 }
 
-/* Measures the past values, and decides whether to discard them. Half of the missing bytes is
- * enough, because a row can occupy twice its size on disk. */
+/* Measures the past values, and decides whether to discard them. Discarding is worthwhile even if
+ * they total only half of the bytes that must be freed, because a row can occupy twice its size on
+ * disk. */
 static enum err measure(struct low_disk *low, struct state_writer *writer)
 {
     TRY(continue_pass(low, writer));

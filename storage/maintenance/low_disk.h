@@ -1,8 +1,9 @@
-/* low_disk.h - shrinks state.db while disk space is low (S8).
+/* low_disk.h - shrinks state.db while disk space is low (S8 in docs/internals/guarantees.md).
  *
- * A round releases the free pages and empties the WAL. If that is not enough, it discards past
- * values, the large ones first, but only if they make up much of the missing space. It does not
- * trim the log or delete keys: those are decisions of the cluster. */
+ * A round releases the free pages and empties the WAL. If that is not enough, it discards the
+ * overwritten values kept for reads of past states (past_values.h), large ones first. It does so
+ * only if that would free a substantial part of the space needed. It does not trim the log or
+ * delete keys: those are decisions of the cluster. */
 #ifndef STORAGE_MAINTENANCE_LOW_DISK_H
 #define STORAGE_MAINTENANCE_LOW_DISK_H
 

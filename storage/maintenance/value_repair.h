@@ -1,8 +1,9 @@
 /* value_repair.h - replaces corrupt values that are still in the log (log_values.h) with the copies
  * that other servers made when they trimmed their logs.
  *
- * No server has the log entry any more, so the segment cannot be repaired. It can be deleted once
- * it has no value that is needed. The requests travel with those of segment_repair.h. */
+ * No server has the log entry any more, so the segment cannot be repaired. The segment can be
+ * deleted once no key's value depends on it. Requests for values are sent together with the
+ * requests of segment_repair.h. */
 #ifndef STORAGE_MAINTENANCE_VALUE_REPAIR_H
 #define STORAGE_MAINTENANCE_VALUE_REPAIR_H
 

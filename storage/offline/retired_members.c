@@ -8,8 +8,9 @@
 #include <sys/stat.h>
 
 /* Returns true if the data directory is a copy. The supervisor detects a copy only when it starts
- * the node, so its file identity/place is checked here. That file begins with its own inode number,
- * or with 0 if inode numbers are not stable (supervisor/copy_check.h). */
+ * the node, so this offline code checks the supervisor's file `identity/place` itself. That file
+ * begins with its own inode number, or with 0 if inode numbers are not stable
+ * (supervisor/copy_check.h). */
 static bool is_copy(const char *data_dir)
 {
     char path[PATH_MAX], text[32];

@@ -12,10 +12,12 @@
 
 enum {
     VALUE_BYTES_MIN = 512,
-    /* A short query patches only large values. It has time to read at most one base, because the
-     * base's whole put must be read. */
+    /* A query with a short time limit patches only large values. It has time to read at most one
+     * base, because the base's whole put must be read. */
     SHORT_QUERY_VALUE_BYTES_MIN = 64 << 10,
-    SHRINK_FACTOR_MIN = 4, /* plain compression achieves about this ratio anyway */
+    /* A patch must be this many times smaller than the value, because plain compression achieves
+     * about this ratio anyway. */
+    SHRINK_FACTOR_MIN = 4,
     /* From this size of the base on, zstd's long-distance matching is enabled, because its normal
      * search remembers too few positions. */
     LONG_DISTANCE_BYTES = 32 << 10,
@@ -29,7 +31,7 @@ struct base {
 /* A row whose value may become a patch. */
 struct candidate {
     struct span row;
-    struct base base; /* its value is empty unless it is in this page */
+    struct base base; /* `base.value` is empty unless the base is in this page */
     /* The location of the patched row in `patched_rows`; the size is 0 if the row stays whole. */
     size_t patched_at, patched_size;
 };
@@ -84,8 +86,8 @@ static uint64_t find_base(struct patch_encoder *encoder, struct span key, uint64
     return filter_scan_previous(&encoder->scan, before, 0, &id) == ERR_NONE ? id : 0;
 }
 
-/* Reads a base from the log, or returns an empty base on error. Corruption is left to the scrub,
- * because this read can do without the base. */
+/* Reads a base from the log, or returns an empty base on error. Corruption is left for the
+ * background scrub to handle, because this read can do without the base. */
 static struct base read_base(struct patch_encoder *encoder, uint64_t id)
 {
     struct change change;
@@ -152,7 +154,8 @@ static void patch_row(struct patch_encoder *encoder, struct candidate *candidate
     if (change.data.size == 0)
         return;
     change_row_encode(id, ts, hash.data, &change, out);
-    /* One more field; the msgpack map is small, so its count is in this byte. */
+    /* Increment the field count of the msgpack map, for `size`. The map is small, so the count is
+     * in its first byte. */
     out->data[map_at]++;
     wire_pack_counter(out, "size", size);
     candidate->patched_at = map_at;
@@ -171,8 +174,8 @@ static int compare_rows(const void *left, const void *right)
     return (a->row.data > b->row.data) - (a->row.data < b->row.data);
 }
 
-/* Appends the page with its patches. Reading a base reads its whole put, and the reader keeps only
- * the last one, so the patches are made in the order of their bases. */
+/* Appends the page with its patches. Reading a base reads its whole put, and the reader caches only
+ * the last put, so the patches are made in the order of their bases. */
 static void append_page(struct patch_encoder *encoder, struct bytes *out)
 {
     struct candidate *candidates = (struct candidate *)(void *)encoder->candidates.data;

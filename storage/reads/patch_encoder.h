@@ -1,4 +1,5 @@
-/* patch_encoder.h - replaces the values in a page of the log by patches (value_patch.h). */
+/* patch_encoder.h - replaces the values in a page of changes by patches against each key's previous
+ * value, the base (value_patch.h). */
 #ifndef STORAGE_READS_PATCH_ENCODER_H
 #define STORAGE_READS_PATCH_ENCODER_H
 

@@ -76,8 +76,8 @@ struct key_walk {
     uint32_t count; /* only for note_few_keys */
 };
 
-/* Raises `newest_key` to the id of this row. Forgotten deletions are ignored, because nodes remove
- * their rows at different times. */
+/* Raises `newest_key` to the id of this row. Forgotten deletions (those past their retention; see
+ * deleted_keys.h) are ignored, because nodes remove their rows at different times. */
 static enum err note_key(void *owner, struct span key, struct state_key *row)
 {
     const struct key_walk *walk = owner;
@@ -90,9 +90,9 @@ static enum err note_key(void *owner, struct span key, struct state_key *row)
     return ERR_NONE;
 }
 
-/* Scans one page of keys for their newest change. If a key has changed above the bound, the bound
- * cannot be lowered, because the key may also have changed just below it. The result is at least
- * `floor`, unless the bound is lower. */
+/* Scans one page of keys for their newest change. If a key's newest change has an id above
+ * search->bound, the bound cannot be lowered, because the key may also have changed just below it.
+ * The result is at least `floor`, unless the bound is lower. */
 static enum err search_keys(struct read_service *service, struct span prefix,
                             const struct texts *except, uint64_t floor,
                             struct prefix_search *search)
@@ -173,10 +173,10 @@ static struct prefix_search *newest_search_of(struct prefix_bounds *bounds, stru
                      &(struct prefix_search){.phase = SEARCH_KEYS, .bound = id, .id = id});
 }
 
-/* Does one step of prefix_bounds_newest. The first search reads the keys, because for a quiet
- * prefix it would have to scan the whole log. Later searches read the log back to the previous
- * search. The log's index cannot exclude the keys in `except`, so with exclusions a match leads to
- * another scan of the keys. */
+/* Does one step of prefix_bounds_newest. The first search reads the keys, because a log search
+ * would scan the whole log if the prefix rarely changes. Later searches read only the part of the
+ * log added since the previous search. The log's index cannot exclude the keys in `except`, so with
+ * exclusions a match leads to another scan of the keys. */
 static enum err step_to_newest(struct read_service *service, struct span prefix,
                                const struct texts *except, struct prefix_search *search)
 {

@@ -1,10 +1,11 @@
-/* prefix_bounds.h - finds the newest change of a prefix up to an id.
+/* prefix_bounds.h - finds the newest change to any key under a prefix, among the changes up to a
+ * given id.
  *
- * A watcher is up to date with change N if its position is at least the id of its prefix's newest
- * change up to N. Many watchers share a prefix, and a rollout asks again and again, so the results
- * are cached; they stay valid within one history. The search reads the index of the log backwards,
- * and then, below the first change that is kept, the newest change of each key. A prefix with few
- * keys usually needs only the newest change of each key. */
+ * A watcher is up to date with change N if its prefix has not changed between its position and N.
+ * Many watchers share a prefix, and a rollout polls repeatedly, so the results are cached; they
+ * stay valid within one history. The search reads the index of the log backwards. If it reaches the
+ * start of the log, it continues by scanning the newest change of each key. For a prefix with few
+ * keys, scanning the keys is usually enough. */
 #ifndef STORAGE_READS_PREFIX_BOUNDS_H
 #define STORAGE_READS_PREFIX_BOUNDS_H
 
@@ -23,7 +24,7 @@ void prefix_bounds_close(struct prefix_bounds *bounds);
 
 /* Sets *bound such that no change of the prefix lies after *bound and up to `id`. Change `id` must
  * already be applied. The search ends when the bound is at most `goal`. Otherwise the bound is the
- * id of a change of the prefix, or is higher than that because trims have removed the evidence. If
+ * id of a change of the prefix, or only an upper bound for that id if the log has been trimmed. If
  * the timer of the service expires first, *is_complete is false, and the next call continues the
  * search. Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
@@ -35,10 +36,11 @@ struct prefix_newest {
     bool is_complete;     /* false: the timer has expired, and the next call continues */
 };
 
-/* Finds the newest change of a prefix, without the keys that begin with one of `except`, up to a
- * point that is at least `min_id`. Change `min_id` must already be applied. Forgotten deletions do
- * not count. The id can be too high only if one of the keys has changed again after that point.
- * Returns ERR_CORRUPT or ERR_IO. */
+/* Finds the newest change under a prefix, ignoring keys that begin with a string in `except`. The
+ * search covers the changes up to out->searched_id, which is at least `min_id`. Change `min_id`
+ * must already be applied. Deletions past their retention (deleted_keys.h) are ignored. out->id can
+ * be too high only if one of the keys has changed again after out->searched_id. Returns ERR_CORRUPT
+ * or ERR_IO. */
 MUST_USE enum err prefix_bounds_newest(struct prefix_bounds *bounds, struct span prefix,
                                        const struct texts *except, uint64_t min_id,
                                        struct prefix_newest *out);

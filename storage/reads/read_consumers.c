@@ -24,7 +24,8 @@ static bool may_read_prefix(const struct listing *listing, const struct consumer
                                key_prefixes_cover(&listing->readable, row->prefix));
 }
 
-/* A rejection belongs to the client that caused it, not to the owner of the name. */
+/* A row for a rejected watcher belongs to the client whose report was rejected, not to the client
+ * that owns the consumer name. */
 static bool is_owned(const struct consumer_row *row, struct span owner)
 {
     return consumers_is_owned(
@@ -64,9 +65,9 @@ static enum err check_state(const struct listing *listing, const struct consumer
     return ERR_NONE;
 }
 
-/* Sets *state to "has", "failed" or "behind", or to NULL if the query ran out of time. A consumer
- * that reports a failure for the state at its own position no longer has that state, for example
- * because it was reinstalled. */
+/* Sets *state to "has", "failed" or "behind", or to NULL if the query ran out of time. If a
+ * consumer reports a failure for the version at its own position, it no longer has that version,
+ * for example because its machine was reinstalled. */
 static enum err decide(const struct listing *listing, const struct consumer_row *row,
                        const char **state)
 {

@@ -62,7 +62,8 @@ static enum err select_at_point(void *owner, struct span key, struct state_key *
     if (row->id <= query->point)
         return ERR_NONE;
     begin_search(query, key);
-    query->scan.needs_lists = true; /* reading the changes instead might never finish in time */
+    /* Require the index, because scanning the changes might never finish in time. */
+    query->scan.needs_lists = true;
     query_timer_start(&query->timer, clock_now_us, QUERY_TIME_US);
     TRY(filter_scan_previous(&query->scan, query->point + 1, 0, &id));
     if (query->scan.stopped)
@@ -84,7 +85,8 @@ static enum err find_at_point(struct past_query *query, struct span key, struct 
 
 /* ---- the point ------------------------------------------------------------------------------- */
 
-/* *ts is 0 if the change is gone and its time was not kept. */
+/* Finds the time of a change. *ts is 0 if the change is no longer in any segment and its time was
+ * not kept. */
 static enum err time_of(struct past_query *query, uint64_t id, uint64_t *ts)
 {
     const struct state_writer *writer = query->service->writer;
@@ -200,8 +202,8 @@ static bool add_to_history(struct past_query *query, struct span row)
     return fits;
 }
 
-/* Finds the key's trimmed deletion if it has the private mark, which a publisher needs to know
- * about. Otherwise *row is empty. */
+/* Sets *row to the key's newest change if that is a trimmed deletion marked as private, because a
+ * publisher needs to know that the key was private. Otherwise *row is empty. */
 static enum err find_private_deletion(struct past_query *query, struct span *row)
 {
     struct state_writer *writer = query->service->writer;

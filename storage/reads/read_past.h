@@ -1,8 +1,9 @@
 /* read_past.h - reads keys as they were at an earlier point, and the history of a key.
  *
- * The value of a key at a point is in the collection if the key has not changed since. Otherwise it
- * is the last change up to that point in any segment, including trimmed segments, or else the value
- * that keys/past_values.h has kept. */
+ * The value of a key at a point (a change id) is its current value if the key has not changed
+ * since. Otherwise it comes from the last change up to that point in any segment, including
+ * segments that are trimmed but not yet deleted, or else from the copy that keys/past_values.h has
+ * kept. */
 #ifndef STORAGE_READS_READ_PAST_H
 #define STORAGE_READS_READ_PAST_H
 

@@ -19,8 +19,9 @@ static void begin_with_reset(struct step *step)
     step->reply->reset = true;
 }
 
-/* Moves a position from another history to this node's history, or resets the watch. This requires
- * `is_confirmed`, because otherwise this node may itself be a remnant of the replaced history. */
+/* Handles a position from another history of the log, as after a restore. Keeps the position if it
+ * lies before the fork of the two histories, and otherwise resets the watch. The request must have
+ * `is_confirmed` set, because otherwise this node's own history might be the outdated one. */
 static enum err change_history(struct step *step)
 {
     struct watch_position *position = &step->position;

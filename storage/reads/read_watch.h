@@ -1,9 +1,9 @@
 /* read_watch.h - takes one step of a watch (protocol/log/watch_position.h).
  *
- * A watch that starts, or whose position was trimmed, notes the head of the log and scans the keys.
- * Each page of the scan shows a later state, so the log is then read from that head, at least up to
- * the state of the last page. The client's copy is synced only once it reaches that state or a
- * later head. */
+ * A new watch, or one whose position was trimmed, records the id of the newest change and then
+ * scans the keys page by page. Writes continue meanwhile, so the pages are not a consistent
+ * snapshot. The watch therefore replays the log from the recorded id, at least up to the id at
+ * which the last page was read. Only then is the client's copy reported as synced. */
 #ifndef STORAGE_READS_READ_WATCH_H
 #define STORAGE_READS_READ_WATCH_H
 

@@ -15,9 +15,9 @@
 MUST_USE enum err snapshot_stage_build(struct snapshot_receive *incoming, uint64_t generation,
                                        char newest[SEGMENT_NAME_MAX]);
 
-/* Checks that the manifest describes state and log (I16), and reads all of the state, which is too
- * slow for a running node. Changes nothing. On ERR_CORRUPT, `*name` is the name of the corrupt
- * file. */
+/* Checks that the manifest matches the state and the log (I16 in docs/internals/guarantees.md). It
+ * reads the whole state, so it is too slow to use in a running node. Changes nothing. On
+ * ERR_CORRUPT, `*name` is the name of the corrupt file. */
 MUST_USE enum err snapshot_stage_check(const char *directory, const struct manifest *manifest,
                                        const char **name);
 

@@ -11,7 +11,8 @@ enum { ROW_HEAD_BYTES = 32 };
 #define SELECT(table) "SELECT key, id, removed, row, crc FROM " table
 #define IN_ORDER      " WHERE key >= ?1 ORDER BY key"
 
-/* Compares the key next to ?1 in SQLite's index, on one side, with the key in its row. */
+/* Finds the index entry just before or after ?1, depending on `side`, and checks that its key
+ * equals the key in the table row that it points to. */
 #define IS_INTACT(table, side)                                                     \
     "coalesce((SELECT i.key IS t.key FROM " table " AS i LEFT JOIN " table " AS t" \
     " ON t.rowid = i.rowid WHERE i.key " side " LIMIT 1), 1)"
@@ -68,8 +69,9 @@ static enum err check_large_row(struct key_reader *reader)
     return memmem(head, sizeof head, id.data, id.size) != NULL ? ERR_NONE : ERR_CORRUPT;
 }
 
-/* Makes sure that a missing key is not just hidden. A flipped bit in the index can lead the search
- * to a wrong position, and then a corrupt key is next to that position. */
+/* Verifies that a key is really absent, and not hidden by a corrupt index. If a flipped bit has led
+ * the search to a wrong position, a corrupt key is next to that position, so both neighbours are
+ * checked. */
 static enum err check_neighbours(struct key_reader *reader, struct span key)
 {
     bool found;
@@ -80,7 +82,8 @@ static enum err check_neighbours(struct key_reader *reader, struct span key)
     return is_intact ? ERR_NONE : ERR_CORRUPT;
 }
 
-/* The row is copied, because a statement that is not reset would block every checkpoint. */
+/* Reads one row. It is copied so that the statement can be reset, because an active statement would
+ * block every checkpoint. */
 static enum err read_one(struct key_reader *reader, sqlite3_stmt *read, struct state_key *row)
 {
     bool found;

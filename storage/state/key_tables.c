@@ -161,7 +161,8 @@ enum err key_tables_write(struct key_tables *tables, enum key_statement statemen
     return run(tables, statement, arguments, NULL);
 }
 
-/* The row is copied, because a statement that is not reset would block every checkpoint. */
+/* The row is copied so that the statement can be reset, because an active statement would block
+ * every checkpoint. */
 enum err key_tables_read(struct key_tables *tables, enum key_statement statement,
                          const struct key_row *arguments, struct key_row *row)
 {

@@ -1,14 +1,15 @@
-/* key_tables.h - the tables that state.db has beside the collection from feature level 4 on.
+/* key_tables.h - the auxiliary tables that state.db has in addition to `keys`, from feature level 4
+ * on.
  *
- * All have the same columns and a checksum, and none is read by apply, so their rows can differ
- * between nodes.
+ * All have the same columns and a checksum, and none is read when entries are applied, so their
+ * rows can differ between nodes.
  *
- * table       id                      ts         content   used by
- * expiries    of a change with a TTL  expiry     the TTL   expiries.h
- * deletions   of a deletion           arrival              deleted_keys.h
- * replaced    of the next change                 old row   past_values.h
- * purged      of the change                      its row   past_values.h; found by key
- * notes       enum key_note                      numbers */
+ * table       id                      ts            content       used by
+ * expiries    a change with a TTL     expiry time   the TTL       expiries.h
+ * deletions   a deletion              arrival time  -             deleted_keys.h
+ * replaced    the overwriting change  -             the old row   past_values.h
+ * purged      the overwritten change  -             the old row   past_values.h (looked up by key)
+ * notes       an enum key_note        depends on the note         past_values.h, deleted_keys.h */
 #ifndef STORAGE_STATE_KEY_TABLES_H
 #define STORAGE_STATE_KEY_TABLES_H
 

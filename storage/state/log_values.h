@@ -1,5 +1,5 @@
-/* log_values.h - values of the collection that are still in the log (value_ref.h): reading them,
- * and copying them into state.db before their segment is deleted.
+/* log_values.h - values for which state.db stores only a reference into the log (value_ref.h). This
+ * module reads them, and copies them into state.db before their segment is deleted.
  *
  * The SQL table `value_refs` lists the key of each reference by log index, so that the values of a
  * segment are found without reading it. Overwriting a key leaves a stale row in the table, which
@@ -61,14 +61,15 @@ MUST_USE enum err log_values_copy(struct state_keys *keys, struct segment_set *s
 
 /* ---- repairing ------------------------------------------------------------------------------- */
 
-/* Reads some current values of the log entries *next..last, and advances *next. It stops after the
- * first corrupt value, and sets `key` to its key; otherwise `key` is empty. Returns ERR_CORRUPT if
- * state.db is corrupt, or ERR_IO. */
+/* Verifies a batch of the values that keys still reference in the log entries *next..last, and
+ * advances *next. It stops after the first corrupt value, and sets `key` to its key; otherwise
+ * `key` is empty. Returns ERR_CORRUPT if state.db is corrupt, or ERR_IO. */
 MUST_USE enum err log_values_find_corrupt(struct state_keys *keys, struct segment_set *segments,
                                           uint64_t *next, uint64_t last, struct bytes *key);
 
-/* Replaces a reference by the row of another server, in a transaction of its own. Returns
- * ERR_NOT_FOUND unless that row is the same change, or the errors of log_values_copy(). */
+/* Replaces a reference by the complete row, `copy`, received from another server, in a transaction
+ * of its own. Returns ERR_NOT_FOUND unless that row is the same change, or the errors of
+ * log_values_copy(). */
 MUST_USE enum err log_values_replace(struct state_keys *keys, struct span key, struct span copy);
 
 #endif

@@ -27,7 +27,8 @@ void prefetch_run(const struct state *state, const struct prefetch_parts *parts)
 /* Returns the parts that a flush needs: the rows of the keys in `names`. */
 struct prefetch_parts prefetch_parts_of_keys(const struct string_table *names);
 
-/* Returns the parts needed at startup: the outcomes from log index `*first` to `last`. */
+/* Returns the parts needed at startup: the stored outcomes of requests from log index `*first` to
+ * `last`. */
 struct prefetch_parts prefetch_parts_of_outcomes(const uint64_t *first, uint64_t last);
 
 #endif

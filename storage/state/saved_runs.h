@@ -1,8 +1,10 @@
-/* saved_runs.h - a copy in state.db of the runs of each .index file.
+/* saved_runs.h - keeps a backup in state.db of each .index file's runs, which map log entries to
+ * change ids.
  *
  * The runs say which log entries took effect, and with which ids. They are the only part of an
- * index that the segment cannot supply once its outcomes have expired. The SQL table `saved_runs`
- * has one row for each segment. Apply does not read it, and earlier releases ignore it. */
+ * index that cannot be rebuilt from the segment once the stored outcomes of its entries have
+ * expired. The SQL table `saved_runs` has one row for each segment. Applying entries does not read
+ * it, and earlier releases ignore it. */
 #ifndef STORAGE_STATE_SAVED_RUNS_H
 #define STORAGE_STATE_SAVED_RUNS_H
 

@@ -24,8 +24,9 @@ enum state_shrink {
 MUST_USE enum err state_shrink_step(struct store *store, enum state_shrink *phase);
 
 /* Like state_shrink_step(), but for when disk space is low: it releases every free page, and sets
- * *done unless another step is needed. It rewrites a file without auto_vacuum if at most half of it
- * is in use, and that part is small enough for memory and for the disk. Also returns ERR_BUSY. */
+ * *done unless another step is needed. A file without auto_vacuum is rewritten instead, provided
+ * that at most half of it is in use, and that a copy of the used part fits in memory and on the
+ * disk. Also returns ERR_BUSY. */
 MUST_USE enum err state_shrink_fully(struct store *store, bool *done);
 
 /* Rewrites the database so that none of its pages contains deleted data. It needs little memory,

@@ -55,9 +55,10 @@ static enum err find_tag(void *owner, struct span tag, uint64_t *id)
     return state_load_tag(&source->state, tag, id);
 }
 
-/* Advances the scan for private keys in proportion to the reads that the filter could save, so a
- * node that never reads private marks does not scan. A corrupt row ends the scan, and is left to
- * the scrub. */
+/* Continues the scan that fills the filter of private keys (private_keys.h). It advances in
+ * proportion to the reads that the filter could save, so a node that never looks up whether a key
+ * is private does not scan. A corrupt row ends the scan, and is left for the background scrub to
+ * handle. */
 static enum err continue_scan(struct state_source *source)
 {
     if (source->private_keys == NULL || source->scan_rows < SCAN_ROWS_MIN)

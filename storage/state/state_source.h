@@ -1,5 +1,5 @@
-/* state_source.h - looks up the data that apply needs but does not keep in memory: earlier
- * outcomes, and the newest change of each key and tag.
+/* state_source.h - looks up the data that the apply thread needs but does not keep in memory: the
+ * outcomes of earlier requests, and the newest change of each key and tag.
  *
  * The newest outcomes are in memory until state.db has them. All reads between two calls of
  * state_source_end() share one transaction: SQLite then locks the file once and keeps its pages. */
@@ -16,7 +16,8 @@ struct state_source {
     sqlite3_stmt *begin, *commit;
     bool is_reading;
     uint64_t key_reads;
-    /* Apply's filter, which a scan of state.db fills; NULL once the scan has ended. */
+    /* The filter of private keys in struct apply, which an incremental scan of state.db fills. NULL
+     * once the scan has ended. */
     struct private_keys *private_keys;
     struct bytes scan_from; /* the key at which the scan for private keys continues */
     uint64_t scan_rows;     /* the number of rows for the scan's next step */
@@ -33,12 +34,13 @@ void state_source_close(struct state_source *source);
 struct apply_source state_source_for_apply(struct state_source *source);
 
 /* Ends the read transaction, if there is one. An open transaction blocks checkpoints, and does not
- * see later writes. If private marks were read, this call also advances the scan for private
- * keys. */
+ * see later writes. If the transaction looked up whether keys are private, this call also advances
+ * the scan for private keys. */
 MUST_USE enum err state_source_end(struct state_source *source);
 
-/* Advances the scan for private keys at the next state_source_end, because the api has asked for
- * private marks, which a complete filter could have told it. Returns the errors of a read. */
+/* Records that the api has asked whether keys are private, so that the next state_source_end()
+ * advances the scan. Once the filter is complete, it saves the api such requests. Returns the
+ * errors of a read. */
 MUST_USE enum err state_source_note_lookup(struct state_source *source);
 
 #endif

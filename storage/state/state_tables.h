@@ -1,4 +1,4 @@
-/* state_tables.h - the tables of apply_tables.h in state.db, one row each.
+/* state_tables.h - stores each replicated table of apply_tables.h as one row in state.db.
  *
  * The SQL table is created by the first write, from feature level 2 on. Until then, the file keeps
  * the schema of older versions. */

@@ -1,4 +1,5 @@
-/* value_ref.h - PURE: a row of the collection whose value is still in the log.
+/* value_ref.h - PURE: a reference from a key's row in state.db to a value that is stored in the
+ * log.
  *
  * Copying a large value into state.db would double the writes and the disk space. So from feature
  * level 4 on, the stored row refers to the log entry instead:
@@ -22,9 +23,10 @@ struct value_ref {
     uint32_t offset;
 };
 
-/* Decides whether the value of the present change stays in the log. It does if it is large and
- * makes up most of its entry, because the whole entry is read to check the checksum. An entry
- * therefore has at most one such value. */
+/* Returns a reference to the value of changes->change, or zeros if the value should be copied into
+ * state.db. A reference is used only if the value is large and makes up most of its entry, because
+ * reading it requires reading the whole entry to verify the checksum. An entry therefore has at
+ * most one such value. */
 struct value_ref value_ref_choose(const struct effect_changes *changes);
 
 /* Appends the 13-byte reference that precedes the row. */
