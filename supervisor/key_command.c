@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-/* Checks that the other servers have a leader, by running discovery, which knows their
+/* Checks that the other servers have a leader, by running changeagent-discovery, which knows their
  * addresses. */
 static enum err ask_others(const struct config *config, const char *data)
 {

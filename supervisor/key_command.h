@@ -1,5 +1,5 @@
-/* key_command.h - `changeagentd --show-key` prints the key of a node. `--new-key` first replaces
- * that key with the key in the node's credentials. */
+/* key_command.h - `changeagentd --show-key` prints the public key of a node. `--new-key` first
+ * replaces that key with the key in the node's credentials. */
 #ifndef SUPERVISOR_KEY_COMMAND_H
 #define SUPERVISOR_KEY_COMMAND_H
 

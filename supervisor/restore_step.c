@@ -35,7 +35,8 @@ static bool exists(const char *data, const char *name)
     return access(path_join(path, sizeof path, data, name), F_OK) == 0;
 }
 
-/* Reads the history from the first lines of the backup's MANIFEST (storage/snapshot/manifest.h). */
+/* Reads the id of the log's history from the first lines of the backup's MANIFEST
+ * (storage/snapshot/manifest.h). */
 static bool read_history(const char *backup, char history[HISTORY_TEXT_SIZE])
 {
     char path[PATH_BYTES_MAX];
@@ -48,14 +49,14 @@ static bool read_history(const char *backup, char history[HISTORY_TEXT_SIZE])
     return count == 1;
 }
 
-/* Checks that no configured server is serving another history. Both programs are run, because
- * consensus knows the listed members, and discovery knows all other servers. */
+/* Checks that no configured server is serving another history. Runs both changeagent-consensus,
+ * which knows the listed members, and changeagent-discovery, which knows all other servers. */
 static enum err ask_servers(const struct config *config, const char *data)
 {
     static const char *const names[] = {"consensus", "discovery"};
     char history[HISTORY_TEXT_SIZE];
     if (!read_history(config->restore, history))
-        return ERR_NONE; /* storage rejects the backup, and says why */
+        return ERR_NONE; /* changeagent-storage will reject the backup, and say why */
     for (uint32_t i = 0; i < COUNT_OF(names); i++) {
         const struct command command = {.config = config,
                                         .name = names[i],

@@ -1,5 +1,6 @@
-/* restore_step.h - restores a backup before the node starts, unless that would start a second
- * history beside a running one. The files are written by storage/offline/restore.h. */
+/* restore_step.h - restores a backup before the node starts, unless other servers are still serving
+ * a different history of the log, which would split the cluster. The files are written by
+ * storage/offline/restore.h. */
 #ifndef SUPERVISOR_RESTORE_STEP_H
 #define SUPERVISOR_RESTORE_STEP_H
 
@@ -7,8 +8,9 @@
 
 /* Fills the locked data directory from `config->restore`, if that is set. Errors are logged.
  * Returns ERR_CONFIG if the directory is not empty, there is no backup, a configured server may be
- * serving another history, or a restore is unfinished and none is requested. Returns ERR_CORRUPT if
- * the backup is corrupt. Can also return ERR_IO, ERR_NOSPACE or ERR_SYSTEM. */
+ * serving another history, or an earlier restore is unfinished and `config->restore` is not set.
+ * Returns ERR_CORRUPT if the backup is corrupt. Can also return ERR_IO, ERR_NOSPACE or
+ * ERR_SYSTEM. */
 MUST_USE enum err restore_step_run(const struct config *config, const char *data);
 
 #endif
