@@ -87,8 +87,8 @@ static size_t on_data(char *data, size_t one, size_t size, void *owner)
     return size <= left ? size : 0;
 }
 
-/* Writes the reason for a failure, and returns its enum validator_failure. Writing clients see the
- * reason, so it contains neither the validator's address nor its reply. */
+/* Writes the reason for a failure, and returns its enum validator_failure. Clients that send puts
+ * see the reason, so it contains neither the validator's address nor its reply. */
 static uint32_t describe_failure(CURLcode code, long status, char reason[JUDGE_REASON_MAX])
 {
     uint32_t failure = code == CURLE_OK                         ? (uint32_t)status
@@ -105,8 +105,8 @@ static uint32_t describe_failure(CURLcode code, long status, char reason[JUDGE_R
                                               : VALIDATOR_FAILURE_OTHER;
 }
 
-/* A CA may be in the directory of the system without being in its bundle. The directory is slow
- * (see set_trust), so it is tried only after the bundle has failed. */
+/* Retries a call with the system's CA directory, which may contain a CA that the bundle file lacks.
+ * The directory is slow (see set_trust), so it is tried only after the bundle has failed. */
 static bool retry_with_ca_directory(struct http_calls *calls, CURL *easy, struct http_call *call)
 {
     char *directory = NULL;
@@ -170,8 +170,8 @@ static void add_headers(struct http_call *call, const char *bearer)
     explicit_bzero(line, sizeof line);
 }
 
-/* libcurl has a default directory of CAs next to its default file. Unless the directory is turned
- * off, it is trusted in addition to `ca_file`, and the file is parsed again for each connection. */
+/* Turns off libcurl's default CA directory if a CA file is available. Otherwise the directory is
+ * trusted in addition to `ca_file`, and the file is parsed again for each connection. */
 static void set_trust(const struct http_calls *calls, CURL *easy)
 {
     char *system_file = NULL;

@@ -247,8 +247,8 @@ bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *ca
     return false;
 }
 
-/* Masks the put's private values in the reason, which ends up in the output and logs of writing
- * clients. */
+/* Masks the put's private values in the reason, which ends up in the output and logs of the client
+ * that sent the put. */
 static struct span mask_reason(const struct judge_check *check, const char *reason,
                                struct secret_mask *mask)
 {
@@ -347,7 +347,7 @@ static void remove_at(struct judge *judge, uint32_t place)
 }
 
 /* Returns the position of the next put to receive the verdict of the put at `place`. Its copies
- * come first, and the put itself last. */
+ * (retries by the client) come first, and the put itself last. */
 static uint32_t find_copy(const struct judge *judge, uint32_t place)
 {
     const struct judge_check *check = check_at(judge, place);

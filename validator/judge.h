@@ -3,12 +3,12 @@
  *
  * All matching validators are asked in parallel, and one rejection rejects the put. Puts that share
  * a validator get their verdicts in the order of their arrival. Copies of a put, which a client
- * sends when it retries, share one verdict. When the table changes, all waiting puts are validated
- * again. Requests are sent in http_calls.h.
+ * sends when it retries, share one verdict. When the table of validators changes, all waiting puts
+ * are validated again. Requests are sent in http_calls.h.
  *
  * A put stays queued even after the leader has given up on it. To keep a slow validator from
- * filling the queue, a put is accepted only while each of its validators uses less of the queue
- * than remains free. */
+ * filling the queue, a new put is queued only if, for each of its validators, the puts already
+ * waiting for that validator take up less space than is still free. */
 #ifndef VALIDATOR_JUDGE_H
 #define VALIDATOR_JUDGE_H
 
@@ -21,7 +21,7 @@ enum {
     JUDGE_CALLS_MAX = 64,        /* requests at a time for each validator */
     JUDGE_FAILURES_DOWN = 5,     /* consecutive failures after which a validator is down */
     JUDGE_PROBE_MS = 1000,       /* the interval for probing a validator that is down */
-    JUDGE_DETAIL_MAX = 320,      /* a name, and 256 bytes of the validator's reply */
+    JUDGE_DETAIL_MAX = 320,      /* room for a validator's name and 256 bytes of its reply */
     JUDGE_REASON_MAX = VALIDATOR_FAILURE_TEXT_MAX, /* why a request failed */
 };
 
@@ -32,8 +32,7 @@ enum judge_reply { REPLY_ACCEPTS, REPLY_REFUSES, REPLY_FAILED };
  * validators. */
 struct judge_check {
     uint64_t ticket, index; /* validation waits until `index` has been applied */
-    /* If this put is a copy, the ticket of the put that the validators are asked about; otherwise
-     * 0. */
+    /* If this put is a retry of a waiting put, the ticket of that original put; otherwise 0. */
     uint64_t original;
     struct bytes record;
     uint8_t txid[16]; /* copied from the record */

@@ -2,7 +2,8 @@
  *
  *   {"cluster":"…","txid":"…","writer":"…","changes":[{…}]}
  *
- * It has only those changes that the validator is concerned with, as change_json.h writes them. */
+ * The body contains only the changes that match the validator's selector, in the format of
+ * change_json.h. */
 #ifndef VALIDATOR_PUT_JSON_H
 #define VALIDATOR_PUT_JSON_H
 

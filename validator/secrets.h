@@ -25,7 +25,7 @@ MUST_USE enum err secrets_read(struct secrets *secrets, const struct option_list
  * it. */
 const char *secrets_find(const struct secrets *secrets, const char name[VALIDATOR_NAME_MAX]);
 
-/* Reads the files again. If one is unusable, that is logged once and its secret is kept. */
+/* Reads the files again. If a file is unusable, logs one warning and keeps the previous secret. */
 void secrets_reload(struct secrets *secrets);
 
 void secrets_close(struct secrets *secrets); /* wipes the secrets from memory */
