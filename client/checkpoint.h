@@ -1,5 +1,5 @@
-/* checkpoint.h - the client library for programs that need the state: of each key the newest
- * change, and then everything that follows.
+/* checkpoint.h - the client library for programs that need the current state (the newest change of
+ * each key), followed by all later changes.
  *
  *     struct ca_follow_options options = {.cursor = saved};
  *     const struct ca_row *row;
@@ -12,10 +12,10 @@
  *             store(db, row, ca_follow_cursor(follow));
  *     }
  *
- * clear() and store() are yours. Each keeps the rows and the cursor in one transaction.
+ * You provide clear() and store(). Each must update the rows and the cursor in one transaction.
  *
  * These functions need libsqlite3.so.0, and libcurl.so.4 unless the files are in a directory of
- * this machine. Both are loaded when they are first needed: nothing more is linked. */
+ * this machine. Both are loaded on first use, so programs need not link with them. */
 #ifndef CLIENT_CHECKPOINT_H
 #define CLIENT_CHECKPOINT_H
 

@@ -1,12 +1,13 @@
-/* condition_history.h - chooses the history id for the condition of a write. It serves this
- * project's own programs, which must also work below feature level 8, and is not part of the
- * library's interface. */
+/* condition_history.h - chooses the history id to send with a conditional write. A history id
+ * identifies a log, and changes when the cluster is restored. Clusters below feature level 8 do not
+ * accept it in a condition, and this project's own programs must work with them too. This header is
+ * not part of the library's interface. */
 #ifndef CLIENT_CONDITION_HISTORY_H
 #define CLIENT_CONDITION_HISTORY_H
 
 #include "client/changeagent.h"
 
-/* Returns the history of the node that answered the last read, or 0 if it is not known. */
+/* Returns the history id of the node that answered the last read, or 0 if it is not known. */
 uint64_t condition_history_of_read(const struct ca *ca);
 
 /* Returns `history` if the cluster accepts it in a condition, and otherwise 0. As long as the

@@ -7,7 +7,8 @@
 
 /* Set `key`, and zero the rest. The caller closes the page. */
 struct key_probe {
-    /* Must not point to the same address as another probe's key. An empty key stays unknown. */
+    /* The key's bytes must not be at the same address as another probe's key. For an empty key,
+     * `is_known` stays false. */
     struct ca_bytes key;
     bool is_known; /* false: a read has failed, and the other members mean nothing */
     bool is_absent;
@@ -16,12 +17,12 @@ struct key_probe {
 };
 
 /* Reads the value of each key, and the history of each absent key. Values come from the node's own
- * state, which may be out of date. Histories are linearizable, and have no data. Returns CA_TIMEOUT
- * or CA_NO_LEADER; other errors only leave a key unknown. */
+ * state, which may be out of date. Histories are linearizable, and omit the values. Returns
+ * CA_TIMEOUT or CA_NO_LEADER; other errors only leave `is_known` false for the affected key. */
 enum ca_code key_probes_read(struct ca *ca, struct key_probe *probes, uint32_t count);
 
 /* Like key_probes_read, but reads the history of every key, and no values. A read that fails with
- * E_BUSY or E_QUOTA is not retried, and leaves its key unknown. */
+ * E_BUSY or E_QUOTA is not retried, and leaves `is_known` false for its key. */
 enum ca_code key_probes_read_histories(struct ca *ca, struct key_probe *probes, uint32_t count);
 
 #endif

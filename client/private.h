@@ -5,20 +5,21 @@
 
 #include "client/changeagent.h"
 
-/* Returns true if a node could not read its data. That ends a single call. A program that runs for
- * a long time pauses and tries again, because nodes repair themselves. */
+/* Returns true if a node could not read its data. Such an error fails the call, but a long-running
+ * program should pause and try again, because nodes repair themselves. */
 bool error_is_repairable(const struct ca_error *error);
 enum { ERROR_REPAIR_PAUSE_MS = 1000 };
 
 /* Returns true for a timeout, a missing leader, an unknown outcome and a repairable error. */
 bool error_is_temporary(const struct ca_error *error);
 
-/* Returns how long a watch of this handle may be delayed because it has met another history, or 0
- * if no watch has met one. */
+/* Returns how long a watch of this handle may be delayed while it checks the other nodes, after one
+ * node replied from a different history (a restored log). Returns 0 if no watch has received such a
+ * reply. */
 uint64_t history_survey_delay_ms(const struct ca *ca);
 
-/* Makes the timeout that the handle was opened with count like the default one: the time in which a
- * request or its reply is travelling does not count. */
+/* Makes the handle's configured timeout behave like the default timeout: time spent transferring a
+ * request or its reply does not count. */
 void timeout_restart_on_progress(struct ca *ca);
 
 /* Returns the clock_now_ms at which a handshake or a long message last advanced, or a node said
@@ -34,7 +35,8 @@ struct credentials_facts {
 /* Loads credentials as ca_open_certificate does. Returns false if they cannot be used. */
 bool credentials_inspect(const char *path, const char *key_file, struct credentials_facts *facts);
 
-/* With a key file: reads the credentials file now, instead of within a few seconds. */
+/* If the handle has a separate key file, reloads the credentials file now instead of within a few
+ * seconds. */
 void credentials_read_again(struct ca *ca);
 
 /* Returns true, with a sentence in `text`, if the handle has rejected what it last read in its
@@ -42,7 +44,8 @@ void credentials_read_again(struct ca *ca);
 enum { CREDENTIALS_REJECTION_MAX = 256 };
 bool credentials_rejection(const struct ca *ca, char text[CREDENTIALS_REJECTION_MAX]);
 
-/* Returns the name in a certificate with the role client, borrowed from the handle, or NULL. */
+/* Returns the name in the handle's certificate if its role is "client", and otherwise NULL. The
+ * name is borrowed from the handle. */
 const char *credentials_name(const struct ca *ca);
 
 /* Returns true, with a sentence in `text`, if the handle's certificate expires within 30 days. */
@@ -55,7 +58,7 @@ struct credentials;
 /* Returns why a client that uses `last` rejects `next` as a renewal, or NULL. */
 const char *credentials_objection(const struct credentials *last, const struct credentials *next);
 
-/* Returns why the nodes of this handle may not serve a client that replaces `last` by `next`, or
+/* Returns why the nodes of this handle might reject a client that replaces `last` by `next`, or
  * NULL. */
 const char *credentials_lockout(const struct ca *ca, const struct credentials *last,
                                 const struct credentials *next);
@@ -63,8 +66,8 @@ const char *credentials_lockout(const struct ca *ca, const struct credentials *l
 /* Clears what ca_last_error returns. */
 void error_forget(struct ca *ca);
 
-/* Later reads no longer wait for the changes that this handle has seen. After a restore, those may
- * not exist any more. */
+/* Stops later reads from waiting until the node has the changes that this handle has seen. After a
+ * restore, those changes may no longer exist. */
 void seen_forget(struct ca *ca);
 
 /* Makes ca_stale return false until the next stale read. */
@@ -79,7 +82,8 @@ void put_order_waive(struct ca *ca, uint64_t number);
  * up the private marks (protocol/log/private_mark.h) of their keys in advance. */
 void puts_waive_order(struct ca *ca);
 
-/* Like ca_put_body, but a change without the private mark removes the mark from its key. */
+/* Like ca_put_body, but a key that is marked private loses that mark unless the new change carries
+ * the mark too. */
 enum ca_code put_body_with_marks(struct ca *ca, struct ca_bytes body);
 
 /* Makes a put give up at `deadline_ms`, a clock_now_ms time before its timeout. If a quota would
@@ -97,7 +101,7 @@ void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 /* Changes the option `linearizable` for later reads, and clears `max_lag_ms`. */
 void reads_set_linearizable(struct ca *ca, bool is_linearizable);
 
-/* The newest change of some keys, deletions included. */
+/* The newest change, including deletions, among the keys that were searched. */
 struct newest_change {
     uint64_t id;         /* 0 if no change is known */
     struct ca_point at;  /* the point up to which the node has searched */
@@ -106,8 +110,9 @@ struct newest_change {
     char cursor[193];
 };
 
-/* Finds the newest change of a key or prefix, without the keys that begin with one of `except`,
- * which may be NULL. Returns the errors of ca_scan_at; E_UNSUPPORTED if the nodes are too old. */
+/* Finds the newest change of a key or prefix, ignoring keys that begin with one of the prefixes in
+ * `except`, which may be NULL. Returns the errors of ca_scan_at; E_UNSUPPORTED if the nodes are too
+ * old. */
 struct key_filter;
 struct texts;
 enum ca_code newest_change_find(struct ca *ca, const struct key_filter *keys,
@@ -128,7 +133,7 @@ struct ca_slice;
 enum ca_code backup_read(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
                          uint32_t bytes, struct ca_slice *slice);
 
-/* Returns the node of a slot to service if it is retired, and otherwise does nothing. */
+/* Puts the node in `slot` back into service if it is retired, and otherwise does nothing. */
 enum ca_code node_reinstate(struct ca *ca, int slot);
 
 /* Gives the nodes at `endpoint` a second endpoint to try; see fallback.h. Call it right after the
@@ -158,13 +163,14 @@ struct node_visit {
 struct node_visit node_visit_begin(struct ca *ca, uint32_t slot, uint32_t timeout_ms);
 void node_visit_end(struct ca *ca, const struct node_visit *visit);
 
-/* Looks up the SRV records of a name, and calls `add` for each server in the order of RFC 2782.
- * Without records, these are the addresses of the name at the default port for `has_keys`.
- * Blocks for at most wait_ms. Returns why there is no server, as a constant, or NULL. */
+/* Looks up the SRV records of a name, and calls `add` for each server in the order of RFC 2782. If
+ * there are no SRV records, it uses the name's own addresses with the default port, which depends
+ * on `has_keys`. Blocks for at most wait_ms. Returns NULL on success, or a static string that says
+ * why no server was found. */
 const char *srv_name_list(const char *name, bool has_keys, uint64_t wait_ms,
                           void (*add)(void *owner, const char *endpoint), void *owner);
 
-/* The position at which a watch resumes, which may be in the middle of a state. Either `cursor` or
+/* The position at which a watch resumes, which may be between two synced events. Either `cursor` or
  * `resume` is set. */
 struct watch_place {
     char cursor[193];
@@ -197,8 +203,8 @@ void watch_ack_earlier(struct ca_watch *watch, uint64_t id);
  * next report. */
 void watch_extend_expiry(struct ca_watch *watch, uint64_t expire_s);
 
-/* The state of a watch between two steps. It belongs to no handle. To begin, zero it, set `prefix`,
- * and copy the cursor into it if there is one. */
+/* The state of a watch between two steps, where a step is one request and its reply. It is not tied
+ * to a handle. To begin, zero it, set `prefix`, and copy the cursor into it if there is one. */
 struct watch_step {
     const char *prefix;    /* borrowed; NULL or empty: all keys */
     uint32_t limit, bytes; /* page limits; 0 selects 10000 changes and 1 MiB */
@@ -209,8 +215,8 @@ struct watch_step {
     uint8_t resume[2048];
     size_t resume_size;
 
-    /* The events of the last step are a reset if `reset`, then the rows of its page, and then, if
-     * `synced`, a synced event with `id`, `cursor` and `stale`. */
+    /* The result of the last step. Its events are, in order: a reset if `reset` is set; the rows of
+     * its page; and, if `synced` is set, a synced event with `id`, `cursor` and `stale`. */
     bool reset, synced, stale;
     uint64_t id;
 };

@@ -27,7 +27,8 @@ static bool is_port(const char *text)
     return parse_u64(SPAN_TEXT(text), &number) && number > 0 && number <= UINT16_MAX;
 }
 
-/* Returns why a completed endpoint is invalid, or NULL if it is valid. */
+/* Returns why an endpoint is invalid, or NULL if it is valid. The default scheme and port must
+ * already have been added. */
 static const char *find_fault(const char *endpoint)
 {
     struct address address;

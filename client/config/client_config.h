@@ -1,9 +1,10 @@
 /* client_config.h - how the programs of this project connect to a cluster: endpoints, and either a
  * credentials file or a key pair.
  *
- * This is not part of the client library. Only the endpoints have a default in the environment. A
- * service never takes keys from there, or it could run with the permissions of the operator who
- * started it; the command line does, and passes them in. */
+ * This is not part of the client library. Only the endpoints default to an environment variable. A
+ * service never takes keys from the environment, or it could run with the permissions of the
+ * operator who started it. The command-line tool does read keys from the environment, and passes
+ * them to this module. */
 #ifndef CLIENT_CONFIG_CLIENT_CONFIG_H
 #define CLIENT_CONFIG_CLIENT_CONFIG_H
 
@@ -51,8 +52,9 @@ struct client_config {
                       "file with this program's key pair; needed with server_key, or if the "    \
                       "credentials have no secret key")
 
-/* Completes and checks the endpoints, and reads the key file or the credentials. Makes no
- * connection and looks up no name. Returns ERR_CONFIG with "OPTION: reason" in `errmsg`. */
+/* Adds the default scheme and port to the endpoints, validates them, and reads the key file or the
+ * credentials. Does not connect or resolve host names. Returns ERR_CONFIG with "OPTION: reason" in
+ * `errmsg`. */
 MUST_USE enum err client_config_check(struct client_config *config, char errmsg[ERRMSG_MAX]);
 
 /* Opens a handle for all endpoints of a checked configuration, with `options` plus the keys. The
@@ -69,7 +71,8 @@ enum ca_code client_config_open_one(const struct client_config *config, uint32_t
 enum ca_code client_config_open_endpoint(const struct client_config *config, const char *endpoint,
                                          const struct ca_options *options, struct ca **ca);
 
-/* Returns when the certificate that a new handle would use expires, in seconds since 1970, or 0. */
+/* Returns when the certificate that a new handle would use expires, in seconds since 1970, or 0 if
+ * there is no usable certificate. */
 uint64_t client_config_until_s(const struct client_config *config);
 
 /* Wipes the secret key from memory. Handles that are open have their own copy. */

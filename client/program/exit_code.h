@@ -13,9 +13,9 @@ enum exit_code {
     EXIT_NO_LEADER = 6,
     EXIT_TRUNCATED = 7,
     EXIT_SYSTEM = 8,
-    EXIT_COMMAND = 9, /* follow: the command failed too often */
+    EXIT_COMMAND = 9, /* the command that `follow` runs failed too often */
     EXIT_CONFLICT = 10,
-    EXIT_DAMAGED = 113, /* verify, salvage: the files are damaged, or changes are missing */
+    EXIT_DAMAGED = 113, /* `verify` or `salvage` found corrupt files or missing changes */
 };
 
 #endif

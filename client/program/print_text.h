@@ -12,7 +12,7 @@
 /* Writes the whole text. */
 void print_text(FILE *file, struct span text);
 
-/* Appends at most `max` bytes of the text, without half a character at the end. */
+/* Appends at most `max` bytes of the text, and never splits a UTF-8 character. */
 void print_text_append(struct bytes *out, struct span text, size_t max);
 
 /* Returns how many columns the text takes on a terminal: two for a wide character, and none for a

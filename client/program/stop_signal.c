@@ -55,7 +55,7 @@ bool stop_signal_install(bool is_daemon)
         ignore(SIGUSR1);
         ignore(SIGUSR2);
     }
-    if (is_daemon && signal(SIGHUP, SIG_IGN) != SIG_IGN) /* nohup(1) stays in effect */
+    if (is_daemon && signal(SIGHUP, SIG_IGN) != SIG_IGN) /* keep ignoring SIGHUP under nohup(1) */
         (void)sigaction(SIGHUP, &action, NULL);
     return wake_fd >= 0 && sigaction(SIGTERM, &action, NULL) == 0 &&
            sigaction(SIGINT, &action, NULL) == 0 &&

@@ -1,4 +1,4 @@
-/* stop_signal.h - notes SIGTERM and SIGINT, so that a command can stop between two steps. */
+/* stop_signal.h - records SIGTERM and SIGINT, so that a command can stop between two steps. */
 #ifndef CLIENT_PROGRAM_STOP_SIGNAL_H
 #define CLIENT_PROGRAM_STOP_SIGNAL_H
 
@@ -7,7 +7,7 @@
 enum { STOP_SIGNAL_MESSAGE_SIZE = 4096 };
 
 /* Installs the handlers. A daemon also stops at SIGHUP, and ignores SIGPIPE, SIGUSR1 and SIGUSR2.
- * Returns false with errno set. */
+ * On failure, returns false and sets errno. */
 bool stop_signal_install(bool is_daemon);
 
 /* For commands that do not call stop_signal_install. SIGTERM and SIGINT still terminate the

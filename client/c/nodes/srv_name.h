@@ -1,5 +1,5 @@
-/* srv_name.h - the endpoint srv://NAME of a handle: looks up the SRV records of the name, and
- * repeats that as they expire. */
+/* srv_name.h - resolves a client handle's srv://NAME endpoint. It looks up the SRV records of the
+ * name, and repeats the lookup when they expire. */
 #ifndef CLIENT_C_NODES_SRV_NAME_H
 #define CLIENT_C_NODES_SRV_NAME_H
 
@@ -15,7 +15,7 @@ struct srv_name {
     bool has_ended;            /* `lookup` has finished, and is kept only for its answer */
     const char *failure;       /* why the last lookup found no servers, or NULL if it succeeded */
     uint64_t ended_ms;         /* when the last lookup ended */
-    uint64_t ttl_ms;           /* how long its answer is valid */
+    uint64_t ttl_ms;           /* how long the last lookup's answer is valid */
     uint64_t found_ms;         /* when servers were first found; 0: never */
     /* The port to use with the name's own addresses if it has no SRV records. Set to 0 once a
      * lookup has found SRV records. */
@@ -30,14 +30,14 @@ void srv_name_close(struct srv_name *srv);
 
 /* Begins a lookup when the last answer expires, and once a second while no node replies. When a
  * lookup has found servers, returns their count, and fills `endpoints` in the order of preference.
- * They are borrowed until the next call. */
+ * The endpoints are borrowed until the next call. */
 uint32_t srv_name_tick(struct ca *ca, uint64_t now_ms, struct span endpoints[SRV_TARGETS_MAX]);
 
-/* Returns true if there is a name, and DNS has never listed a server for it. */
+/* Returns true if the handle has an srv:// endpoint, and DNS has never listed a server for it. */
 bool srv_name_is_pending(const struct srv_name *srv);
 
-/* Returns true for a moment after the first answer, while a server that DNS prefers to the current
- * one is still connecting. */
+/* Returns true while a server with a better SRV priority than the current server is still
+ * connecting, but only for a short time after the first DNS answer. */
 bool srv_name_awaits_preferred(const struct ca *ca);
 
 #endif

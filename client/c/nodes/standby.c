@@ -16,7 +16,8 @@ void standby_tick(struct ca *ca, uint64_t now_ms)
         bool is_used = slot == ca->endpoints.current ||
                        (node->used_ms != 0 && now_ms < node->used_ms + IN_USE_MS);
         node->is_standby = !is_used || is_unproven(node, now_ms);
-        /* A watcher's requests have their own time limits, and each reply is a sign of life. */
+        /* A connection on which a watch request is waiting needs no frequent pings: the request has
+         * its own timeout, and each reply shows that the node is alive. */
         bool is_waiting = ca->home.is_on && node->used_ms >= now_ms &&
                           ca->endpoints.at[slot].state == ENDPOINT_READY;
         conn_set_quiet(&node->conn, !is_used || is_waiting);

@@ -7,7 +7,8 @@
 
 enum { AT_RANDOM_SIZE = 16 };
 
-/* The request number of heartbeats. It is used neither by a hello nor by send_to. */
+/* The request number of all heartbeats. No hello or other request uses this number, so the reply is
+ * never matched to a pending request. */
 enum { UNTRACKED_REQUEST = 1 };
 
 /* The kernel generates the AT_RANDOM bytes at each exec. They also seed the stack protector, so
@@ -21,7 +22,7 @@ uint64_t heartbeat_process(const char *name)
     hash_add(&hashing, SPAN(random, random != NULL ? AT_RANDOM_SIZE : 0));
     hash_add(&hashing, SPAN_TEXT(name));
     hash_end(&hashing, hash);
-    return load_u64(hash) >> 11; /* exact in a double, for JSON and JavaScript */
+    return load_u64(hash) >> 11; /* 53 bits fit exactly in a JSON or JavaScript number */
 }
 
 bool heartbeat_send(struct ca *ca, const struct message_heartbeat *heartbeat)

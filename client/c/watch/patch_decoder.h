@@ -5,7 +5,7 @@
 #include "client/private.h"
 #include "protocol/message.h"
 
-/* Asks for patches, unless libzstd is missing or too old for them. */
+/* Asks for patches, unless libzstd is missing or too old to decode patches. */
 void patch_decoder_offer(struct message_watch_keys *request);
 
 bool patch_decoder_is_needed(const struct ca_page *page);

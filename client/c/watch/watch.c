@@ -7,14 +7,15 @@
 #include <stdlib.h>
 
 enum {
-    BLOCK_MS = 5000,     /* a quiet prefix is synced this often */
+    BLOCK_MS = 5000,     /* the interval of synced events while no key changes */
     PAUSE_MS = 50,       /* after a failure, and after a stale page without changes */
-    STALE_LOG_MS = 5000, /* longer than an election */
+    STALE_LOG_MS = 5000, /* the delay before staleness is logged; longer than an election */
 };
 
 struct received_page {
     struct ca_page *page;
-    /* The state before this page, for fetching it again. NULL if the page has no patches. */
+    /* The watch's position before this page, kept so that the page can be fetched again if a patch
+     * cannot be applied. NULL if the page has no patches. */
     struct watch_step *start;
 };
 
@@ -32,8 +33,9 @@ static void on_failure(struct ca_watch *watch, const struct ca_error *error)
         watch->error = *error;
 }
 
-/* Returns true if the reply continues from the position of `step`. The first reply to a request has
- * no `since`; if that reply arrives twice, its id may be before the position. */
+/* Returns true if the reply continues from the position of `step`. A node can push several replies
+ * for one request, and each reply but the first names its start in `since`. The first reply is
+ * checked by its id instead, because a duplicate of it may end before the position. */
 static bool is_next_page(const struct watch_step *step, const struct message_watch_page *reply)
 {
     return reply->since != 0 ? reply->since == step->id : !reply->more || reply->id >= step->id;
@@ -116,7 +118,7 @@ static void start_request(struct ca_watch *watch)
     request->is_background = true;
     request->page_bytes = &watch->step.bytes;
     requests_start(watch->ca, request, on_reply, watch);
-    /* The handle's timeout may be shorter than a long poll. */
+    /* Extend the deadline, because the handle's timeout may be shorter than a long poll. */
     request->attempt.deadline_ms += request->message.watch_keys.block_ms;
 }
 
@@ -138,7 +140,7 @@ static struct ca_watch_event take_event(struct watch_events *events)
                                    .stale = events->stale};
 }
 
-/* Drops the pages that were received, and those that are still to come. */
+/* Drops the queued pages, and cancels the request so that no more pages arrive. */
 static void drop_pages(struct ca_watch *watch)
 {
     struct received_page *pages = (void *)watch->received.data;

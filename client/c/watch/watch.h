@@ -5,7 +5,7 @@
 #include "client/c/watch/watch_report.h"
 #include "client/c/watch/watch_step.h"
 
-/* The events of one step that have not been returned yet. */
+/* The events of one page that have not been returned yet. */
 struct watch_events {
     struct ca_page *page; /* NULL if there is no current page */
     uint32_t next_row;

@@ -21,7 +21,7 @@ enum {
     IDLE_JITTER_MS = 600000,
     CHECK_MS = 40000, /* the interval between reads of this consumer's stored row */
     CHECK_JITTER_MS = 10000,
-    HEARTBEAT_MS = 6000, /* longer than a long poll, so that an idle watch needs none */
+    HEARTBEAT_MS = 6000, /* an idle watch polls more often, so it sends no heartbeats */
 };
 
 struct synced_state {
@@ -34,23 +34,29 @@ struct watch_report {
     char name[CONSUMER_LONG_NAME_MAX + 1];
     uint32_t hold_s, expire_s;
     bool announces;
-    bool is_starting; /* no state was acknowledged or failed since the start or a reset */
+    /* The program has not called ca_watch_ack or ca_watch_fail since the start or a reset was
+     * announced. */
+    bool is_starting;
     bool has_signed_off;
 
     struct synced_state synced; /* the last synced event */
     bool has_synced;
-    bool has_changes, was_reset; /* since the last synced event */
-    bool is_new_state;           /* `synced` has changes that were not acknowledged or failed yet */
-    bool is_reset_state;         /* there was a reset between `used` and `synced` */
+    /* Whether any events have arrived since the last synced event, and whether they included a
+     * reset. */
+    bool has_changes, was_reset;
+    /* `synced` has changes for which the program has not yet reported success or failure. */
+    bool is_new_state;
+    bool is_reset_state; /* there was a reset between `used` and `synced` */
 
     struct synced_state used, failed;
     bool has_used;
-    char failure[CONSUMER_FAILURE_MAX + 1]; /* empty: none */
+    char failure[CONSUMER_FAILURE_MAX + 1]; /* empty if there is no failure */
     uint64_t live;
     uint64_t flags;
     char detail[CONSUMER_DETAIL_MAX + 1];
-    /* `version` is incremented whenever there is something new to report. Reports set `move`
-     * until version `move_version` is stored. */
+    /* `version` is incremented whenever there is something new to report. Until the cluster has
+     * stored version `move_version`, reports set the `move` flag, which allows the stored position
+     * to go backwards. */
     uint64_t version, move_version;
 
     struct client_request *request;
@@ -72,7 +78,8 @@ struct watch_report {
     /* The process number that heartbeats carry, and when the next heartbeat is due. */
     uint64_t process, heartbeat_ms;
 
-    /* The read of the stored row that is in flight. Sending a report cancels it. */
+    /* The in-flight request that reads this consumer's row in the cluster's consumer table, or
+     * NULL. Sending a report cancels the request. */
     struct client_request *check;
     uint64_t check_ms;      /* when the next check is due */
     uint64_t sent_position; /* the position in the last report; may be CONSUMER_UNCHANGED */
@@ -88,9 +95,10 @@ static bool is_same_text(const char *stored, const char *own)
     return span_equal(client_text(stored), SPAN_TEXT(own));
 }
 
-/* Returns true if the stored row matches our report. Workers that share a name report different
- * positions for the same state, so any position of that state is accepted. With a failure, the
- * position is ignored, because it does not affect what is shown. */
+/* Returns true if the stored row matches our report. Workers that share a consumer name may report
+ * different log positions for the same data, so the row may have any position from the one that we
+ * reported up to our current one. If we reported a failure, the position is ignored, because it
+ * does not affect the status shown for the consumer. */
 static bool is_row_true(const struct watch_report *report, const struct ca_consumer_info *row)
 {
     if (!is_same_text(row->name, report->name) ||
@@ -108,7 +116,8 @@ static bool is_row_true(const struct watch_report *report, const struct ca_consu
            (row->position >= report->sent_position && row->position <= newest);
 }
 
-/* Only a complete report that has been stored can be compared with the row. */
+/* Returns true if the stored row can be compared with our report. The newest report must have been
+ * stored, and must have included the flags and the detail. */
 static bool may_check(const struct watch_report *report)
 {
     return report->sends_status && report->stored == report->version && report->request == NULL &&
@@ -137,8 +146,8 @@ static void postpone_check(struct watch_report *report)
     report->check = NULL;
 }
 
-/* Starts a read of this consumer's row if a check is due. The page starts just before the name, so
- * that the node finds the row by a binary search. */
+/* Starts a read of this consumer's row if a check is due. The requested range starts just before
+ * the consumer's name in sort order, so that the node finds the row by a binary search. */
 static void check_row(struct watch_report *report)
 {
     if (!may_check(report) || clock_now_ms() < report->check_ms)
@@ -209,7 +218,7 @@ static void on_rejected(struct watch_report *report, const struct ca_error *erro
                          "reports of watchers need cluster.feature_level 5; upgrade all servers to "
                          "0.3.0 or later");
     if (is_error(error, ERR_HISTORY))
-        return; /* the watch is about to learn of the restore */
+        return; /* not logged: the cluster was restored, which the watch will soon notice */
     snprintf(about, sizeof about, "%s: the report was not stored: %s", report->name,
              report->rejection.detail);
     client_log(report->ca, "consumer", about);
@@ -321,7 +330,8 @@ static void send_heartbeat(struct watch_report *report, uint64_t now_ms)
         report->heartbeat_ms = now_ms + HEARTBEAT_MS;
 }
 
-/* A handle ticks at least once a second, which is often enough for heartbeats and checks. */
+/* Sends the heartbeat, report and row check that are due. Only reports set `tick_due_ms`: the
+ * handle calls this at least once a second, which is often enough for heartbeats and checks. */
 static void tick(struct ca_watch *watch, uint64_t now_ms)
 {
     if (now_ms >= watch->report->heartbeat_ms)
@@ -391,7 +401,7 @@ static void on_synced(struct watch_report *report, const struct ca_watch_event *
         return;
     if (report->has_synced && cursor.history != report->synced.history) {
         /* The cluster was restored, possibly from a backup that predates this consumer or the
-         * rejection of its report. */
+         * rejection of its report, so report again without delay. */
         announce(report);
         report->not_before_ms = 0;
         report->watch->tick_due_ms = due_ms(report);
@@ -445,8 +455,9 @@ void watch_report_close(struct watch_report *report)
     free(report);
 }
 
-/* A named request postpones the next heartbeat, except while the cluster rejects the status: only a
- * heartbeat reply tells us when the cluster starts to accept it. */
+/* A request that carries the consumer name counts as a heartbeat, and postpones the next one. While
+ * the cluster is too old for the status fields of a report, heartbeats are not postponed, because
+ * only a heartbeat reply tells us when the cluster starts to accept those fields. */
 void watch_report_name_request(struct watch_report *report, struct message_watch_keys *request)
 {
     if (report == NULL || report->has_signed_off)
@@ -549,7 +560,7 @@ enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms)
         return CA_OK;
     if (report->version > report->sending && report->rejection.code == CA_OK)
         report->not_before_ms = 0;
-    if (report->expire_s > 0) { /* keeps the name alive */
+    if (report->expire_s > 0) { /* send a due report, so that the consumer does not expire */
         tick(watch, clock_now_ms());
         client_poll(watch->ca, 0);
     }

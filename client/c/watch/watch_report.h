@@ -1,11 +1,12 @@
 /* watch_report.h - the reports of a watch that is a named consumer.
  *
- * A report tells the cluster which state the program uses, or which one it could not use. It is
- * sent at the start, after a state that differs from the one before, and otherwise rarely, so that
- * an idle fleet does not fill the log. A report that fails never ends the watch.
+ * A report tells the cluster which version of the watched keys the program uses, or failed to use.
+ * It is sent at the start, after the keys have changed, and otherwise rarely, so that idle watchers
+ * do not fill the log. A report that fails never ends the watch.
  *
- * In between, the requests of the watch show that it is running. While it makes none, it sends
- * heartbeats. It also reads its own row, and repeats the report if someone else has changed it. */
+ * Between reports, the watch's requests show that it is running. While it makes no requests, it
+ * sends heartbeats. It also reads its row in the cluster's consumer table periodically, and repeats
+ * the report if another client has changed that row. */
 #ifndef CLIENT_C_WATCH_WATCH_REPORT_H
 #define CLIENT_C_WATCH_WATCH_REPORT_H
 
@@ -13,8 +14,8 @@
 
 struct watch_report;
 
-/* Sets watch->report and watch->tick if the options name a consumer. Returns CA_USAGE or CA_NOMEM.
- */
+/* Sets watch->report and watch->tick if the options name a consumer. Fails with CA_USAGE or
+ * CA_NOMEM. */
 enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *options,
                                struct ca_watch *watch);
 

@@ -1,4 +1,5 @@
-/* watch_step.h - one request of a watch and its reply. The node decides what the events are. */
+/* watch_step.h - one request of a watch and its reply. The node, not the client, computes which
+ * events the watch delivers. */
 #ifndef CLIENT_C_WATCH_WATCH_STEP_H
 #define CLIENT_C_WATCH_WATCH_STEP_H
 
@@ -8,7 +9,8 @@
 /* Returns CA_USAGE if the prefix or the cursor is invalid. Both may be NULL. */
 enum ca_code watch_step_check(struct ca *ca, const char *prefix, const char *cursor);
 
-/* Returns the request for the next step, or NULL as requests_open does. It borrows from `step`. */
+/* Returns the request for the next step, or NULL if requests_open fails. The request borrows from
+ * `step`. */
 struct client_request *watch_step_open_request(struct ca *ca, const struct watch_step *step);
 
 /* Moves `step` past the reply to a request from watch_step_open_request. The caller closes the

@@ -1,5 +1,5 @@
-/** Host names and their addresses. libzmq tries only one address of a name, of one family, and rejects some valid names,
- * so it is given numeric addresses only. */
+/** Resolves host names. libzmq is given only numeric addresses, because it would try just one address of a name, in one
+ * address family, and it rejects some valid names. */
 import { lookup } from "node:dns/promises";
 import { connect, isIP } from "node:net";
 

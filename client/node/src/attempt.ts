@@ -31,18 +31,18 @@ export class Attempt {
   dueMs = 0;
   #endMs = 0;
   #replyMs = 0;
-  /** The outcome stays unknown even if every send is rejected. */
+  /** If set, the outcome stays unknown even if every send is rejected. */
   staysOpen = false;
   error = "";
   retryable = false;
   outcome: Outcome = "none";
-  /** The timeout if it counts from the last progress, otherwise 0. */
+  /** The timeout to restart whenever a transfer makes progress, or 0 if the timeout is fixed. */
   renewalMs = 0;
   /** The number of sends that made progress; #movingSend is the latest such send. */
   movingSends = 0;
   #movingSend = -1;
   #deadlineMs: number;
-  /** A send was refused, or left without a reply. */
+  /** Whether any send was rejected or timed out. */
   #wasInVain = false;
   /** The last send may continue until this time, even past the deadline. */
   #heldMs = 0;
@@ -122,7 +122,7 @@ export class Attempt {
     this.otherNode = false;
   }
 
-  /** Starts the timeout again and returns true, if it has passed and no node has returned an error. */
+  /** If the timeout has expired and no node has returned an error, restarts the timeout and returns true. */
   renew(nowMs: number): boolean {
     if (this.#hasError || nowMs < this.#deadlineMs) return false;
     this.#deadlineMs = nowMs + this.renewalMs;
@@ -148,16 +148,17 @@ export class Attempt {
     this.error = refusal.error;
     this.retryable = refusal.retryable;
     this.#hasError = this.#wasInVain = true;
-    // If the node aborted the write at its deadline but another send may have taken effect, the next reply decides the
-    // outcome.
+    // If the node aborted the write at its deadline but another send may have taken effect, keep retrying: the next
+    // reply decides the outcome.
     const unsettled = refusal.error === "E_ABORTED" && refusal.outcome === "none" && this.isOpen();
     if (!refusal.retryable && !unsettled) {
       const isFinal = !this.isWrite || refusal.outcome === "final";
       this.#fail(refusal.error, false, isFinal ? refusal.outcome : undefined);
     } else if (send === this.count && this.state === "sent") {
-      // Only a rejection of the last send causes a retry; otherwise that send may still succeed.
+      // Only a rejection of the last send causes a retry; if an earlier send was rejected, the last one may still
+      // succeed.
       this.state = "paused";
-      this.sameNode = refusal.error === "E_QUOTA"; // that node reserves a time for the retry
+      this.sameNode = refusal.error === "E_QUOTA"; // the same node has reserved a time slot for the retry
       this.otherNode = refusal.error !== "E_BUSY" && refusal.error !== "E_QUOTA";
       this.dueMs = nowMs + (this.sameNode ? refusal.retryAfterMs : this.#pauseMs(refusal.retryAfterMs, jitter));
     }
@@ -193,7 +194,7 @@ export class Attempt {
   tick(nowMs: number): void {
     if (this.isOver()) return;
     if (nowMs >= this.#limitMs) {
-      // An error that a node returned says more than "timeout".
+      // Prefer a node's error, which is more informative than a timeout.
       if (this.isOpen()) this.#fail("E_OPEN", true, "open");
       else this.#fail(this.#hasError ? this.error : "E_TIMEOUT", this.#hasError ? this.retryable : true, "none");
     } else if (this.#endMs && nowMs >= this.#endMs && this.state !== "sent" && !this.isOpen()) {

@@ -1,7 +1,7 @@
 /** Combines requests that are ready at the same time into one message. Pure.
  *
- * With separate messages, libzmq's thread would send the first one immediately, and the nodes would commit the rest in
- * further, smaller groups. */
+ * With separate messages, libzmq's thread would send the first one immediately, and the nodes would need several small
+ * commits instead of one large commit. */
 import type { Send } from "./engine.js";
 import { encode } from "./msgpack.js";
 import type { Node } from "./nodes.js";

@@ -23,14 +23,14 @@ export interface CallOptions {
 }
 
 export interface WriteOptions extends CallOptions {
-  /** All of these must hold when the write takes effect, else it is a Conflict. */
+  /** Conditions that must all hold when the write takes effect. Otherwise the write fails with Conflict. */
   expect?: Expect | readonly Expect[];
   /** In milliseconds. The write takes effect within this time, or never. */
   deadline?: number;
   /** When the node replies: once a majority has stored the write ("quorum"), once the write is passed to a leader
    * ("sent"), or once all voters have stored it ("all"). */
   ack?: "quorum" | "sent" | "all";
-  /** From newWrite(): a write that may have been sent before takes effect only once. */
+  /** A write id from newWrite(). A write that is sent several times with the same id takes effect only once. */
   write?: Write | StoredWrite;
 }
 
@@ -40,7 +40,7 @@ export interface Filter {
   tags?: readonly string[];
   allTags?: readonly string[];
   noTags?: readonly string[];
-  /** In addition: only changes of this key, or of the keys that begin with this prefix. */
+  /** Further restricts the selection to changes of this key, or of the keys that begin with this prefix. */
   key?: string;
   prefix?: string;
 }
@@ -62,7 +62,7 @@ export interface ListOptions extends Range, CallOptions {
   cursor?: string;
   before?: string;
   now?: boolean;
-  /** The page that ends with the last change up to this log time. */
+  /** Selects the page that ends with the last change up to this log time. */
   atTime?: Date | bigint;
   last?: boolean;
   /** Newest change first. */
@@ -84,13 +84,14 @@ export interface FollowOptions extends Filter, CallOptions {
   /** Start at the oldest change that the log retains. */
   oldest?: boolean;
   /** The cluster stores the position under this name; the options above apply only until a position is stored. A change
-   * is done when the next one is requested, or at ack(). */
+   * counts as processed when the next one is requested, or at ack(). */
   consumer?: string;
   /** The log is retained from the consumer's position for this many milliseconds after its last sign of life. */
   hold?: number;
 }
 
-/** For a follower of the state. It takes no other filter than `tags`, and no other start than `cursor`. */
+/** Options for a follower that starts from a checkpoint. `tags` is its only filter, and `cursor` its only start
+ * option. */
 export interface StateOptions extends Pick<FollowOptions, "tags" | "cursor" | "consumer" | "hold" | "signal"> {
   /** Starts from a checkpoint if there is no position, or if the log cannot continue from it. */
   checkpoint: true;
@@ -125,9 +126,10 @@ export interface WatchOptions extends CallOptions {
 export interface MirrorOptions extends CallOptions {
   /** The state is saved in this file, and the mirror starts from it even if no node is reachable. */
   file?: string;
-  /** The mirror reports to the cluster under this name which state it uses, for `changeagent rollout`. */
+  /** The name under which the mirror tells the cluster which state it uses. `changeagent rollout` reads these
+   * reports. */
   consumer?: string;
-  /** Milliseconds: the log is kept from the position of the consumer on for this long after each report. */
+  /** For this many milliseconds after each report, the cluster does not trim the log past the consumer's position. */
   hold?: number;
 }
 
@@ -154,7 +156,7 @@ export const WRITE_NAMES = ["expect", "deadline", "ack", "write", "signal"];
 // ---- arguments ------------------------------------------------------------------------------------
 
 function checkCursor(name: string, cursor: unknown): string {
-  const text = checkText(name, cursor, 1 << 20).trim(); // it may come from a file, with a line end
+  const text = checkText(name, cursor, 1 << 20).trim(); // a cursor read from a file may end with a newline
   if (text && !parseCursor(text)) throw new UsageError(`${name}: ${JSON.stringify(text.slice(0, 60))} is not a valid cursor`);
   return text;
 }
@@ -271,7 +273,8 @@ export function putRequest(engine: Engine, changes: readonly NewChange[], option
   return put;
 }
 
-/** Accepts a write also after structuredClone(), or after JSON.stringify() and JSON.parse(). */
+/** Validates a write id. It also accepts an id that went through structuredClone(), or through JSON.stringify() and
+ * JSON.parse(). */
 export function checkWrite(write: unknown): Write {
   const given = (write ?? {}) as Fields;
   const txid = Array.isArray(given.txid?.data) ? Buffer.from(given.txid.data) : given.txid;

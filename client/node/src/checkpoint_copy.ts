@@ -33,7 +33,7 @@ export class Unusable extends Error {
   }
 }
 
-/** The local copy cannot be written, which ends the follower. */
+/** Throws the error for a local copy that cannot be written. This error ends the follower. */
 function failLocally(error: Error): never {
   throw new Refused(["ENOSPC", "EDQUOT"].includes((error as NodeJS.ErrnoException).code ?? "") ? "E_NOSPACE" : "E_IO",
     `cannot copy the checkpoint: ${error.message}; set TMPDIR to a writable directory with enough space (the default is /var/tmp)`);
@@ -52,7 +52,7 @@ async function readAuthorities(address: string): Promise<Buffer | undefined> {
   return bundle && isTrusted(address, process.env) ? readFile(bundle).catch(() => undefined) : undefined;
 }
 
-/** `silenceMs` limits each pause of the server, also within the body. */
+/** Sends a GET request. It fails if the server is silent for `silenceMs`, even in the middle of the body. */
 async function send(url: URL, options: RequestOptions, silenceMs: number, signal: AbortSignal): Promise<IncomingMessage> {
   // getHttp rejects every protocol except http.
   const get = url.protocol === "https:" ? (await import("node:https")).get : getHttp;
@@ -110,7 +110,8 @@ export class CheckpointCopy {
     return new CheckpointCopy(listed, path, await open(path, "wx", 0o600).catch(failLocally));
   }
 
-  /** Completes the copy. Throws Unusable if the store fails, and Refused if the copy cannot be written. */
+  /** Downloads the rest of the file, and verifies it. Throws Unusable if the source is unavailable or corrupt, and
+   * Refused if the copy cannot be written. */
   async fetch(silenceMs: number, signal: AbortSignal): Promise<void> {
     this.hasGrown = false;
     this.#restarts = 0;

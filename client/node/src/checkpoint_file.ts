@@ -7,11 +7,12 @@ import { Pacer } from "./pacer.js";
 import { Change } from "./types.js";
 
 const APPLICATION_ID = 0x63614350, VERSION = 1;
-/** Text is read as bytes where it may contain NUL, at which some versions of node:sqlite stop. */
+/** Text columns that may contain NUL are read as bytes, because some versions of node:sqlite truncate text at a NUL. */
 const ROWS = "SELECT id, tags, CAST(key AS BLOB) AS key, ts, type, CAST(ctype AS BLOB) AS ctype, writer, " +
   "CAST(data AS BLOB) AS data, headers FROM changes WHERE id <= ? ORDER BY id";
 
-/** The part that node:sqlite and better-sqlite3 have in common, and their two names for reading integers as bigints. */
+/** The statement methods that node:sqlite and better-sqlite3 share, plus each library's own method for reading integers
+ * as bigints. */
 interface Statement {
   get(): Fields;
   iterate(...parameters: unknown[]): IterableIterator<Fields>;
@@ -33,7 +34,7 @@ export function loadSqlite(): OpenDatabase {
     const { DatabaseSync, StatementSync } = require("node:sqlite");
     if (StatementSync.prototype.iterate) return (path) => new DatabaseSync(path, { readOnly: true });
   } catch {
-    // This version of Node does not have it.
+    // This version of Node does not have node:sqlite.
   }
   try {
     const BetterSqlite = require("better-sqlite3");
@@ -59,7 +60,8 @@ export class CheckpointFile {
   /** The id of the last change that changes() yields; 0 if there is none. */
   lastId = 0;
   readonly #database: Database;
-  /** Some versions of node:sqlite finalize a statement that only its iterator refers to. */
+  /** Keeps the running statement alive. Some versions of node:sqlite finalize a statement if only its iterator refers
+   * to it. */
   #statement: Statement | undefined;
 
   /** Only changes with one of `tags` are read, or all changes if `tags` is empty. */

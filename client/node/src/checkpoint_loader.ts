@@ -11,7 +11,8 @@ import type { Ask } from "./watcher.js";
 
 const PAUSE_MS = 1000, PAUSE_MAX_MS = 30000;
 
-/** The log continues at `cursor`, which is after change `id`. The caller closes the file. */
+/** A loaded checkpoint, which has the state at change `id`. Reading of the log resumes at `cursor`. The caller closes
+ * the file. */
 export interface Loaded {
   file: CheckpointFile;
   cursor: string;
@@ -29,8 +30,8 @@ function narrowness({ scope }: Listed): number {
   return scope.endsWith("*") ? scope.length : Number.MAX_SAFE_INTEGER;
 }
 
-/** Returns the usable checkpoints whose scope covers all tags, the narrowest first. The cluster lists the newest of
- * each scope first. */
+/** Returns the usable checkpoints whose scope (a tag or a tag pattern) covers all of `tags`, narrowest scope first.
+ * Within a scope they keep the cluster's order, which is newest first. */
 function choose(list: Fields, tags: readonly string[]): Listed[] {
   const usable: Listed[] = (list.checkpoints ?? []).filter((row: Fields | null) => row?.usable && typeof row.url === "string" &&
     Number.isSafeInteger(row.bytes) && row.sha256 instanceof Uint8Array && parseCursor(String(row.cursor)));
@@ -46,7 +47,8 @@ export class CheckpointLoader {
   constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly tags: readonly string[],
     private readonly signal: AbortSignal) {}
 
-  /** A follower without tags selects all that the client may read. */
+  /** The tags that a checkpoint must cover: the follower's tags or, if it has none, the tags that its certificate
+   * allows it to read. */
   get selectedTags(): readonly string[] {
     return this.tags.length > 0 ? this.tags : readableTags(this.engine.certificate);
   }

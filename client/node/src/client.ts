@@ -39,12 +39,12 @@ export interface ClientOptions {
   linearizable?: boolean;
   /** Like `linearizable`, but reads may miss the writes of the last `maxLag` milliseconds. */
   maxLag?: number;
-  /** The path of a file that `changeagent authority sign` wrote, instead of the keys; the default is
-   * CHANGEAGENT_CREDENTIALS. It is read again when it was renewed. */
+  /** The path of a credentials file from `changeagent authority sign`, to use instead of the three keys. The default is
+   * CHANGEAGENT_CREDENTIALS. The file is reloaded after a renewal. */
   credentials?: string;
-  /** The path of the key, if the credentials have no secret; the default is CHANGEAGENT_KEY_FILE. */
+  /** The path of the key file, if the credentials file has no secret key; the default is CHANGEAGENT_KEY_FILE. */
   keyFile?: string;
-  /** Gets lines for the log of your program, such as "connection lost to tcp://…". */
+  /** Receives log messages, such as "connection lost to tcp://…". */
   log?: (line: string) => void;
 }
 const OPTION_NAMES = ["timeout", "linearizable", "maxLag", "log", "serverKey", "publicKey", "secretKey", "credentials", "keyFile"];
@@ -82,8 +82,8 @@ function findKeys(options: ClientOptions): Keys | undefined {
  *
  * It knows several nodes of one cluster, uses one of them, and switches to another if that node does not reply. No
  * retry loop is needed: a write is sent again until its outcome is known or the time is up, and takes effect at most
- * once. A read shows at least what this client has seen before, at whichever node. The program ends only after
- * close(). */
+ * once. Whichever node serves a read, the result is at least as new as anything that this client has seen. The client
+ * keeps the process running until close() is called. */
 export class Client {
   /** @internal */
   readonly engine: Engine;
@@ -120,7 +120,7 @@ export class Client {
     this.sockets = new Sockets(this.engine, own ?? file?.keys, source, () => this.work());
   }
 
-  /** Ends all calls, followers, watches and mirrors, and leaves no socket. */
+  /** Ends all calls, followers, watches and mirrors, and closes all sockets. */
   async close(): Promise<void> {
     await Promise.all([...this.followers].map((follower) => follower.close()));
     if (this.#closed) return;
@@ -211,7 +211,8 @@ export class Client {
 
   /** Creates a write id. If you store it before put(), you can ask for the write's outcome after a crash. */
   async newWrite(options: CallOptions = {}): Promise<Write> {
-    while (!this.engine.hasRecentBorn(nowMs())) await this.#ask(new Request("head", {}), options.signal); // any reply has the log time
+    // Learn the log time, which every reply carries.
+    while (!this.engine.hasRecentBorn(nowMs())) await this.#ask(new Request("head", {}), options.signal);
     return new WriteId(randomBytes(16), this.engine.born);
   }
 
@@ -304,7 +305,8 @@ export class Client {
     return { ...(await this.#sumUp({ ...fields, until }, true, options.signal)), lastId: count.lastId };
   }
 
-  /** Each request counts a part of the log. The first reply determines the end. */
+  /** Adds up the counts of several requests, each of which covers a part of the log. The first reply fixes the last id
+   * to count. */
   async #sumUp(fields: Fields, exact: boolean, signal?: AbortSignal): Promise<Count> {
     let total: Count = { count: 0, bytes: 0, exact: true, firstId: 0, lastId: 0 }, since = fields.since ?? 0, until = fields.until ?? 0;
     for (;;) {

@@ -1,20 +1,24 @@
 /** The connection to one node, for requests.
  *
- * libzmq reconnects by itself, but does not tell why a handshake fails, and gives up after a protocol error. So while the
- * connection is down, a plain TCP connection checks whether a server greets at any address of the endpoint. */
+ * libzmq reconnects by itself, but does not tell why a handshake fails, and gives up after a protocol error. So while
+ * the connection is down, a plain TCP connection checks whether a server sends a ZeroMQ greeting at any address of the
+ * endpoint. */
 import { Dealer, context } from "zeromq";
 import { hasName, isGreeted, resolve } from "./addresses.js";
 import type { Keys } from "./credentials.js";
 import { IS_POLLED, Reader } from "./reader.js";
 
 const PROBE_MS = 250, PROBE_MAX_MS = 1000, END_EVENT_MS = 1000;
-/** An address that has vanished sends no reset, and TCP alone would wait for minutes. The keepalive times are seconds. */
+/** These TCP timeouts detect a host that has vanished. Such a host sends no reset, and with the defaults TCP would wait
+ * for minutes. The keepalive times are seconds. */
 const TIMEOUTS = { connectTimeout: 3000, tcpMaxRetransmitTimeout: 5000, tcpKeepalive: 1, tcpKeepaliveIdle: 30, tcpKeepaliveInterval: 5 };
 const SLOW_TIMEOUTS = { ...TIMEOUTS, tcpMaxRetransmitTimeout: 30000 };
-/** A check takes up to two round trips and a handshake five, so the pause is at least this many times as long as the check. */
+/** After a check has found a server, the next check waits at least this many times the duration of that check. This
+ * lets the handshake finish, which takes five round trips, whereas a check takes up to two. */
 const PROBE_PAUSES = 3;
 
-// The default of 1023 sockets is enough for only 341 connections, since each has two more for its events.
+// Raise the socket limit. The default of 1023 allows only 341 connections, since each connection needs two extra
+// sockets for monitoring events.
 context.maxSockets = context.maxSocketsLimit;
 
 export function socketOptions(keys: Keys | undefined, serverKey: string | undefined, isSlow: boolean) {
@@ -24,11 +28,12 @@ export function socketOptions(keys: Keys | undefined, serverKey: string | undefi
 
 export interface ConnectionOwner {
   receive(body: Buffer): void;
-  /** `up` has changed. */
+  /** Called when the connection has gone up or down. */
   changed(): void;
   /** A lookup of the host name has ended; `failure` is empty if it found an address. */
   resolved(failure: string): void;
-  /** A server greets, but the handshake has not succeeded; `failures` has grown. */
+  /** Called when a server sends a ZeroMQ greeting but the handshake has not succeeded, after `failures` was
+   * incremented. */
   failed(): void;
   log(event: string, about: string): void;
 }
@@ -37,7 +42,7 @@ export class Connection {
   up = false;
   /** The number of consecutive checks that found a server while the connection was down. */
   failures = 0;
-  /** The endpoint with a numeric address; empty while there is none. */
+  /** The endpoint with a numeric address; empty until the host name is resolved. */
   address = "";
   serverKey: string | undefined;
   #keys: Keys | undefined;
@@ -185,8 +190,8 @@ export class Connection {
     const timer: NodeJS.Timeout = (this.#timer = setTimeout(() => void this.#probe(timer, ms), ms));
   }
 
-  /** Returns an address at which a server greets. All addresses are checked concurrently. The current address is
-   * preferred while the name still resolves to it. */
+  /** Returns an address at which a server sends a ZeroMQ greeting. All addresses are checked concurrently. The current
+   * address is preferred while the name still resolves to it. */
   async #findServer(): Promise<string | undefined> {
     const addresses = (await this.#resolve()).sort((a, b) => Number(b === this.address) - Number(a === this.address));
     const checks = this.#closed ? [] : addresses.map(isGreeted);

@@ -1,4 +1,4 @@
-/** The file with all that a client needs to connect: its keys, its certificate, and the key of the cluster. */
+/** Reads the credentials file, which has the client's key pair, its certificate, and the cluster's public key. */
 import { createPrivateKey, createPublicKey, randomUUID, verify } from "node:crypto";
 import { closeSync, existsSync, fchmodSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -77,13 +77,15 @@ function readKey(path: string): { publicKey: Buffer; secretKey: string } {
   return { publicKey: createPublicKey(pair).export({ format: "der", type: "spki" }).subarray(-32), secretKey };
 }
 
-/** Returns the tags and paths to which a certificate limits reads, or none if there is no such limit. */
+/** Returns the tags and tag patterns that a certificate allows the client to read. The result is empty if reads are not
+ * restricted. */
 export function readableTags(certificate: string): string[] {
   const terms: string[] = decodeMap(Buffer.from(certificate, "base64url").subarray(64))?.read ?? [];
   return terms.includes("*") ? [] : terms;
 }
 
-/** Returns when the certificate expires, or 0 unless one of the authorities in the file has signed it for this key. */
+/** Returns the certificate's expiry time. Returns 0 if none of the file's authorities has signed the certificate for
+ * this public key. */
 function until({ certificate, authorities, keys }: Credentials, key: Buffer): number {
   const data = Buffer.from(certificate, "base64url"), body = data.subarray(64);
   const isSigned = authorities.map((text) => Buffer.from(text, "base64url")).some((authority) => authority.length === 32 &&
@@ -143,7 +145,7 @@ export class CredentialsFile {
   constructor(path: string, keyFile: string | undefined, private readonly warn: (event: string, about: string) => void) {
     if (typeof path !== "string" || !["string", "undefined"].includes(typeof keyFile))
       throw new UsageError("credentials: the path of a file must be a string");
-    this.#path = resolve(path); // the program may call chdir()
+    this.#path = resolve(path); // absolute, because the program may call chdir()
     this.#keyFile = keyFile === undefined ? undefined : resolve(keyFile);
   }
 

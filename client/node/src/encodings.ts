@@ -19,8 +19,8 @@ DECOMPRESSORS.set("deflate", zlib.inflateSync);
 /** The supported encodings, in order of preference. */
 export const ENCODINGS = [...DECOMPRESSORS.keys()];
 
-/** Returns the decompressed bytes, or undefined unless there are exactly `size` of them. Decompression stops as soon as
- * the output exceeds `size`. */
+/** Returns the decompressed bytes, or undefined if the data is invalid or its decompressed length is not `size`.
+ * Decompression stops as soon as the output exceeds `size`. */
 export function decompress(encoding: string, encoded: Uint8Array, size: number): Buffer | undefined {
   if (!(size > 0 && size <= DECODED_MAX)) return undefined;
   try {

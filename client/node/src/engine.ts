@@ -1,4 +1,5 @@
-/** Requests from start to reply: their numbers, the choice of a node, timeouts, and which connections work.
+/** Manages requests from start to reply: numbers them, chooses a node, handles timeouts, and tracks which connections
+ * work.
  *
  * Pure: it gets the time, the replies and the state of the connections, and returns the messages to send. */
 import { Attempt, type Outcome } from "./attempt.js";
@@ -18,7 +19,8 @@ const DRIFT_MS = 60000;
 /** The default timeout of a call, and the longest `wait_ms` that is accepted from a node. */
 const TIMEOUT_MS = 30000, WAIT_MAX_MS = 60000;
 const HELLO = { verb: "hello", notices: true, parts: true, quiet: true };
-/** `req` of a hello is this plus the time at which it was sent. Other requests stay below it. */
+/** The request number (`req`) of a hello is HELLO_NUMBER plus its send time. All other requests have numbers below
+ * HELLO_NUMBER. */
 const HELLO_NUMBER = 2 ** 32;
 const REPLIES: { [verb: string]: string } = {
   put: "put_done", outcome: "outcome_is", get: "get_is", list: "list_is", scan: "scan_is", estimate: "estimate_is",
@@ -28,14 +30,15 @@ const REPLIES: { [verb: string]: string } = {
 /** Requests that older nodes do not know, with their names for an error message. */
 const NEWER_VERBS: { [verb: string]: string } = { watch_keys: "watch()", scan_at: "a read with `at`", key_history: "history()" };
 
-/** `done` is called once, with the reply, or with undefined and `error` set. */
+/** A request and its retry state. `done` is called once: with the reply on success, or with undefined on failure, in
+ * which case `error` is set. */
 export class Request {
   attempt!: Attempt;
   /** How long to wait for a reply before retrying, and the total timeout. 0 selects the client's setting. */
   patienceMs = 0;
   timeoutMs = 0;
   preferred = -1;
-  /** No other node than the preferred one may reply. */
+  /** If set, the request is sent only to the preferred node. */
   pinned = false;
   /** The slot of the node that the request was last sent to. */
   slot = -1;
@@ -43,7 +46,7 @@ export class Request {
   refusal: Fields | undefined;
   error: ChangeagentError | undefined;
   write: Write | undefined;
-  /** The write may have been sent before, by another call. */
+  /** The caller supplied the write id, so an earlier call may already have sent this write. */
   named = false;
   /** For a `named` write, the log time at this call's first send. */
   began = 0n;
@@ -53,16 +56,17 @@ export class Request {
   queued = false;
   /** The request was denied, and retried after reloading the certificate. */
   renewed = false;
-  /** What a put uses that older clusters reject, and the first version that accepts it, for the error message. */
+  /** For error messages: the name of a feature in this put that older clusters reject, and the first version that
+   * supports the feature. */
   feature: [name: string, version: string] | null = null;
   /** The slots of the nodes that turned out to be too old for this request. */
   outdated: Set<number> | undefined;
   /** See stale.ts. */
   tried: Set<number> | undefined;
   isForFollower = false;
-  /** The application made this call, so a timeout that it has set applies. */
+  /** True for a call by the application, to which the configured timeout applies; false for a background request. */
   isCall = true;
-  /** The request reads a page for a watch or follower; the engine sets its `bytes`. */
+  /** The request reads a page for a watch or follower; the engine chooses the page size. */
   isPage = false;
   /** The times of the first and the last send. */
   startMs = 0;
@@ -87,7 +91,8 @@ export class Request {
   }
 }
 
-/** Older nodes ignore a filter by key and return all changes. Newer ones repeat the filter in the reply. */
+/** Returns true if the node ignored the request's key or prefix filter. Older nodes do so and return all changes,
+ * whereas newer nodes echo the filter in the reply. */
 function ignoresFilter({ verb, fields }: Request, reply: Fields): boolean {
   if (verb !== "list" && verb !== "estimate") return false;
   return (fields.key ?? "") !== (reply.key ?? "") || (fields.prefix ?? "") !== (reply.prefix ?? "");
@@ -105,7 +110,8 @@ export class Engine {
   cluster = "";
   history = "";
   #hasTwoHistories = false;
-  /** Highest log time, and highest id, of all replies. */
+  /** `born` is the highest log time in any reply so far; new writes carry it as their creation time. `seen` is the
+   * highest change id noted from replies, which later reads wait for. */
   born = 0n;
   seen = 0;
   /** The time passed to the last receive() or step(). */
@@ -114,7 +120,7 @@ export class Engine {
    * possibly newer certificate. */
   certificate = "";
   renew: () => void = () => {};
-  /** For lines that the user must see even without a log. */
+  /** Logs a warning that the user must see even if no `log` callback was given. */
   warn: Log = () => {};
   /** The wall clock. Unlike `nowMs`, it also advances while the machine is suspended. */
   wallMs: () => number = () => 0;
@@ -138,8 +144,8 @@ export class Engine {
   #sends = new Map<number, { request: Request; send: number }>();
   #requests = new Set<Request>();
   #number = 0;
-  /** The heartbeat message of each named mirror, mapped to a callback that runs whenever a reply shows that reports can
-   * have `flags`. */
+  /** The heartbeat message of each named mirror, mapped to a callback that runs whenever a reply shows that the cluster
+   * supports `flags` in consumer reports. */
   readonly heartbeats = new Map<Fields, () => void>();
   #heartbeatMs = 0;
   /** No request has a timeout before this. */
@@ -231,7 +237,8 @@ export class Engine {
 
   // ---- replies ----
 
-  /** `isJoined`: the body was assembled from parts. */
+  /** Handles a message from the node in `slot`. `isJoined` says whether the body was reassembled from `reply_part`
+   * messages. */
   receive(slot: number, body: Uint8Array, nowMs: number, isJoined = false): void {
     this.nowMs = nowMs;
     const reply = decode(body);
@@ -396,13 +403,14 @@ export class Engine {
     node.knowsBatch = hello.verbs?.includes("batch") ?? false;
     updateMembers(this.nodes, [...hello.endpoints ?? [], ...hello.long_endpoints ?? []]);
     const now = BigInt(hello.now ?? 0);
-    // An older server sends no log time. Accept that only if no other server has sent one recently.
+    // An older server sends no log time. Its reply clears our log time only if no other server has sent a log time
+    // recently.
     if (now > 0n || nowMs - this.#logNowMs >= TOO_OLD_MS) {
       this.#logNow = now;
       this.#logNowMs = nowMs;
       this.#needsLogNow = false;
     }
-    // A node that has no cluster may yet bootstrap another one.
+    // A node without a cluster is not used, because it may yet bootstrap a different cluster.
     if (node.state === "unknown" && cluster === this.cluster) node.state = "answers";
   }
 
@@ -434,7 +442,8 @@ export class Engine {
     if (verb === "outcome" && failed.error === "E_UNKNOWN_VERB") return eachOnce;
     if (verb === "checkpoints" && failed.error === "E_UNKNOWN_VERB") return eachOnce;
     if (failed.error === "E_AHEAD" && NEWER_VERBS[verb]) return verb !== "watch_keys" && (fields.id ?? 0) <= this.seen;
-    // The node is merely lagging, unless the position came from outside this client.
+    // Retry if this client has already seen the position, because then the node is merely lagging. A position from
+    // elsewhere may not exist.
     if (failed.error === "E_AHEAD" && verb !== "put") return !fields.cursor && (fields.since ?? 0) <= this.seen;
     // Another node may be able to read the data.
     if (REPAIRABLE.includes(failed.error) && verb !== "put") return eachOnce;
@@ -474,7 +483,8 @@ export class Engine {
 
   // ---- time and sending ----
 
-  /** Handles timeouts and lost connections (`up` of the nodes), and returns what to send to which node. */
+  /** Handles timeouts, and connections that the caller has marked as down in Node.up. Returns the messages to send,
+   * each with the slot of its node. */
   step(nowMs: number): Send[] {
     const out: Send[] = [];
     this.nowMs = nowMs;
@@ -494,7 +504,8 @@ export class Engine {
   lost(slot: number, nowMs: number): void {
     if (this.nodes[slot]!.state === "answers") this.log("connection lost to", this.nodes[slot]!.endpoint);
     this.#silent(slot, nowMs);
-    // Reset even a foreign node, because the next connection may reach a different server.
+    // Reset the state even if the node belonged to another cluster, because the next connection may reach a different
+    // server.
     this.nodes[slot]!.state = "unknown";
     const { link } = this.nodes[slot]!;
     for (const request of this.#requests) {
@@ -523,7 +534,7 @@ export class Engine {
     if (node.state !== "answers") return;
     node.state = "unknown";
     node.helloDueMs = nowMs;
-    node.knowsBatch = false; // it may come back with another version
+    node.knowsBatch = false; // the node may restart with a different version
     this.#refresh.restart(nowMs);
   }
 
@@ -623,9 +634,10 @@ export class Engine {
     return other ?? answering[0] ?? -1;
   }
 
-  /** Returns true if the node must answer a hello before it gets the request. A quiet node may be dead; and if the
-   * network has only stalled, every node that got a retry would serve it afterwards. The first send of a read skips
-   * this check where it costs too much: for distant nodes, and for background requests other than watches. */
+  /** Returns true if the node must answer a hello before it gets the request. This avoids sending to a silent node that
+   * may be dead. It also avoids retrying on one node after another during a network stall, after which all those nodes
+   * would serve the request. The first send of a read skips this check where it costs too much: for distant nodes, and
+   * for background requests other than watches. */
   #needsProof(request: Request, slot: number, nowMs: number): boolean {
     const { link } = this.nodes[slot]!, { attempt } = request;
     if (request.pinned || this.nodes.length === 1) return false;
@@ -690,7 +702,7 @@ export class Engine {
         if (request.isPending && slot !== request.slot) this.nodes[request.slot]!.link.abandon(request.numbers.at(-1)!);
         out.push([slot, this.#encode(request, slot, nowMs)]);
       } else if (!request.attempt.isOver()) {
-        blocked ||= !request.pinned; // writes of one connection stay in order
+        blocked ||= !request.pinned; // hold back later requests, so that writes stay in order
         this.#enqueue(request);
       }
     }
@@ -706,7 +718,7 @@ export class Engine {
       request.began = now > this.born ? now : this.born;
       this.#needsLogNow ||= nowMs - this.#logNowMs > DRIFT_MS;
     }
-    if (request.isPage) fields.bytes = this.#pageSize.bytes % PAGE_BYTES_MAX; // 0 stands for the largest
+    if (request.isPage) fields.bytes = this.#pageSize.bytes % PAGE_BYTES_MAX; // 0 requests the maximum page size
     attempt.sent(nowMs, request.patienceMs + this.nodes[slot]!.link.slackMs + (request.isPage ? this.#pageSize.transferMs : 0));
     request.startMs ||= nowMs;
     request.sentMs = nowMs;

@@ -14,9 +14,9 @@ export class ChangeagentError extends Error {
   readonly write: Write | undefined;
   /** For Truncated: the id of the first change that the log retains. */
   readonly firstId: number;
-  /** Truncated, from a read with `at`: the earliest point that can be read. */
+  /** For Truncated from a read with `at`: the earliest point that can be read. */
   readonly earliestId: number;
-  /** Truncated: where a copy of the state is, if the cluster has one. */
+  /** For Truncated: a checkpoint from which the state can be loaded, if the cluster has one. */
   readonly checkpoint: Fields | undefined;
   /** For E_HISTORY: the log's current history, the history that it forked from, and the last change that both share. */
   readonly history: string;
@@ -41,7 +41,8 @@ export class ChangeagentError extends Error {
     this.forkId = reply.fork_id ?? 0;
     this.unmet = reply.unmet ?? 0;
     this.current = reply.current ?? 0;
-    // structuredClone() and postMessage() keep only the message, the stack and the cause of an error.
+    // Copy the fields into `cause`, because structuredClone() and postMessage() keep only the message, the stack and
+    // the cause of an error.
     const fields = Object.fromEntries(Object.entries(this).filter(([name, value]) => value && name !== "detail"));
     Object.defineProperty(this, "cause", { value: withJson(fields), writable: true, configurable: true });
   }

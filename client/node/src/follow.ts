@@ -16,7 +16,7 @@ const STEP_MS = 50, MOVE_MS = 1000, LAG_MS = 50;
 /** How long the stream is avoided after a page that was slow. */
 const POLL_MS = 600000;
 
-/** A SUB socket. `open` replaces the connection that it had. */
+/** A SUB socket. `open` closes any previous connection, and subscribes to the node in `slot`. */
 export interface Stream {
   open(slot: number, topics: readonly string[]): void;
   /** Returns the frames of the next message, or undefined if no message is waiting. */
@@ -39,7 +39,7 @@ export interface Start {
   /** The name under which the cluster stores the position, or an empty string. */
   consumer: string;
   holdS: number;
-  /** The consumer starts here even if the cluster has a position for it. */
+  /** If set, the consumer uses this start even if the cluster has a stored position for it. */
   replacesStored?: boolean;
 }
 
@@ -65,7 +65,7 @@ class Position {
     this.start = start.cursor;
   }
 
-  /** With `beforeLast`, the change that was returned last does not count. */
+  /** Returns the id of the position or, with `beforeLast`, of the position before the last returned change. */
   id(beforeLast = false): number {
     return beforeLast ? this.#idBefore : this.#id;
   }
@@ -98,8 +98,8 @@ class Position {
     return hash.length > 0 && cluster && own ? printCursor({ cluster, history: own, id: this.id(beforeLast), hash }) : "";
   }
 
-  /** A cursor for reading after `id`; empty while the history is not known. A node compares its history first, so after a
-   * restore it does not wait for an id that its log may never reach. */
+  /** A cursor for reading after `id`; empty while the history is not known. A node checks the cursor's history id
+   * first, so after a restore the node does not wait for an id that its log may never reach. */
   request(cluster: string, id: number): string {
     const hash = id === this.#id && this.#hash.length > 0 ? this.#hash : NO_HASH;
     return this.history && cluster ? printCursor({ cluster, history: this.history, id, hash }) : "";
@@ -120,7 +120,8 @@ export class FollowerCore {
   #byPages: boolean;
   readonly #topics: readonly string[];
   #fromNow: boolean;
-  /** Until the first page has arrived, a trim only moves the start. */
+  /** Set for the option `oldest` until the first page has arrived. While it is set, a trim moves the start forward
+   * instead of causing an error. */
   #fromOldest: boolean;
   /** The slot of the node whose stream is open (or -1), and the slot that was tried last. */
   #slot = -1;
@@ -196,7 +197,7 @@ export class FollowerCore {
       if (this.rules.row(row.id) === "deliver") return this.#deliver(row);
     }
     const live = this.rules.pageEnd(page.scanned_to ?? 0, page.at_end ?? false, nowMs);
-    // The node that sent the page lags behind the node that sends the stream.
+    // Pause before the next request if the node that sent the page lags behind the node that sends the stream.
     if (!live && page.at_end) this.#pauseMs = nowMs + LAG_MS;
     this.position.moveTo(page.next ?? "");
     this.#page = undefined;
@@ -282,7 +283,7 @@ export class FollowerCore {
 
   // ---- pages ----
 
-  /** Replaces the advice of the node with one that fits this follower. */
+  /** Replaces the node's error text with advice on how this follower can recover from the trim. */
   #advise({ code, firstId, checkpoint }: Truncated): Truncated {
     const { consumer } = this.start, last = firstId - 1;
     const skip = consumer ? `stop the consumer and run \`changeagent consumer set ${consumer} --position ${last}\``
@@ -356,7 +357,8 @@ export class FollowerCore {
     if (start.key) fields.key = start.key;
     if (start.prefix) fields.prefix = start.prefix;
     const blockMs = this.#byPages && rules.state === "live" ? Math.min(Math.floor(engine.timeoutMs / 2), BLOCK_MS) : 0;
-    // The node waits for a match; it must have a leader, or it would wait for ever.
+    // The node waits for a matching change. Bounded consistency requires it to have a leader, without which no change
+    // would ever arrive.
     if (this.#byPages) Object.assign(fields, { consistency: "bounded", max_lag_ms: CONTACT_MS, block_ms: blockMs });
     const request = new Request("list", fields);
     request.patienceMs = engine.patienceMs + blockMs;

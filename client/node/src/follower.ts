@@ -6,7 +6,8 @@ import type { Change } from "./types.js";
 
 /** While changes are waiting, the event loop still runs this often: for replies, timers and signals. */
 const YIELD_MS = 20;
-/** After a handler that took AWAY_MS, the next change waits up to HOLD_MS until the position is stored. */
+/** If the application took longer than AWAY_MS to process a change, the next change is delayed until the consumer's
+ * position is stored, for at most HOLD_MS. */
 const AWAY_MS = 1000, HOLD_MS = 1000;
 /** How often a consumer checks whether to store its position while a handler runs, and how long close() waits for the
  * final position to be stored. */
@@ -14,9 +15,9 @@ const KEEP_MS = 100, END_MS = 2000;
 
 type Next = IteratorResult<Change, undefined>;
 
-/** Iterates over changes as they arrive. It continues through restarts, elections and the absence of all nodes. Three
+/** Iterates over changes as they arrive. It continues through restarts, elections and outages of all nodes. Three
  * things end it with an error: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED. A signal,
- * close() or leaving the loop ends it without one. */
+ * close() or leaving the loop ends it without an error. */
 export class Follower implements AsyncIterableIterator<Change> {
   readonly #client: Client;
   readonly #core: FollowerCore;
@@ -48,8 +49,8 @@ export class Follower implements AsyncIterableIterator<Change> {
     else signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
 
-  /** The position after the last change that was received. It also moves over changes that do not match, so store it from
-   * time to time. It is empty until it is known. */
+  /** The position after the last change that was received. It also advances past changes that do not match the filter,
+   * so store it periodically even if no change arrives. It is empty until the position is known. */
   get cursor(): string {
     if (this.#core.place?.state === "reading") return ""; // a stored position may replace the start
     return this.#core.position.print(this.#client.engine, this.#isUnreceived());
@@ -158,15 +159,16 @@ export class Follower implements AsyncIterableIterator<Change> {
 
   // ---- the end ----
 
-  /** Called when a loop is left. */
+  /** Called when the application leaves a `for await` loop early. */
   async return(): Promise<Next> {
     await this.close();
     return { value: undefined, done: true };
   }
 
-  /** Ends the loop. A consumer first stores the position of the last change that is done. */
+  /** Ends the loop. A consumer first stores the position of the last processed change. */
   close(): Promise<void> {
-    // A handler that was still running at the first call may have finished its change since then.
+    // A repeated close() stores the position again, because a handler that was still running at the first call may have
+    // processed its change since then.
     return (this.#closed = this.#closed ? this.#closed.then(() => this.#close()) : this.#close());
   }
 

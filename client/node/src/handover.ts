@@ -5,7 +5,7 @@
  * result that was requested through then() counts as received only when one of its properties has been read. A race that
  * accepts the result reads its property `then`, as the language requires; a race that is already settled does not. */
 
-/** One result, which may be offered several times. */
+/** The result of one next() call. It is returned again by later calls until the application has read it. */
 export class Handover<T> {
   /** True from a call of then() until the result is read. */
   isUnread = false;
@@ -27,14 +27,15 @@ export class Handover<T> {
       this.wasRead = true;
       return result;
     };
-    // A callback without parameters only needs to know that there is a change.
+    // A callback without parameters only needs to know that there is a change, so the result counts as read.
     if (onResult.length === 0) return onResult(read());
     const copy = { get value() { return read().value; }, get done() { return read().done; } };
     Object.defineProperty(copy, "then", { get: () => void read(), configurable: true });
     try {
       return onResult(copy as IteratorResult<T, undefined>);
     } finally {
-      Reflect.deleteProperty(copy, "then"); // the promise that then() returns may still lose a race
+      // Stop counting reads of `then`, because the promise that then() returns may still lose a race.
+      Reflect.deleteProperty(copy, "then");
     }
   }
 }

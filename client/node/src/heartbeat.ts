@@ -1,5 +1,5 @@
-/** Tells a node that a named mirror is running. Nothing waits for the reply, which may be queued behind a large page, and is
- * an error if the node is too old. */
+/** Tells a node that a mirror with a consumer name is running. The client does not wait for the reply, because the
+ * reply may be queued behind a large page, and an older node replies with an error. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -8,7 +8,7 @@ import type { Fields } from "./msgpack.js";
 export const HEARTBEAT_MS = 5000;
 /** The feature level from which a report can have `flags`. */
 export const STATUS_LEVEL = 9;
-/** In `flags`: this watcher keeps sending heartbeats. */
+/** The bit in a report's `flags` that says that the mirror sends heartbeats. */
 export const PRESENCE = 1;
 
 function bootId(): string {
@@ -19,8 +19,8 @@ function bootId(): string {
   }
 }
 
-/** Builds the heartbeat message. Its `process` field identifies the machine, so that the workers of one server can
- * share a name, however they are started. */
+/** Builds the heartbeat message. Its `process` field identifies the machine rather than the process, so that the worker
+ * processes of one server can share a consumer name, no matter how they were started. */
 export function heartbeatOf(name: string, prefix: string): Fields {
   const digest = createHash("sha256").update(`${bootId()}${hostname()}/${name}`).digest();
   return { verb: "heartbeat", consumer: name, prefix, process: digest.readUIntBE(0, 6) };

@@ -10,7 +10,8 @@ export function forJson(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, forJson(field)]));
 }
 
-/** Adds toJSON() to a plain object. Objects that are created for each change or put have it in their class instead. */
+/** Adds toJSON() to a plain object. Objects that are created for each change or put define toJSON() in their class
+ * instead. */
 export function withJson<T extends object>(value: T): T {
   return Object.defineProperty(value, "toJSON", { value: () => forJson(value), configurable: true });
 }

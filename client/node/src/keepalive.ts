@@ -8,7 +8,7 @@ import type { Fields } from "./msgpack.js";
 /** Indexes into the array that both threads share. The value at PULSE keeps changing while listeners are pending and
  * the event loop turns. */
 export const PULSE = 0, IS_CONNECTED = 1;
-/** Special values at PULSE: no listener is pending, and the mirror is closed. */
+/** Special values at PULSE. IDLE means that no listener is pending, and CLOSED that the mirror is closed. */
 export const IDLE = 0, CLOSED = -1;
 const PULSE_MS = 1000, EXIT_MS = 2000;
 

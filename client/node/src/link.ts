@@ -1,9 +1,9 @@
 /** Tracks the round-trip time and the transfer progress ("motion") of the connection to a node. Pure: time is an
  * argument.
  *
- * Timeouts measure silence, but libzmq delivers only whole messages. The node therefore sends a large reply in parts,
- * and sends `working` while it receives a large request. Fast replies do not count as progress: they cannot have
- * delayed another reply, and must not hide that a request was lost. */
+ * A request should time out only if no data is flowing, but libzmq delivers only whole messages. The node therefore
+ * sends a large reply in parts, and sends `working` messages while it receives a large request. Fast replies do not
+ * count as progress: they cannot have delayed another reply, and counting them would hide that a request was lost. */
 
 /** The initial and the maximum interval between unanswered hellos. Older nodes disconnect a client that is silent for 5
  * s. */
@@ -12,13 +12,13 @@ const HELLO_MS = 500, HELLO_MAX_MS = 3000;
 export const NEAR_MS = 100, ROUND_TRIP_MAX_MS = 4000;
 /** A node that was not heard for QUIET_MS must answer a hello within PROOF_MS. */
 export const QUIET_MS = 5000, PROOF_MS = 250;
-/** A transfer that takes longer can delay other requests. */
+/** A transfer that takes longer than this can delay other requests. */
 export const SLOW_MS = 500;
 /** A slow transfer may pause for STALL_MS while TCP recovers from a loss, and its link counts as slow for
  * REMEMBER_MS. */
 export const STALL_MS = 5000, REMEMBER_MS = 600000;
 const REPLY_BYTES_MAX = 8 << 20;
-/** Only an older node sends a larger reply in one piece. */
+/** Nodes split a reply above this size into parts. Only older nodes send it in one piece. */
 export const PART_BYTES = 16 << 10;
 export const PAGE_BYTES_MIN = 32 << 10, PAGE_BYTES_MAX = 1 << 20;
 
@@ -27,11 +27,11 @@ export class Link {
   /** When any transfer last made progress, and when a slow transfer last did. */
   movedMs = -Infinity;
   #slowMs = -Infinity;
-  /** The round trip has jumped, so another hello measures it again. */
+  /** Set if the round-trip time has risen sharply, so that another hello measures it again. */
   isDoubted = false;
-  /** The node was alive at this time. */
+  /** When the node was last known to be alive. */
   heardMs = -Infinity;
-  /** When the newest request that has a reply was sent. */
+  /** The send time of the newest answered request. */
   answeredMs = -Infinity;
   /** The number of unanswered hellos, and when the first of them was sent. */
   #hellos = 0;
@@ -72,7 +72,7 @@ export class Link {
     return nowMs + Math.min((HELLO_MS << Math.min(this.#hellos++, 3)) + this.slackMs, HELLO_MAX_MS);
   }
 
-  /** `tookMs` is negative if it is not known. */
+  /** Records the reply to a hello. `tookMs` is the round-trip time, or negative if that is unknown. */
   helloAnswered(tookMs: number): void {
     if (tookMs >= 0 && tookMs <= ROUND_TRIP_MAX_MS) {
       this.isDoubted = tookMs >= 2 * this.roundTripMs + NEAR_MS;
@@ -112,7 +112,8 @@ export class Link {
     if (this.isReceiving && number === this.#number) this.isAbandoned = true;
   }
 
-  /** Returns the reply after its last part, and "invalid" for a part that does not continue a reply. */
+  /** Adds one part of a reply. Returns the whole reply after the last part, "more" before that, and "invalid" if the
+   * part does not continue the current reply. */
   addPart(number: number, size: number, offset: number, data: Uint8Array, nowMs: number): Buffer | "more" | "invalid" {
     if (offset === 0) [this.#parts, this.#number, this.#size, this.#received, this.beganMs] = [[], number, size, 0, nowMs];
     const continues = (offset === 0 || this.isReceiving) && number === this.#number && size === this.#size && offset === this.#received;
@@ -137,7 +138,7 @@ export class PageSize {
     this.bytes = PAGE_BYTES_MIN;
   }
 
-  /** A large page has arrived in one piece. */
+  /** Adjusts the extra waiting time after a large page has arrived in one piece. */
   onWholePage(tookMs: number): void {
     this.transferMs = tookMs >= SLOW_MS ? Math.min(2 * tookMs, 2 * STALL_MS) : 0;
   }

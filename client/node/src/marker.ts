@@ -1,14 +1,14 @@
 /** Handles the marker key that exists while `changeagent publish --large` changes a prefix in several puts. Pure.
  *
- * Its value is {} while the writer only claims the prefix, and names the last complete state once keys may have
- * changed. */
+ * The marker's value is {} while the publisher has reserved the prefix but changed nothing. Once keys may have changed,
+ * its field `base` has the id of the last complete state. */
 import { ChangeagentError } from "./errors.js";
 import type { Snapshot, Updates } from "./snapshot.js";
 
 const OVERDUE_MS = 60000;
 
 /** Returns the id of the last complete state that the marker names. Returns undefined if the marker has no valid
- * `base`, which means that it only claims the prefix. */
+ * `base`, which means that the publisher has not changed any key yet. */
 function baseOf(marker: Buffer): number | undefined {
   try {
     const { base } = JSON.parse(marker.toString()) as { base?: unknown };
@@ -21,7 +21,7 @@ function baseOf(marker: Buffer): number | undefined {
 export class MarkerHold {
   /** The last complete state, if the marker names one. */
   base: number | undefined;
-  /** Is set once the marker has existed for too long. */
+  /** The error to report once the marker has existed for OVERDUE_MS. */
   error: ChangeagentError | undefined;
   #sinceMs: number | undefined;
 
@@ -34,7 +34,7 @@ export class MarkerHold {
   }
 
   /** Returns true if the state must be held back because a large publish is incomplete. Call it for every "synced"
-   * event. A marker that only claims the prefix holds nothing back, and is removed from the new state. */
+   * event. A marker without `base` holds nothing back, and is removed from the new state. */
   holds(state: Snapshot | undefined, updates: Updates, isReset: boolean, nowMs: number): boolean {
     const marker = this.#find(state, updates, isReset);
     this.base = marker && baseOf(marker);

@@ -18,12 +18,14 @@ import { StaleHold } from "./stale.js";
 import type { Change, WatchEvent } from "./types.js";
 import { Watcher, type Ask } from "./watcher.js";
 
-/** The pauses after an error that has ended the watch. */
+/** The initial and the maximum pause before a failed watch is restarted. */
 const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
-/** A change outside of the prefix does not wake a watch, so after this time waitFor() asks for the position. */
+/** A change outside of the prefix does not wake a watch, so after this time waitFor() restarts the watch to learn the
+ * node's current position. */
 const REFRESH_MS = 250;
-/** How long waitReady() waits for the cluster if the file has a state. After that, close() waits for a node that is
- * connected: otherwise a program that exits immediately would never update its file over a slow link. */
+/** FALLBACK_MS is how long waitReady() waits for the cluster before it uses the state in the file. For up to LINGER_MS
+ * after that, close() waits for a connected node to reply. Otherwise a program that exits immediately would never
+ * update its file over a slow link. */
 const FALLBACK_MS = 800, LINGER_MS = 4000, LINGER_POLL_MS = 20;
 const TIMER_MAX_MS = 2 ** 31 - 1;
 const STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes";
@@ -52,24 +54,27 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   readonly #waiting = new Set<() => void>();
   readonly #hold = new StaleHold();
   readonly #marker: MarkerHold;
-  /** The error of the marker that has been reported. */
+  /** The last reported error about an incomplete large publish (see marker.ts), kept so that it is reported only
+   * once. */
   #overdue: ChangeagentError | undefined;
   #snapshot: Snapshot | undefined;
   #cursor = "";
-  /** The last confirmation, by the wall clock and by the monotonic one. */
+  /** When a node last confirmed that the state is current, by the wall clock and by the monotonic clock. */
   #confirmed = 0;
   #confirmedMs = -Infinity;
   #error: ChangeagentError | undefined;
   /** When the last event of a state that is still incomplete arrived. */
   #eventMs = -Infinity;
-  /** The current watch, unless it is in the middle of a state. */
+  /** The current watch, or undefined while it has delivered events that are not published yet. */
   #idleWatcher: Watcher | undefined;
   /** The result of the listeners for the last changed state: undefined on success, or the reason for their failure. */
   #outcome: Promise<string | undefined> = Promise.resolve(undefined);
-  /** These count "synced" events, so that a slow listener cannot replace the report of a later state. */
+  /** The sequence numbers of the last "synced" event and of the last reported one. They keep a slow listener from
+   * overwriting the report of a later state. */
   #synced = 0;
   #reported = 0;
-  /** Whether the watch has delivered a state or an error, and from when on the state of the file counts as ready. */
+  /** #hasAnswer is set once the watch has delivered a state or an error. #fallbackMs is when waitReady() stops waiting
+   * for that, and uses the state in the file. */
   #hasAnswer = false;
   #fallbackMs: number | undefined;
   #closed: Promise<void> | undefined;
@@ -105,7 +110,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
       `${this.#error ? ` (${this.#error.message})` : ""}; await waitReady() before you read it`);
   }
 
-  /** The value of a key, which includes the prefix. Do not modify the buffer. */
+  /** Returns the value of a key. Pass the full key, including the prefix. Do not modify the buffer. */
   get(key: string): Buffer | undefined {
     return this.snapshot().get(key);
   }
@@ -123,7 +128,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     return this.snapshot().size;
   }
 
-  /** In no particular order. An iterator stays with the state at which it was created. */
+  /** Iterates over keys and values in no particular order. An iterator keeps reading the state that was current when it
+   * was created. */
   entries(): Generator<[string, Buffer], undefined> {
     return this.snapshot().entries();
   }
@@ -144,23 +150,25 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     return this.entries();
   }
 
-  /** Whether it has a state, from its file or from the cluster. */
+  /** Whether the mirror has a state, from its file or from the cluster. */
   get ready(): boolean {
     return this.#snapshot !== undefined;
   }
 
-  /** The keys are those that the cluster had at this change; 0 before the first state. */
+  /** The id of the change at which the cluster had exactly these keys and values; 0 before the first state. */
   get id(): number {
     return this.#snapshot?.id ?? 0;
   }
 
   /** Seconds since a node that was not stale confirmed the state; Infinity if none has. */
   get age(): number {
-    // The monotonic clock stops while the machine is suspended, and the wall clock can be set back.
+    // Use the larger of both ages: the monotonic clock stops while the machine is suspended, and the wall clock can be
+    // set back.
     return Math.max(Date.now() - this.#confirmed, performance.now() - this.#confirmedMs) / 1000;
   }
 
-  /** Why the mirror receives no changes; undefined if it does. It keeps its state, and keeps trying. */
+  /** Why the mirror is not being updated, or undefined if updates work. After an error, the mirror keeps its state and
+   * keeps retrying. */
   get error(): ChangeagentError | undefined {
     return this.#error;
   }
@@ -177,7 +185,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
 
   async #waitForAnswer(options: WaitOptions): Promise<void> {
     const { timeout = Infinity } = options, leftMs = Math.ceil((this.#fallbackMs ??= nowMs() + FALLBACK_MS) - nowMs());
-    // The caller's own wait reports an invalid timeout or an aborted signal.
+    // Errors are ignored here, because the second wait in waitReady() reports an invalid timeout or an aborted signal.
     if (leftMs > 0) await this.#wait("", () => this.#hasAnswer, { ...options, timeout: Math.min(timeout, leftMs) }).catch(() => {});
   }
 
@@ -247,7 +255,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
 
   async #run(): Promise<void> {
     const { signal } = this.#closing;
-    await setImmediate(); // the caller adds its listeners first
+    await setImmediate(); // let the caller add its listeners first
     if (!signal.aborted) this.#reporter?.announce();
     if (this.#snapshot && !signal.aborted && this.listenerCount("change") > 0) this.#notify([...this.keys()], this.#snapshot);
     for (let pauseMs = RETRY_MS; !signal.aborted;) {
@@ -271,8 +279,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     this.#answered();
   }
 
-  /** Runs one watch. Returns when the watcher is closed, or the state before a marker was published. Events after the
-   * last published state are then dropped, and the next watch repeats them. */
+  /** Runs one watch. Returns when the watcher is closed, or after falling back to the last complete state before a
+   * large publish. Events after the last published state are then dropped, and the next watch repeats them. */
   async #watch(): Promise<void> {
     const { engine } = this.#client, start = { prefix: this.prefix, ...(this.#cursor && { cursor: this.#cursor }) };
     const watcher = new Watcher(this.#client, this.#ask, start, this.#closing.signal);
@@ -302,7 +310,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
       }
       updates = new Map();
       isReset = event.type === "reset";
-      if (isReset && this.#synced > 0) this.#reporter?.announce(); // a restored cluster may not know the name
+      if (isReset && this.#synced > 0) this.#reporter?.announce(); // a restored cluster may not know this consumer
     }
   }
 
@@ -320,7 +328,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
       }
       return false;
     }
-    // Nodes do not compare a hash of zeros.
+    // The hash at `base` is unknown, so the cursor gets an all-zero hash, which nodes do not check.
     await this.#publish({ ...synced, id: base, cursor: printCursor({ ...cursor, id: base, hash: Buffer.alloc(32) }) }, updates, true);
     return true;
   }
@@ -381,7 +389,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     this.#closing.abort();
     this.#wake();
     await this.#running;
-    await setImmediate(); // listeners that have just returned are reported
+    await setImmediate(); // let the results of listeners that have just returned reach the reporter
     this.#keepalive?.close();
     await Promise.all([this.#file?.close(), this.#reporter?.close()]);
     this.#client.followers.delete(this);

@@ -16,8 +16,9 @@ import { removeAbandoned, temporaryPath } from "./temporary.js";
 const CHUNK_BYTES = 256 << 10;
 /** The pause between two writes, and after one that has failed. */
 const PAUSE_MS = 100, RETRY_MS = 1000;
-/** GRACE_MS is how long we wait for another process to write a state. Its confirmation time may be older than ours by
- * CONFIRMED_SLACK_MS, which covers the sync interval of a watch. */
+/** GRACE_MS is how long we wait for another process to write the same state. That process's file counts as current if
+ * its confirmation time is at most CONFIRMED_SLACK_MS older than ours, which covers the interval between "synced"
+ * events. */
 const GRACE_MS = 400, CONFIRMED_SLACK_MS = 6000;
 /** The file is rewritten when it has grown by its initial size plus this. */
 const GROWTH_BYTES = 64 << 10;
@@ -109,7 +110,8 @@ export class MirrorFile {
   #keys: Set<string> | undefined;
   #writing: Promise<void> | undefined;
   #isFirstWrite = true;
-  /** The header of the file that load() has found corrupt, or with old private values. That file must be replaced. */
+  /** The file's header, if load() found that the file is corrupt or may contain outdated private values. Such a file
+   * must be replaced. */
   #rejected: Header | undefined;
 
   constructor(path: string, prefix: string, private readonly warn: Log) {
@@ -162,7 +164,8 @@ export class MirrorFile {
   /** Writes the state in the background. `keys` are those that differ from the previous state. */
   save(state: SavedState, keys: readonly string[]): void {
     if (keys.length > 0 || state.snapshot.id < this.#changedAt) this.#changedAt = state.snapshot.id;
-    // A rewrite erases old values. A new private value counts too, because it may replace a secret that lacked the mark.
+    // A rewrite erases old values. The file is rewritten if the old or the new value of a changed key is marked
+    // private. The new value counts because it may replace a secret that was not marked.
     const hasPrivate = (snapshot?: Snapshot): boolean => keys.some((key) => snapshot?.entry(key)?.fields.includes(PRIVATE_MARK));
     if (keys.length > APPEND_KEYS_MAX || hasPrivate(this.#previous) || hasPrivate(state.snapshot)) this.#keys = undefined;
     this.#previous = state.snapshot;

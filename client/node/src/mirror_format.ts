@@ -1,7 +1,7 @@
-/** The bytes of the file of a mirror: a header, and then records that each write or delete a key. Pure.
+/** The format of a mirror's file: a header, and then records that each write or delete a key. Pure.
  *
- * The header has the length and the checksum of the records. Records that follow this length are not part of the state,
- * so a writer can append them first, and then commit them by replacing the header, which fits into one disk sector. */
+ * The header has the length and the checksum of the records. Records beyond this length are not part of the state, so a
+ * writer can append them first, and then commit them by replacing the header, which fits into one disk sector. */
 import { createHash } from "node:crypto";
 import { decodeMap, encode } from "./msgpack.js";
 import type { Entry } from "./snapshot.js";
@@ -61,7 +61,7 @@ export function* encodeRecords(records: Iterable<[string, Entry | null | undefin
   if (at > 0) yield chunk.subarray(0, at);
 }
 
-/** Whether a file has more than the records of its current entries. */
+/** Returns true if the file is longer than its current entries require, so that it may contain outdated records. */
 export function hasOldRecords(file: Buffer, entries: Map<string, Entry>): boolean {
   let size = HEADER_BYTES;
   for (const [key, { fields, data }] of entries) size += SIZES_BYTES + Buffer.byteLength(key) + fields.length + data.length;

@@ -1,4 +1,5 @@
-/** The nodes that a client knows: those that the program named, and those that other nodes name in a hello. Pure. */
+/** The nodes that a client knows: the endpoints that the program gave, and the members listed in hello replies.
+ * Pure. */
 import { Link } from "./link.js";
 
 export const NODES_MAX = 64;
@@ -9,9 +10,9 @@ const ENDPOINT = /^(tcp:\/\/(\[[0-9A-Fa-f:.%\w]+\]|[^\s:/,]+):([0-9]{1,5})|ipc:\
 export class Node {
   state: "unknown" | "answers" | "foreign" = "unknown";
   helloDueMs = 0;
-  /** Whether it has a connection now. */
+  /** Whether the node is connected. */
   up = false;
-  /** Why its host name has no address. */
+  /** Why the node's host name could not be resolved, or empty. */
   failure = "";
   /** The last member list in a hello reply included this node. */
   isMember: boolean;
@@ -50,7 +51,7 @@ export class Refresh {
     if (nowMs < this.dueMs) return -1;
     const slot = nodes.map((_, step) => (this.#slot + 1 + step) % nodes.length).find((next) => nodes[next]!.state === "answers");
     if (slot === undefined) return -1;
-    const isFirst = this.dueMs === -Infinity; // the first hello has just been answered
+    const isFirst = this.dueMs === -Infinity; // skip the first refresh: a hello reply has just listed the members
     this.dueMs = nowMs + this.#pauseMs;
     this.#slot = slot;
     this.#pauseMs = Math.min(2 * this.#pauseMs, REFRESH_MAX_MS);

@@ -2,10 +2,10 @@
 import { setImmediate } from "node:timers/promises";
 
 const SLICE_MS = 5;
-/** Reading the clock costs more than a step of most loops. */
+/** The clock is read only once in this many steps, because reading it costs more than a typical loop step. */
 const STEPS_PER_CHECK = 64;
 
-/** In each step of a loop: `if (pacer.isDue()) await pacer.pause()`. */
+/** Splits a long loop into time slices. In each iteration, run `if (pacer.isDue()) await pacer.pause()`. */
 export class Pacer {
   #steps = 0;
   #dueMs = performance.now() + SLICE_MS;

@@ -25,9 +25,10 @@ export interface PlaceOwner {
 }
 
 export class Place {
-  /** "new": waiting for begin(). Changes may be delivered only in the state "running". */
+  /** In the state "new", the consumer has no stored position, and waits for begin(). Changes may be delivered only in
+   * the state "running". */
   state: "reading" | "new" | "registering" | "running" = "reading";
-  /** All changes up to this id are done. */
+  /** All changes up to this id have been processed. */
   #done = 0;
   /** Undefined while the cluster has no position for this consumer. */
   #stored: number | undefined;
@@ -59,7 +60,7 @@ export class Place {
     if (this.state === "running" && id > this.#done) this.#done = id;
   }
 
-  /** Whether the cluster has the position of the last change that is done. */
+  /** Whether the cluster has the position of the last processed change. */
   get isStored(): boolean {
     return this.#stored !== undefined && this.#stored >= this.#done;
   }
@@ -114,7 +115,8 @@ export class Place {
     });
   }
 
-  /** Warns if the row is not the one that we wrote last. If it cannot be read, the next write reports why. */
+  /** Reads the consumer's stored row, and warns if another client has changed it since our last write. Read errors are
+   * ignored, because the next write reports the cause. */
   #check(nowMs: number): void {
     const again = (): void => void (this.#checkMs = this.engine.nowMs + CHECK_MS);
     this.#readRow(nowMs, (row) => {

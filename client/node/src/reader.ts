@@ -39,7 +39,7 @@ export class Reader {
     return this.socket.receive();
   }
 
-  /** A reply is expected, so a long pause is cut short. */
+  /** Ends a long pause between polls early. Call it when a reply is expected. */
   hurry(): void {
     if (!IS_POLLED) return;
     const now = performance.now(), isLong = (now - this.#activeMs) * PAUSE_SHARE > 1;

@@ -78,7 +78,8 @@ export const SENTENCES: { [code: string]: string } = {
   E_BAD_MESSAGE: "a node sent something that is not a reply",
 };
 
-/** A node could not read its data. That ends a single call, but followers and watches wait for the node to repair it. */
+/** These errors mean that a node could not read its data. They fail a single call, but followers and watches wait for
+ * the node to repair the data. */
 export const REPAIRABLE = ["E_CORRUPT", "E_IO"], REPAIR_PAUSE_MS = 1000;
 
 /** Returns the error class for a failed request. For outcome(), only a final error describes the write itself; any

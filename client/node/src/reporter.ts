@@ -1,5 +1,5 @@
-/** Tells the cluster which state a named mirror uses, or why it could not use one. A report that fails is retried, and never
- * affects the mirror. At most one is in flight, and at most one is sent per second. */
+/** Tells the cluster which state a named mirror uses, or why it could not use one. A report that fails is retried, and
+ * never affects the mirror. At most one report is in flight, and at most one is sent per second. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseCursor } from "./codec.js";
@@ -10,11 +10,11 @@ import { encode, type Fields } from "./msgpack.js";
 import { nowMs } from "./sockets.js";
 import type { Ask } from "./watcher.js";
 
-/** The nodes forget a rejected report after 10 minutes, so the retries must be more frequent. */
+/** Nodes remember for only 10 minutes that they rejected a report, so RETRY_MAX_MS must be shorter than that. */
 const SEND_MS = 1000, RETRY_MAX_MS = 120000, IDLE_MS = 3600000, END_MS = 2000;
 const CHECK_MS = 40000, CHECK_JITTER_MS = 10000;
 const NAME_MAX = 128, FAILURE_BYTES_MAX = 200;
-/** How servers reject a report that they do not know. */
+/** The errors that a server returns if it is too old to understand a report. */
 const TOO_OLD = ["E_UNSUPPORTED", "E_BAD_REQUEST"];
 
 /** Makes a failure reason fit into a report: replaces control characters, and truncates it at a character boundary. */
@@ -26,7 +26,7 @@ function shorten(reason: string): string {
 export class Reporter {
   readonly #closing = new AbortController();
   #history = "";
-  /** The last state that was used. */
+  /** The id of the last state that the application used successfully. */
   #position: number | undefined;
   #failure: { failure: string; failed_at: number } | undefined;
   /** Whether the next position may be lower than the one that the cluster has. */
@@ -99,10 +99,10 @@ export class Reporter {
    * matches `stored`. */
   async #checkRow(stored: Fields, storedTs: bigint): Promise<void> {
     const { name } = this, { signal } = (this.#checking = new AbortController());
-    // Starting just before the name lets the node find the row by a binary search.
+    // Starting the page just before the consumer's name in sort order lets the node find the row by binary search.
     const after = `${name.slice(0, -1)}${String.fromCharCode(name.charCodeAt(name.length - 1) - 1)}~`.slice(0, NAME_MAX);
-    // Workers that share a name report different positions for the same state, so any position of that state is
-    // accepted.
+    // Workers that share a consumer name may report different log positions for the same data, so the row may have any
+    // position from the one that we reported up to our current one.
     const isTrue = (row: Fields): boolean =>
       ["name", "prefix", "failure", "flags", "detail", "starting", "expire_s"].every((field) => row[field] === stored[field])
       && (stored.failure || stored.position === undefined || (row.position >= stored.position && row.position <= (this.#position ?? 0)));

@@ -16,7 +16,7 @@ export class Rules {
   /** Catching up continues at least until this id. */
   target = 0;
   gaps = 0;
-  /** The topics whose first progress message has arrived. */
+  /** The topics that have "joined": their first progress message has arrived. */
   #joined = new Set<number>();
   /** In the truncated state, the joined topics have no undelivered change up to this id. */
   #proven = Infinity;
@@ -24,7 +24,8 @@ export class Rules {
   #quietMs = 0;
   /** The deadline for all topics to join, or 0 before going live on this node. */
   #joinDueMs = 0;
-  /** When the stream last showed that the node is alive, and for how long it had no contact with a leader then. */
+  /** When the stream last showed that the node is alive, and how long the node had been without leader contact at its
+   * last heartbeat. */
   #heardMs = 0;
   contactMs = 0;
 

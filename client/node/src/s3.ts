@@ -55,7 +55,8 @@ function readProfile(environment: Environment, file: "config" | "credentials"): 
   return settings;
 }
 
-/** The region is the last label before the domain, as in s3.eu-north-1 and s3-eu-west-1. */
+/** Returns the region in an AWS host name, or an empty string. The region is the last label before the domain, as in
+ * s3.eu-north-1 and s3-eu-west-1. */
 function regionInHost(url: string): string {
   const label = AWS_ORIGIN.exec(originOf(url))?.[1]!.split(".").at(-1)!.replace(/^s3-/, "") ?? "";
   return label.split("-").length > 2 ? label : "";
@@ -103,7 +104,7 @@ export class S3Read {
     this.#wasRedirected = true;
   }
 
-  /** Takes an error reply. Returns true if the read continues with another request. */
+  /** Handles an error reply. Returns true if the caller should send the request again. */
   retry(status: number, body: string): boolean {
     if (this.region) return status === 400 && this.#correctRegion(body);
     if (![400, 401, 403].includes(status)) return false; // some stores report a missing signature with 400

@@ -1,9 +1,10 @@
-/** One state of a mirror. It never changes, so reading it needs no coordination with the next one.
+/** One state of a mirror. It never changes, so reading it needs no coordination with updates.
  *
- * Consecutive states share one map, which always has the newest of them, so a change costs the same however many keys there
- * are. An older state keeps the entries that the next one has replaced, and a link to it. A deleted key stays in the map as
- * null, so that the order of the keys is stable for iterators. When the states that share a map have replaced as many
- * entries as it has, the next one gets a copy; this limits the memory that deleted keys and an old state can hold. */
+ * Consecutive snapshots share one map, which always holds the newest state, so the cost of an update does not depend on
+ * the total number of keys. An older snapshot keeps the entries that its successor replaced, and a link to that
+ * successor. A deleted key stays in the map as null, so that the key order is stable for iterators. Once the number of
+ * replaced entries reaches the number of keys, the next snapshot gets its own copy of the map. This limits the memory
+ * that deleted keys and old snapshots can hold. */
 import { decodeMap, encode, type Fields } from "./msgpack.js";
 import { Pacer } from "./pacer.js";
 import { Change } from "./types.js";
@@ -42,13 +43,14 @@ const REPLACED_MIN = 100;
 
 /** An immutable map of the keys under a prefix, as they were at one change. Do not modify the buffers. */
 export class Snapshot implements Iterable<[string, Buffer]> {
-  /** The keys are those that the cluster had at this change. */
+  /** The id of the change at which the cluster had exactly these keys and values. */
   readonly id: number;
   readonly size: number;
   readonly #shared: Updates;
-  /** How many states, and how many replaced entries, the shared map has had before this state. */
+  /** The number of earlier snapshots that shared this map, plus the number of entries replaced in it. */
   readonly #uses: number;
-  /** A later state with the same map, and our entries for the keys that differ in it. */
+  /** #next is a later snapshot that shares the map. #replaced has this snapshot's entries for the keys that differ in
+   * #next. */
   #next: Snapshot | undefined;
   #replaced: Updates | undefined;
 
@@ -97,7 +99,7 @@ export class Snapshot implements Iterable<[string, Buffer]> {
     }
   }
 
-  /** In no particular order, like keys() and values(). */
+  /** Iterates over keys and values in no particular order, like keys() and values(). */
   *entries(): Generator<[string, Buffer], undefined> {
     for (const [key, entry] of this.stored()) yield [key, entry.data];
   }

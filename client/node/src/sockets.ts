@@ -11,16 +11,17 @@ import { resolveStream } from "./nodes.js";
 import { Reader } from "./reader.js";
 
 const BUFFERED_MAX = 1000;
-/** Failures in a row, for each key of the cluster, after which a node is taken to reject this client. */
+/** After this many consecutive failed handshakes for each of the cluster's public keys, we assume that a node rejects
+ * this client. */
 const FAILURES_MAX = 14;
 
 export function nowMs(): number {
   return Math.floor(performance.now());
 }
 
-/** The live stream of one node at a time. It stops reading while many messages wait. Silence is noticed in rules.ts.
- * ZMTP heartbeats are off: if a connection closes while the socket is not being read, libzmq aborts the process at the
- * next heartbeat. */
+/** The live stream of one node at a time. It stops reading while many messages wait. A silent node is detected in
+ * rules.ts. ZMTP heartbeats are off: if a connection closes while the socket is not being read, libzmq aborts the
+ * process at the next heartbeat. */
 export class Subscription implements Stream {
   /** Called when there may be something to receive. */
   wake: () => void = () => {};
@@ -78,8 +79,8 @@ export class Subscription implements Stream {
   }
 }
 
-/** `work` is called soon after something has arrived or changed. `credentials` is a file, which is read again when a node
- * refuses its certificate, or has another key than we expect. */
+/** Owns the connections to all nodes. `work` is called after a message has arrived or a connection has gone up or down.
+ * The credentials file is reloaded when a node rejects our certificate, or has an unexpected public key. */
 export class Sockets {
   /** One connection for each of engine.nodes, in the same order. */
   #connections: Connection[] = [];
@@ -186,7 +187,7 @@ export class Sockets {
 
   // ---- messages ----
 
-  /** Handles timeouts, and sends. */
+  /** Handles timeouts, and sends the messages that are due. */
   step(): void {
     const now = nowMs();
     for (;;) {

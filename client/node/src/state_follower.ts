@@ -1,5 +1,6 @@
-/** A follower of the state. It reads the log through a Follower. Where the log cannot continue from its position, it tells
- * the application to reset, delivers the rows of a checkpoint, and starts another Follower after them. */
+/** A follower that lets the application maintain the newest change of each key. It reads the log through a Follower.
+ * Where the log cannot continue from its position, it tells the application to reset, delivers the rows of a
+ * checkpoint, and starts another Follower after them. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CheckpointLoader, type Loaded } from "./checkpoint_loader.js";
@@ -25,7 +26,8 @@ function needsReset(error: unknown): error is ChangeagentError {
 }
 
 /** Iterates over the events needed to maintain a copy of the newest change of each key. It continues through trims and
- * restores, and waits for stores that fail. A signal, close() or leaving the loop ends it without an error. */
+ * restores, and waits while checkpoint storage is unavailable. A signal, close() or leaving the loop ends it without an
+ * error. */
 export class StateFollower implements AsyncIterableIterator<StateEvent> {
   readonly #client: Client;
   readonly #ask: Ask;
@@ -38,7 +40,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   #follower: Follower | undefined;
   /** Where to resume the log. It is set from the last event of a reset until the log is opened. */
   #continuation: Start | undefined;
-  /** The cursor while there is no follower, and the one from before the last call of next(). */
+  /** #cursor is the position while #follower is unset. #cursorBefore is the position before the last call of next(). */
   #cursor: string;
   #cursorBefore = "";
   /** The result of the last call of next(), and whether that call has taken an event. */
@@ -54,7 +56,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     this.#ask = ask;
     this.#start = start;
     this.#signal = signal;
-    this.#cursor = start.consumer ? "" : start.cursor; // a stored position may replace it
+    this.#cursor = start.consumer ? "" : start.cursor; // a consumer's stored position may override the cursor
     this.#events = this.#run();
     client.followers.add(this);
     if (signal?.aborted) void this.close();
@@ -161,8 +163,9 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
       return;
     }
     try {
-      // Remove the stored position first. Otherwise another node might find the trim harmless for these tags, and let
-      // the consumer resume with only some of the rows.
+      // Remove the consumer's stored position before delivering the checkpoint. Otherwise, after an interruption,
+      // another node might find that no change with these tags was trimmed, and let the consumer resume with only some
+      // of the checkpoint's rows.
       if (isTrimmed && loader.selectedTags.length > 0) await this.#removePosition();
       yield* this.#readRows(loaded);
     } finally {
@@ -239,7 +242,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
 
   // ---- the end ----
 
-  /** Called when a loop is left. */
+  /** Called when the application leaves a `for await` loop early. */
   async return(): Promise<Next> {
     await this.close();
     return { value: undefined, done: true };
@@ -250,7 +253,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     this.#closing.abort();
   }
 
-  /** Ends the loop, and removes the copy of a checkpoint. A consumer first stores the position of the last event that is done. */
+  /** Ends the loop, and removes the copy of a checkpoint. A consumer first stores the position of the last processed
+   * event. */
   async close(): Promise<void> {
     this.#stop();
     await this.#follower?.close();

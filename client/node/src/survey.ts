@@ -1,4 +1,5 @@
-/** Decides whether a watch may follow a node into another history.
+/** Decides whether a watch may accept data from a node with a different history id, which means that the node's log was
+ * restored.
  *
  * A single node that was restored by mistake looks like a restored cluster. So before a watch accepts a page of another
  * history, it asks the other endpoints for a linearizable head, which only a node with a leader can give. */
@@ -6,7 +7,7 @@ import { parseCursor } from "./codec.js";
 import { Request, type Engine } from "./engine.js";
 import type { Fields } from "./msgpack.js";
 
-/** Long enough for an election, or to reconnect. */
+/** How long to wait for the other nodes: long enough for an election, or to reconnect. */
 const SURVEY_MS = 3000;
 const RESUME_HISTORY = [17, 25] as const;
 

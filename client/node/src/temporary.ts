@@ -1,4 +1,4 @@
-/** Names for temporary files, and the removal of those that a crash has left. */
+/** Names temporary files, and removes the temporary files that a crash has left behind. */
 import { randomBytes } from "node:crypto";
 import { readdir, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";

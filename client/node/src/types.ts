@@ -29,7 +29,7 @@ export class WriteId implements Write {
  * id, and also makes the write fail if a restore has discarded that position. */
 export type Expect = ({ key: string } | { tag: string } | { prefix: string }) & ({ id: number } | { cursor: string });
 
-/** A change to be written. All of it is optional. */
+/** A change to be written. All fields are optional. */
 export interface NewChange {
   data?: string | Uint8Array;
   /** The key that the change writes. get({ key }) finds the newest change of a key. */
@@ -56,7 +56,7 @@ const NO_BYTES = Buffer.alloc(0);
 
 /** One change of the log. */
 export class Change {
-  /** 1, 2, 3 … without gaps, the same on every node. */
+  /** The change's sequence number. Ids start at 1, have no gaps, and are the same on every node. */
   readonly id: number;
   /** Log time, nanoseconds since 1970. */
   readonly ts: bigint;
@@ -75,7 +75,7 @@ export class Change {
   readonly hash: Buffer;
   /** The first half of the writer's public key, or empty if the writer had no key. */
   readonly writer: Buffer;
-  /** The position after this change: a follower that starts there continues at any node, in any language. */
+  /** The position after this change: a follower can resume from it on any node, with any of the client libraries. */
   readonly cursor: string;
 
   /** For use by the library. `row` comes from a reply, and `position` is the cursor prefix ca1.CLUSTER.HISTORY. */
@@ -141,12 +141,12 @@ export interface Result {
   readonly write: Write;
 }
 
-/** Some changes in the order of the log, and where the pages around them are. */
+/** One page of changes in log order, with cursors for the next and the previous page. */
 export interface Page {
   readonly changes: readonly Change[];
   /** Pass this as `cursor` to list(), or as `after` to scan(), to read the next page. */
   readonly next: string;
-  /** list({ before }) gives the page before this one. */
+  /** Pass this as `before` to list() to read the previous page. */
   readonly prev: string;
   readonly atStart: boolean;
   /** True if no later change matches. A short or empty page is not necessarily the last one. */

@@ -29,7 +29,7 @@ function* eventsOf(page: Fields): Generator<WatchEvent> {
   if (page.synced) yield { type: "synced", id: page.id ?? 0, cursor: page.cursor, stale: page.stale ?? false };
 }
 
-/** The events of a watch. It continues through restarts, elections, trims, restores and the absence of all nodes, and
+/** The events of a watch. It continues through restarts, elections, trims, restores and outages of all nodes, and
  * throws only errors that a retry cannot change. A signal, close() or leaving the loop ends it without an error. */
 export class Watcher implements AsyncIterableIterator<WatchEvent> {
   readonly #client: Client;
@@ -44,7 +44,8 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
   /** The node to ask next; -1 leaves the choice to the engine. */
   #slot = -1;
   #request: Request | undefined;
-  /** @internal Called when no node has answered for the timeout of the client, or none can read its data. The watch continues. */
+  /** @internal Called when no node has answered within the client's timeout, or none can read its data. The watch
+   * continues. */
   onRetry: (error: ChangeagentError) => void = () => {};
 
   /** @internal */
@@ -148,7 +149,7 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
     return nodes.map((_, step) => (slot + 1 + step) % nodes.length).find((next) => nodes[next]!.state === "answers") ?? -1;
   }
 
-  /** Called when a loop is left. */
+  /** Called when the application leaves a `for await` loop early. */
   async return(): Promise<Next> {
     await this.close();
     return { value: undefined, done: true };

@@ -50,7 +50,7 @@ class AsyncClient:
         await self.close()
 
     async def close(self) -> None:
-        """Ends all calls, followers and mirrors, and leaves no socket."""
+        """Ends all calls, followers and mirrors, and closes all sockets."""
         try:
             await close_soon(self._mirrors.updaters())
         finally:

@@ -31,7 +31,8 @@ class Refusal(NamedTuple):
 
 
 class Attempt:
-    """States: ready to be sent, sent and waiting until `due_ms`, paused until then, done, failed."""
+    """The retry state of a request: READY to be sent, SENT and awaiting a reply until `due_ms`, PAUSED until `due_ms`,
+    DONE or FAILED."""
 
     __slots__ = ("state", "is_write", "other_node", "same_node", "count", "deadline_ms", "due_ms", "end_ms",
                  "reply_ms", "unsettled", "stays_open", "error", "retryable", "outcome", "has_error", "pauses",
@@ -45,14 +46,15 @@ class Attempt:
         self.deadline_ms, self.due_ms = now_ms + timeout_ms, 0
         self.end_ms = self.reply_ms = 0           # see set_end()
         self.unsettled: Set[int] = set()          # sends that were not refused
-        self.stays_open = False                   # the outcome stays unknown even if every send is rejected
+        self.stays_open = False                   # if set, the outcome stays unknown even if every send is rejected
         self.error, self.retryable, self.outcome = "", False, ""
         # `error` is still current: no send has timed out since it was received.
         self.has_error = False
         self.pauses = 0
-        self.renewal_ms = 0                       # the timeout if it counts from the last progress, otherwise 0
+        # The timeout to restart whenever a transfer makes progress, or 0 if the timeout is fixed.
+        self.renewal_ms = 0
         self.moving_send, self.moving_sends = -1, 0  # the last send that made progress, and how many did
-        self.was_in_vain = False                  # a send was refused, or left without a reply
+        self.was_in_vain = False                  # whether any send was rejected or timed out
         self.held_ms = 0                          # the last send may continue until this time, even past the deadline
 
     def is_open(self) -> bool:
@@ -127,17 +129,18 @@ class Attempt:
             self.unsettled.discard(send)
         self.error, self.retryable, self.has_error = refusal.error, refusal.retryable, True
         self.was_in_vain = True
-        # If the node aborted the write at its deadline but another send may have taken effect, the next reply decides
-        # the outcome.
+        # If the node aborted the write at its deadline but another send may have taken effect, keep retrying: the next
+        # reply decides the outcome.
         unsettled = refusal.error == "E_ABORTED" and refusal.outcome == "none" and self.is_open()
         if not refusal.retryable and not unsettled:
             if not self.is_write or refusal.outcome == "final":
                 self.fail(refusal.error, False, refusal.outcome)
             else:
                 self._fail_as(refusal.error, False)
-        elif send == self.count and self.state == SENT:  # otherwise the last send may still succeed
+        # Retry only if the rejected send is the last one; otherwise the last send may still succeed.
+        elif send == self.count and self.state == SENT:
             self.state = PAUSED
-            self.same_node = refusal.error == "E_QUOTA"  # that node reserves a time for the retry
+            self.same_node = refusal.error == "E_QUOTA"  # the same node has reserved a time slot for the retry
             self.other_node = refusal.error not in ("E_BUSY", "E_QUOTA")
             self.due_ms = now_ms + (refusal.retry_after_ms if self.same_node
                                     else self._pause_ms(refusal.retry_after_ms, jitter))
@@ -162,7 +165,7 @@ class Attempt:
         if now_ms >= self._limit_ms():
             if self.is_open():
                 self.fail("E_OPEN", True, "open")
-            else:  # an error that a node returned says more than "timeout"
+            else:  # prefer a node's error, which is more informative than a timeout
                 self.fail(self.error if self.has_error else "E_TIMEOUT",
                           self.retryable if self.has_error else True, "none")
         elif self.end_ms and now_ms >= self.end_ms and self.state != SENT and not self.is_open():

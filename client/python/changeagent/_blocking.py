@@ -34,7 +34,7 @@ class Client:
 
     It knows several nodes of one cluster, uses one of them, and switches to another if that node does not reply. No
     retry loop is needed: a write is sent again until its outcome is known or the time is up, and takes effect at most
-    once. A read shows at least what this client has seen before, at whichever node."""
+    once. Whichever node serves a read, the result is at least as new as anything that this client has seen."""
 
     def __init__(self, *endpoints: str, timeout: Optional[float] = None, linearizable: bool = False,
                  max_lag: Optional[float] = None, server_key: Optional[str] = None, public_key: Optional[str] = None,
@@ -45,7 +45,8 @@ class Client:
         self._calls = Calls(self._engine, linearizable, find_max_lag(max_lag))
         self._session = Session(self._engine, access)
         self._ask, self._mirrors = self._session.ask, Mirrors(self._engine, access, self._session)
-        weakref.finalize(self, self._session.release).atexit = False  # exit handlers may still use the client
+        # Do not release the session at exit, because exit handlers may still use the client.
+        weakref.finalize(self, self._session.release).atexit = False
 
     def __enter__(self) -> "Client":
         return self
@@ -55,7 +56,7 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Ends all calls, followers and mirrors, and leaves no thread and no socket."""
+        """Ends all calls, followers and mirrors, stops all threads, and closes all sockets."""
         try:
             close_all(self._mirrors.updaters())
         finally:
@@ -169,7 +170,8 @@ class Client:
     def history(self, key: str, *, before: Optional[int] = None, limit: int = 0,
                 headers_only: bool = False) -> "Changes":
         """The changes of a key, the newest first, including deletions; with `before`, those with a lower id. After a
-        trim, the last one can be older than the log: it is the value that the key had where the log begins."""
+        trim, the last change returned can precede the start of the log: it has the value that the key had where the log
+        begins."""
         return Changes(self, check_history(key, before, limit, headers_only))
 
     def count(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
@@ -211,10 +213,10 @@ class Client:
         or `cursor`, at the end of the log with `now`, or at the oldest change that is retained with `oldest`.
 
         With `consumer`, the cluster stores the position under this name, and the start applies only if there is no
-        stored position. A change is done when the next one is requested. With `hold`, the log is kept from the
-        position on for this many seconds after the consumer's last sign of life.
+        stored position. A change counts as processed when the next one is requested. With `hold`, the log is not
+        trimmed past that position for this many seconds after the consumer's last sign of life.
 
-        With `checkpoint`, it delivers the state instead of the whole log; see StateFollower."""
+        With `checkpoint`, it starts with the newest change of each key instead of the whole log; see StateFollower."""
         start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
                              now=now, oldest=oldest, key=key, prefix=prefix, checkpoint=checkpoint)
         session = self._session
@@ -367,15 +369,15 @@ class _Positioned(_Events[T]):
 
 
 class Follower(_Positioned[Change]):
-    """Iterates over changes as they arrive. It continues through restarts, elections and the absence of all nodes.
-    Three things end it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
+    """Iterates over changes as they arrive. It continues through restarts, elections and outages of all nodes. Three
+    things end it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
 
 
 class StateFollower(_Positioned[StateEvent]):
-    """Like a Follower, but without a position, or if the log was trimmed past it or replaced, it delivers a Reset, then
-    the newest change of each key from a checkpoint, and then the log. Rows of a checkpoint have no hash and no cursor,
-    and the follower's cursor is empty until the last of them. Raises Truncated if the log was trimmed and there is no
-    checkpoint to start from."""
+    """A Follower that can start from a checkpoint. If it has no position, or the log was replaced or trimmed past its
+    position, it delivers a Reset, then the newest change of each key from a checkpoint, and then the log. Rows of a
+    checkpoint have no hash and no cursor, and the follower's cursor is empty until the last of them. Raises Truncated
+    if the log was trimmed and there is no checkpoint to start from."""
 
 
 class Watcher(_Events[WatchEvent]):

@@ -1,4 +1,4 @@
-"""The calls of both clients: arguments to requests, replies to results.
+"""The calls that Client and AsyncClient share. Converts arguments to requests, and replies to results.
 
 A put is one request. Each other call is a generator: it yields requests, gets their replies, and returns the result. So
 the blocking client and the one for asyncio differ only in how they wait. Pure, except for generating random write
@@ -28,7 +28,7 @@ Expects = Union[Expect, Sequence[Expect], None]
 
 COUNT_EXACT_MAX, PAGE_LIMIT_MAX, DEADLINE_MS_MAX, REPLY_MS, ALL_MS = 99999, 10000, 60000, 500, 2000
 ACKS = ("quorum", "sent", "all")
-new_tuple = tuple.__new__  # the constructor of a named tuple takes three times as long
+new_tuple = tuple.__new__  # three times as fast as calling a named tuple's constructor
 TXIDS = struct.Struct("16s" * 64)
 CONSUMER = re.compile("[A-Za-z0-9._-]{1,128}")
 
@@ -55,7 +55,7 @@ def check_seconds(name: str, value: Any, most: float) -> int:
 
 
 def check_cursor(name: str, cursor: Any) -> str:
-    text = check_text(name, cursor, 1 << 20).strip()  # it may come from a file, with a line end
+    text = check_text(name, cursor, 1 << 20).strip()  # a cursor read from a file may end with a newline
     if text and cursor_parse(text) is None:
         raise UsageError("%s: %.60r is not a valid cursor" % (name, cursor))
     return text
@@ -142,7 +142,7 @@ class Calls:
     def new_write(self, now_ms: int) -> Call[Write]:
         born = self.engine.born if self.engine.has_fresh_born(now_ms) else 0
         while born == 0:
-            born = (yield request("head", {})).get("born") or 0  # any reply has the log time
+            born = (yield request("head", {})).get("born") or 0  # learn the log time, which every reply carries
         return Write(os.urandom(16), max(born, self.engine.born))
 
     def outcome(self, write: Write, abort: bool) -> Call[Result]:
@@ -239,7 +239,8 @@ class Calls:
         return count
 
     def _sum_up(self, fields: Mapping[str, Any], exact: bool) -> Call[Count]:
-        """Each request counts a part of the log. The first reply determines the end."""
+        """Adds up the counts of several requests, each of which covers a part of the log. The first reply fixes the
+        last id to count."""
         total = Count(0, 0, True, 0, 0)
         since, until, at_end = fields.get("since") or 0, fields.get("until") or 0, False
         while not at_end:
@@ -329,7 +330,8 @@ def next_page(fields: Mapping[str, Any], page: Page) -> Optional[Dict[str, Any]]
 
 
 def check_consumer(consumer: Any, hold: Any) -> Tuple[str, int]:
-    """Returns the name, which is empty if there is none, and the hold in whole seconds."""
+    """Validates both arguments. Returns the consumer name, or an empty string, and `hold` rounded up to whole
+    seconds."""
     if consumer is not None and not CONSUMER.fullmatch(check_text("consumer", consumer, 1 << 20)):
         raise UsageError(
             "consumer: %.60r must have 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'" % consumer)

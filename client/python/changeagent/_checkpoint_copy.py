@@ -34,7 +34,7 @@ class Checkpoint(NamedTuple):
 
 
 class Rejected(Exception):
-    """This checkpoint cannot be used now, but another one may."""
+    """This checkpoint cannot be used now, but another checkpoint may work."""
 
 
 class Interrupted(Rejected):
@@ -118,7 +118,7 @@ class Copy:
 
     def __init__(self, silence_s: float) -> None:
         self._silence_s, self._directory = silence_s, os.environ.get("TMPDIR") or "/var/tmp"
-        self._path = ""  # empty: the file has no name, so it vanishes even if the process is killed
+        self._path = ""  # empty for an unnamed file, which vanishes even if the process is killed
         self._checkpoint: Optional[Checkpoint] = None
         self._size, self._hash = 0, hashlib.sha256()
         self._connection: Optional[socket.socket] = None
@@ -214,7 +214,9 @@ class Copy:
                 return False
             if not response.isclosed():
                 with socket.socket(fileno=os.dup(response.fileno())) as self._connection:
-                    self._connection.setblocking(False)  # both descriptors share this flag, and a timeout needs it
+                    # The duplicate shares its non-blocking flag with the response's socket, whose timeout needs the
+                    # flag set.
+                    self._connection.setblocking(False)
                     self._append(response.read1, checkpoint.size)
         return True
 

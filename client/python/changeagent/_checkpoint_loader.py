@@ -17,13 +17,13 @@ class Loaded(NamedTuple):
 
 
 def _scopes_of(tag: str) -> List[str]:
-    """Returns the tag, and the paths above it from the longest to the shortest."""
+    """Returns the scopes that cover a tag, narrowest first. For a/b/c, these are a/b/c, a/b/* and a/*."""
     return [tag, *(tag[:end] + "/*" for end in reversed(range(len(tag))) if tag[end] == "/")]
 
 
 def choose(rows: Sequence[Any], tags: Sequence[str]) -> List[Checkpoint]:
-    """Returns the usable checkpoints whose scope covers all tags, the narrowest first. The cluster lists the newest
-    first."""
+    """Returns the usable checkpoints whose scope (a tag or a tag pattern) covers all of `tags`, narrowest scope first.
+    Within a scope they keep the cluster's order, which is newest first."""
     above = [_scopes_of(tag) for tag in tags] or [[]]
     scopes = dict.fromkeys([*(scope for scope in above[0] if all(scope in each for each in above)), "*"])
     found = [Checkpoint(row.get("url", ""), row.get("cursor", ""), row.get("bytes", 0), row.get("sha256", b""))

@@ -23,8 +23,9 @@ ONE_CHANGE = b"\x81" + CHANGES + b"\x91"  # the start of a put body with one cha
 # The offset of the deadline in a put body: after the map header, the key "deadline" and the uint64 type byte.
 DEADLINE_AT = 1 + 1 + 8 + 1
 NO_HASH = bytes(32)
-# The C packer runs under the GIL from start to end, so it can be shared, which saves a new buffer of 1 MiB for each
-# call. The one in pure Python can be interrupted by other threads and by signal handlers.
+# msgpack's C packer holds the GIL for a whole call, so one instance can be shared, which avoids allocating a 1 MiB
+# buffer for each call. The pure Python packer is not shared, because other threads and signal handlers can interrupt
+# it.
 pack: Callable[[Any], bytes] = (
     msgpack.Packer().pack if msgpack.Packer.__module__ == "msgpack._cmsgpack" else msgpack.packb)
 
@@ -208,7 +209,8 @@ def encode_body(changes: Sequence[Change], expect: Sequence[Expect] = (), deadli
         parts += [pack("deadline"), pack(2 ** 64 - 1)]
     if expect:
         parts += [pack("expect"), encode_expect(expect)]
-    if has_ttl:  # an older cluster rejects this field, whereas it would store the header and ignore it
+    # `feature_level` makes an older cluster reject the put, instead of storing the TTL header and ignoring it.
+    if has_ttl:
         parts += [pack("feature_level"), pack(TTL_FEATURE_LEVEL)]
     parts += [CHANGES, bytes((0x90 + count,)) if count < 16 else struct.pack(">BH", 0xdc, count)]
     parts += encoded

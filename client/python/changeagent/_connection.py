@@ -17,7 +17,8 @@ CONNECTED, SUCCEEDED = int(zmq.EVENT_CONNECTED), int(zmq.EVENT_HANDSHAKE_SUCCEED
 FAILED = int(zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
              | zmq.EVENT_HANDSHAKE_FAILED_AUTH)
 
-# An address that has vanished sends no reset, and TCP alone would wait for minutes.
+# Short TCP timeouts detect a host that has vanished. Such a host sends no reset, and with the defaults TCP would wait
+# for minutes.
 CONNECT_MS, ACKNOWLEDGE_MS, KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S = 3000, 5000, 30, 5
 SLOW_ACKNOWLEDGE_MS = 30000
 
@@ -42,7 +43,7 @@ class Target(NamedTuple):
     """Where a socket connects."""
 
     endpoint: str        # empty while the host name of the node has no address
-    server: bytes = b""  # the key that the node is expected to have
+    server: bytes = b""  # the public key that the node is expected to have
     ipv6: bool = False   # resolve a host name to IPv6; libzmq tries only one address of a name
     is_slow: bool = False  # whether the link to the node is slow
 
@@ -70,7 +71,8 @@ class Connection:
     A node rejects a handshake by closing the connection, which libzmq cannot tell from a TCP forwarder whose node is
     down. So a failure counts only after a probe, a raw connection, has received the greeting of a node."""
 
-    # After this many failures per cluster key, the cause is not a transient one, such as a node that is stopping.
+    # After this many failed handshakes for each of the cluster's public keys, we assume that the node rejects this
+    # client, and rule out a transient cause such as a shutdown.
     MOST = 7
 
     def __init__(self, context: Context, events: Events, target: Target, keys: Optional[Keys], failures: int) -> None:
@@ -98,7 +100,8 @@ class Connection:
         self._events.ready()
 
     def needs_other_key(self) -> bool:
-        """Reads the results of handshakes. Returns True when the failure count reaches 4, 8, 16 and so on."""
+        """Reads the results of handshakes. Returns True when the failure count reaches 4, 8, 16 and so on, which tells
+        the caller to try another server key."""
         if not self.awake:
             return False
         before = self.failures
@@ -121,7 +124,9 @@ class Connection:
         while events_of(self._monitor) & POLLIN:
             frames = self._monitor.recv_multipart(NOBLOCK)
             event = int.from_bytes(frames[0][:2], sys.byteorder)
-            if event == CONNECTED or len(frames) == 1:  # KeyboardInterrupt may have taken the frame with the event
+            # A single frame means that KeyboardInterrupt may have lost the frame with the event type, so assume a new
+            # connection.
+            if event == CONNECTED or len(frames) == 1:
                 self._is_new = True
                 continue
             handshake = event
@@ -140,7 +145,7 @@ class Connection:
         probe.stream_notify = False
         self.target.connect(probe, None)
         self._events.watch(fd_of(probe), self._ready)
-        events_of(probe)  # arms its descriptor
+        events_of(probe)  # reading the events arms the socket's edge-triggered descriptor
 
     @staticmethod
     def _is_greeted(probe: zmq.Socket[bytes]) -> bool:

@@ -47,14 +47,15 @@ class Context:
         return socket
 
     def monitor(self, socket: zmq.Socket[bytes], events: int) -> zmq.Socket[bytes]:
-        """The monitor is closed together with its socket."""
+        """Opens a monitor for the socket's events. close_socket() closes the monitor together with the socket."""
         monitor = self._monitors[socket] = socket.get_monitor_socket(events)
         return monitor
 
     def close_socket(self, socket: zmq.Socket[bytes]) -> None:
         monitor = self._monitors.get(socket)
         if monitor is not None and not monitor.closed:
-            while monitor.poll(0):  # libzmq's thread blocks while the monitor is full, and holds the monitor's lock
+            # Drain the monitor first: while its queue is full, libzmq's thread blocks and holds the monitor's lock.
+            while monitor.poll(0):
                 monitor.recv()
             socket.disable_monitor()
             monitor.close(0)

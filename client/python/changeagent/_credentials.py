@@ -1,4 +1,4 @@
-"""The file with all that a client needs to connect: its keys, its certificate, and the key of the cluster."""
+"""Reads the credentials file, which has the client's key pair, its certificate, and the cluster's public key."""
 from __future__ import annotations
 
 import base64
@@ -84,7 +84,8 @@ def _read_key(path: str) -> Tuple[bytes, bytes]:
 
 
 def readable_tags(certificate: str) -> Tuple[str, ...]:
-    """Returns the tags and paths to which a certificate limits reads, or none if there is no such limit."""
+    """Returns the tags and tag patterns that a certificate allows the client to read. The result is empty if reads are
+    not restricted."""
     try:
         terms = tuple(msgpack.unpackb(base64.urlsafe_b64decode(certificate + "==")[64:])["read"])
     except (ValueError, KeyError, TypeError):
@@ -94,7 +95,8 @@ def readable_tags(certificate: str) -> Tuple[str, ...]:
 
 @functools.lru_cache(maxsize=8)
 def _verify(certificate: str, authorities: Tuple[str, ...], public: bytes) -> int:
-    """Returns when the certificate expires, or 0 unless one of the authorities has signed it for this key."""
+    """Returns the certificate's expiry time. Returns 0 if none of the given authorities has signed the certificate for
+    this public key."""
     try:
         data, *keys = (base64.urlsafe_b64decode(text + "==") for text in (certificate, *authorities))
         if not any(is_signed(key, PURPOSE + data[64:], data[:64]) for key in keys):

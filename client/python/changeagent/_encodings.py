@@ -23,8 +23,8 @@ ENCODINGS = list(_DECOMPRESSORS)  # the supported encodings, in order of prefere
 
 
 def decompress(encoding: str, encoded: bytes, size: int) -> bytes:
-    """Returns the decompressed bytes, and raises an exception unless there are exactly `size` of them. It never
-    decompresses more than `size` + 1 bytes."""
+    """Returns the decompressed bytes, or raises an exception if their length is not `size`. It never decompresses more
+    than `size` + 1 bytes."""
     if not 0 < size <= DECODED_MAX:
         raise ValueError("%d bytes; the limit is %d" % (size, DECODED_MAX))
     decompressor = _DECOMPRESSORS[encoding]()

@@ -1,4 +1,5 @@
-"""Requests from start to reply: their numbers, the choice of a node, timeouts, and which connections work.
+"""Manages requests from start to reply: numbers them, chooses a node, handles timeouts, and tracks which connections
+work.
 
 Pure: it gets the time, the replies and the state of the connections, and returns the messages to send.
 
@@ -28,9 +29,11 @@ UNDER_WAY_MAX = 4096
 DRIFT_MS = 60000  # after this time an estimate of the log time is refreshed
 # The default timeout of a call, and the longest `wait_ms` that is accepted from a node.
 TIMEOUT_MS, WAIT_MAX_MS = 30000, 60000
-AWAY_MS = 400     # after this time without a step, a reply may have been left unread
+AWAY_MS = 400     # if step() has not run for this long, a reply may have been waiting unread
 HELLO: Reply = {"verb": "hello", "notices": True, "parts": True, "quiet": True}
-HELLO_NUMBER = 1 << 32  # `req` of a hello is this plus the time at which it was sent; other requests stay below it
+# The request number (`req`) of a hello is HELLO_NUMBER plus its send time. All other requests have numbers below
+# HELLO_NUMBER.
+HELLO_NUMBER = 1 << 32
 
 
 class Engine:
@@ -44,7 +47,9 @@ class Engine:
         self.current = 0
         self.cluster = self.history = ""
         self._has_two_histories = False
-        self.born = self.seen = 0  # highest log time, and highest id, of all replies
+        # `born` is the highest log time in any reply so far; new writes carry it as their creation time. `seen` is the
+        # highest change id noted from replies, which later reads wait for.
+        self.born = self.seen = 0
         self._born_ms = -NEVER     # when the newest request whose reply had a `born` was sent
         self.now_ms = 0            # the time passed to the last receive() or step()
         self.log_now, self.log_now_ms = 0, -TOO_OLD_MS - 1
@@ -66,7 +71,7 @@ class Engine:
         self.page_moved_ms = LONG_AGO  # when a node last showed that a page is being sent or is queued
         self.heartbeat: Optional[Reply] = None  # the heartbeat message, if this engine belongs to a named mirror
         self._heartbeat_ms = 0
-        self.cluster_losses = 0  # counts the hellos after which all endpoints were of another cluster
+        self.cluster_losses = 0  # how often a hello reply showed that all endpoints belong to another cluster
         self.rejects_status = False  # the cluster is too old for `flags` in a report
 
     # ---- the beginning and the end of a request ----
@@ -188,7 +193,8 @@ class Engine:
     # ---- replies ----
 
     def receive(self, slot: int, body: bytes, now_ms: int, is_joined: bool = False) -> Optional[Reply]:
-        """`is_joined`: the body was assembled from parts."""
+        """Handles a message from the node in `slot`. `is_joined` says whether the body was reassembled from
+        `reply_part` messages."""
         self.now_ms = now_ms
         reply = decode(body)
         if reply is None or (is_joined and reply["verb"] == "reply_part"):
@@ -334,9 +340,11 @@ class Engine:
         node, cluster = self.nodes[slot], hello.get("cluster") or ""
         sent_ms, is_timely = (hello.get("req") or 0) - HELLO_NUMBER, now_ms - self._stepped_ms < AWAY_MS
         if not is_timely and not node.link.round_trip_ms:
-            node.link.round_trip_ms = self.nodes[self.current].link.round_trip_ms  # the best guess
+            # The round trip could not be measured, so use the current node's as an estimate.
+            node.link.round_trip_ms = self.nodes[self.current].link.round_trip_ms
         node.link.hello_answered(now_ms - sent_ms if is_timely else -1)
-        # If the program was idle, the reply may have been unread for a long time.
+        # If the program was idle, the reply may have been unread for a long time, so it proves only that the node was
+        # alive when the hello was sent.
         heard_ms = now_ms if is_timely or self._was_waiting else min(sent_ms, now_ms)
         node.link.heard_ms = max(node.link.heard_ms, heard_ms)
         if cluster and self.cluster and cluster != self.cluster:
@@ -354,7 +362,8 @@ class Engine:
         node.denials, node.knows_batch = 0, "batch" in (hello.get("verbs") or ())
         update_members(self.nodes, [*(hello.get("endpoints") or ()), *(hello.get("long_endpoints") or ())])
         now = hello.get("now") or 0
-        # An older server sends no log time. Accept that only if no other server has sent one recently.
+        # An older server sends no log time. Its reply clears our log time only if no other server has sent a log time
+        # recently.
         if now or now_ms - self.log_now_ms >= TOO_OLD_MS:
             self.log_now, self.log_now_ms, self._needs_log_now = now, now_ms, False
         # A node without a cluster is not used, because it may yet bootstrap a different cluster.
@@ -395,7 +404,8 @@ class Engine:
         self._enqueue(request)
 
     def _on_older_node(self, request: Request, send: int, slot: int, now_ms: int) -> None:
-        """The request fails when every node has turned out to be too old for it."""
+        """Handles a node that is too old for the request by trying the other nodes. The request fails if all nodes are
+        too old."""
         request.too_old = tuple({slot, *request.too_old})
         has_others = any(node.state != FOREIGN and not node.is_obsolete()
                          for other, node in enumerate(self.nodes) if other not in request.too_old)
@@ -414,7 +424,8 @@ class Engine:
         if 0 < (failed.get("rejected_at") or 0) <= request.began:
             self._pass_rejection(request, failed["rejected_at"])
             return
-        if failed.get("error") == "E_BEHIND":  # the cause may also be a restore, which a hello will reveal
+        # Send a hello, which reveals whether the node seems behind because of a restore.
+        if failed.get("error") == "E_BEHIND":
             self._needs_born = True
         request.refusal = failed
         is_worth = is_worth_retry(request, failed, len(self.nodes), self.seen) or self._can_renew(request, failed)
@@ -428,7 +439,8 @@ class Engine:
     # ---- time and sending ----
 
     def step(self, now_ms: int) -> List[Tuple[int, bytes]]:
-        """Handles timeouts and lost connections (`up` of the nodes), and returns what to send to which node."""
+        """Handles timeouts, and connections that the caller has marked as down in Node.up. Returns the messages to
+        send, each with the slot of its node."""
         self.now_ms = self._stepped_ms = now_ms
         for slot, node in enumerate(self.nodes):
             if node.state != UNKNOWN and not node.up:
@@ -451,7 +463,8 @@ class Engine:
         if self.nodes[slot].state == ANSWERS:
             self.log("connection lost to", self.nodes[slot].endpoint)
         self._silent(slot, now_ms)
-        # Reset even a foreign node, because the next connection may reach a different server.
+        # Reset the state even if the node belonged to another cluster, because the next connection may reach a
+        # different server.
         self.nodes[slot].state = UNKNOWN
         self._track()
         link = self.nodes[slot].link
@@ -475,7 +488,8 @@ class Engine:
             if self._lacks_hello(node):
                 due = min(due, node.hello_due_ms)
             if node.link.awaits_hello() and self.now_ms < node.link.asked_ms + ROUND_TRIP_MAX_MS:
-                due = min(due, self._stepped_ms + AWAY_MS // 2)  # so that the reply counts as timely
+                # Step again within AWAY_MS, so that the reply can be used to measure the round trip.
+                due = min(due, self._stepped_ms + AWAY_MS // 2)
         if self.has_keys and self._refresh.due_ms < due and any(node.state == ANSWERS for node in self.nodes):
             due = self._refresh.due_ms
         return min(due, self._born_due_ms) if self._needs_hello() else due
@@ -484,7 +498,7 @@ class Engine:
         node = self.nodes[slot]
         if node.state == ANSWERS:
             node.state, node.hello_due_ms = UNKNOWN, now_ms
-            node.knows_batch = False  # it may come back with another version
+            node.knows_batch = False  # the node may restart with a different version
             self._refresh.restart(now_ms)
 
     def _may_be_in_line(self, request: Request, now_ms: int) -> bool:
@@ -536,8 +550,8 @@ class Engine:
         return self._needs_log_now or self._needs_born
 
     def _lacks_hello(self, node: Node) -> bool:
-        """Returns True if the node needs a hello. That includes a foreign node if requests are queued: while the
-        program was idle, libzmq may have reconnected a foreign endpoint to a node of our cluster."""
+        """Returns True if the node needs a hello. If requests are queued, that includes a node of another cluster:
+        while the program was idle, libzmq may have reconnected its endpoint to a node of our cluster."""
         return node.up and (node.state == UNKNOWN or (node.state == FOREIGN and bool(self._queue)))
 
     def _send_hellos(self, now_ms: int, out: List[Tuple[int, bytes]]) -> None:
@@ -586,9 +600,10 @@ class Engine:
         return avoid if avoid >= 0 and nodes[avoid].state == ANSWERS else -1
 
     def _needs_proof(self, request: Request, slot: int, now_ms: int) -> bool:
-        """Returns True if the node must answer a hello before it gets the request. A quiet node may be dead; and if the
-        network has only stalled, every node that got a retry would serve it afterwards. The first send of a read skips
-        this check where it costs too much: for distant nodes, and for background requests other than watches."""
+        """Returns True if the node must answer a hello before it gets the request. This avoids sending to a silent node
+        that may be dead. It also avoids retrying on one node after another during a network stall, after which all
+        those nodes would serve the request. The first send of a read skips this check where it costs too much: for
+        distant nodes, and for background requests other than watches."""
         link, attempt = self.nodes[slot].link, request.attempt
         if request.pinned or len(self.nodes) == 1:
             return False
@@ -657,7 +672,7 @@ class Engine:
                     self.nodes[request.slot].link.abandon(request.numbers[-1])
                 out.append((slot, self._encode(request, slot, now_ms)))
             elif attempt.state == READY:
-                blocked = blocked or not request.pinned  # writes of one connection stay in order
+                blocked = blocked or not request.pinned  # hold back later requests, so that writes stay in order
                 self._enqueue(request)
 
     def send_plain_puts(self, now_ms: int) -> List[Tuple[int, bytes]]:
@@ -678,7 +693,7 @@ class Engine:
         request.slot, request.sent_ms, fields = slot, now_ms, request.fields
         fields["req"] = self._number
         if request.is_page:
-            fields["bytes"] = self._page_size.bytes % PAGE_BYTES_MAX  # 0 stands for the largest
+            fields["bytes"] = self._page_size.bytes % PAGE_BYTES_MAX  # 0 requests the maximum page size
         if is_tracked:
             self._note_send(request, self._number, now_ms, self.nodes[slot].link.slack_ms())
         else:

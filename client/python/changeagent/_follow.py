@@ -204,7 +204,7 @@ class Follower:
             if frames is None:
                 return None
             if len(frames) != 2:
-                continue  # a welcome proves the connection, not the subscription
+                continue  # skip the welcome message, which confirms the connection but not the subscription
             message = decode(frames[1])
             if message is None:
                 continue
@@ -279,7 +279,7 @@ class Follower:
     # ---- pages ----
 
     def _advise(self, error: Truncated) -> None:
-        """Replaces the advice of the node with one that fits this follower."""
+        """Replaces the node's error text with advice on how this follower can recover from the trim."""
         last, name = error.first_id - 1, self._start.consumer
         skip = "follow with oldest=True or since=%d" % last
         if name:
@@ -334,7 +334,9 @@ class Follower:
                 fields[name] = list(tags)
         if self._start.key or self._start.prefix:
             fields["key" if self._start.key else "prefix"] = self._start.key or self._start.prefix
-        if self._by_pages:  # the node waits for a match; it must have a leader, or it would wait for ever
+        # The node waits for a matching change. Bounded consistency requires it to have a leader, without which no
+        # change would ever arrive.
+        if self._by_pages:
             fields.update(consistency="bounded", max_lag_ms=rules.CONTACT_MS, block_ms=block_ms)
         request = Request("list", fields, self._on_page)
         request.patience_ms = self._engine.patience_ms + (block_ms if self._by_pages else 0)
@@ -391,7 +393,7 @@ class Follower:
         if self._place is not None:
             self.ack(now_ms)
         if self.error is not None:
-            raise copy.copy(self.error)  # a traceback in the original would keep the client alive
+            raise copy.copy(self.error)  # raise a copy: a traceback on the stored error would keep the client alive
         if not self._is_held:
             self.undo = self.position.id, self.position.hash, self.rules.position, self._next_row
             change = self._from_page(now_ms) if self._page is not None else None

@@ -55,7 +55,8 @@ class Followers:
         self._dropped: Deque[Source[object]] = deque()
 
     def add(self, follower: object, core: Source[object]) -> None:
-        """`core` must not refer to `follower`."""
+        """Registers `core`, which is stopped after the program drops `follower`. `core` must not refer to `follower`,
+        or the follower would never be freed."""
         others = [other for other in self._cores if not other.is_finished()]
         follower_of_log = _of_log(core)
         if follower_of_log is not None:
@@ -69,7 +70,7 @@ class Followers:
             self._dropped.popleft().stop(now_ms)
 
     def stop_all(self, now_ms: int) -> bool:
-        """Returns false while a consumer is still storing its last position."""
+        """Stops all followers. Returns False while a consumer is still storing its last position."""
         for core in self._cores:
             core.stop(now_ms)
         return all(core.is_finished() for core in self._cores)

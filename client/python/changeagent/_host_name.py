@@ -1,7 +1,8 @@
 """The addresses of an endpoint whose host is a name.
 
-libzmq is given numeric addresses only. It would try only one address of a name, would not say why a lookup failed, and
-would stall all connections while a name server does not reply. So each lookup runs in a short-lived thread."""
+libzmq is given only numeric addresses. Given a name, it would try only one address, would not say why a lookup failed,
+and would stall all connections while a name server does not reply. This module resolves names instead, each time in a
+short-lived thread."""
 from __future__ import annotations
 
 import _thread
@@ -37,7 +38,7 @@ class HostName:
         self._endpoint = endpoint
         self.due_ms = 0  # when poll() has something to do
         self._pause_ms, self._began_ms = PAUSE_MS, 0
-        self._results: Optional[List[Result]] = None  # the thread of a lookup in progress appends to it
+        self._results: Optional[List[Result]] = None  # the lookup thread appends its result to this list
 
     def _begin(self) -> List[Result]:
         results: List[Result] = []
@@ -48,7 +49,7 @@ class HostName:
         return results
 
     def poll(self, now_ms: int) -> Optional[Result]:
-        """Returns the result of each lookup once."""
+        """Starts a lookup if one is due. Returns the result of a finished lookup once, and otherwise None."""
         if now_ms < self.due_ms:
             return None
         if self._results is None:

@@ -1,9 +1,9 @@
 """Tracks the round-trip time and the transfer progress ("motion") of the connection to a node. Pure: time is an
 argument.
 
-Timeouts measure silence, but libzmq delivers only whole messages. The node therefore sends a large reply in parts, and
-sends `working` while it receives a large request. Fast replies do not count as progress: they cannot have delayed
-another reply, and must not hide that a request was lost."""
+A request should time out only if no data is flowing, but libzmq delivers only whole messages. The node therefore sends
+a large reply in parts, and sends `working` messages while it receives a large request. Fast replies do not count as
+progress: they cannot have delayed another reply, and counting them would hide that a request was lost."""
 from __future__ import annotations
 
 from typing import List, Optional
@@ -14,7 +14,7 @@ LONG_AGO = -1 << 60
 HELLO_MS, HELLO_MAX_MS = 500, 3000
 # Round trips below NEAR_MS do not extend timeouts. Measurements above ROUND_TRIP_MAX_MS are ignored.
 NEAR_MS, ROUND_TRIP_MAX_MS = 100, 4000
-SLOW_MS = 500                           # a transfer that takes longer can delay other requests
+SLOW_MS = 500                           # a transfer that takes longer than this can delay other requests
 STALL_MS = 5000                         # a slow transfer may pause this long while TCP recovers from a loss
 REMEMBER_MS = 600000                    # a link counts as slow for this long after a slow transfer
 QUIET_MS, PROOF_MS = 5000, 250          # a node that was silent for QUIET_MS must answer a hello within PROOF_MS
@@ -30,11 +30,12 @@ class Link:
         self.round_trip_ms = 0
         # When any transfer last made progress, and when a slow transfer last did.
         self.moved_ms = self._slow_ms = LONG_AGO
-        self.heard_ms = LONG_AGO                  # the node was alive at this time
-        self.answered_ms = LONG_AGO               # when the newest request that has a reply was sent
+        self.heard_ms = LONG_AGO                  # when the node was last known to be alive
+        self.answered_ms = LONG_AGO               # the send time of the newest answered request
         # When the first unanswered hello was sent, and how many are unanswered.
         self.asked_ms = self._hellos = 0
-        self.is_doubted = False                   # the round trip has jumped, so another hello measures it again
+        # Set if the round-trip time has risen sharply, so that another hello measures it again.
+        self.is_doubted = False
         self.is_abandoned = False                 # the connection is to be replaced: see abandon()
         self._parts: List[bytes] = []
         # The start time, request number, total size and received size of the reply that is arriving in parts.
@@ -63,7 +64,7 @@ class Link:
         return now_ms + min((HELLO_MS << min(self._hellos - 1, 3)) + self.slack_ms(), HELLO_MAX_MS)
 
     def hello_answered(self, took_ms: int) -> None:
-        """`took_ms` is negative if it is not known."""
+        """Records the reply to a hello. `took_ms` is the round-trip time, or negative if that is unknown."""
         if 0 <= took_ms <= ROUND_TRIP_MAX_MS:
             self.round_trip_ms, self.is_doubted = took_ms, took_ms >= 2 * self.round_trip_ms + NEAR_MS
         self._hellos = 0
@@ -103,7 +104,8 @@ class Link:
             self.is_abandoned = True
 
     def add_part(self, number: int, size: int, offset: int, data: bytes, now_ms: int) -> Optional[bytes]:
-        """Returns the reply after its last part. Raises ValueError for a part that does not continue a reply."""
+        """Adds one part of a reply. Returns the whole reply after the last part, and None before that. Raises
+        ValueError for a part that does not continue a reply."""
         if offset == 0:
             self._parts, self._number, self._size, self._received, self.began_ms = [], number, size, 0, now_ms
         if (not data or (offset and not self._parts) or not offset + len(data) <= size <= REPLY_BYTES_MAX
@@ -131,7 +133,7 @@ class PageSize:
         self.bytes = PAGE_BYTES_MIN
 
     def on_whole_page(self, took_ms: int) -> None:
-        """A large page has arrived in one piece."""
+        """Adjusts the extra waiting time after a large page has arrived in one piece."""
         self.transfer_ms = min(2 * took_ms, 2 * STALL_MS) if took_ms >= SLOW_MS else 0
 
     def on_full_page(self, took_ms: int, link: Link) -> None:

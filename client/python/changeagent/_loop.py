@@ -46,7 +46,8 @@ class Loop:
     threads, and hands that role over when its own wait ends. The library therefore needs no thread of its own, and a
     single-threaded program never switches threads.
 
-    A signal handler may call wait() while its thread is already waiting. It then stands in for the outer call."""
+    A signal handler may call wait() while its thread is already waiting. If that thread is the driver, the inner call
+    polls the sockets in place of the interrupted call."""
 
     def __init__(self) -> None:
         self.lock = threading.RLock()
@@ -130,8 +131,9 @@ class Loop:
         self._waiting.remove(waiter)
 
     def _hand_over(self, wake_driver: bool) -> None:
-        """Makes sure that some thread looks after the sockets. A waiter that is ready does this again when it wakes up.
-        The newest waiter is chosen, because an older one may be suspended under a signal handler."""
+        """Makes sure that some thread polls the sockets. Waiters that are ready are skipped; they call this method
+        themselves when they wake up. The newest waiter is chosen, because an older waiter's thread may be running a
+        signal handler."""
         if self._driver is not None:
             if wake_driver:
                 self._wake_driver()

@@ -1,7 +1,7 @@
 """Handles the marker key that exists while `changeagent publish --large` changes a prefix in several puts. Pure.
 
-Its value is {} while the writer only claims the prefix, and names the last complete state once keys may have
-changed."""
+The marker's value is {} while the publisher has reserved the prefix but changed nothing. Once keys may have changed,
+its field `base` has the id of the last complete state."""
 from __future__ import annotations
 
 import json
@@ -15,7 +15,7 @@ OVERDUE_MS = 60000
 
 def base_of(marker: bytes) -> Optional[int]:
     """Returns the id of the last complete state that the marker names. Returns None if the marker has no valid `base`,
-    which means that it only claims the prefix."""
+    which means that the publisher has not changed any key yet."""
     try:
         base = json.loads(marker)["base"]
     except (ValueError, TypeError, KeyError, RecursionError):
@@ -28,7 +28,7 @@ class MarkerHold:
         self._prefix, self._key = prefix, prefix + "/incomplete"
         self._since_ms: Optional[int] = None
         self.base: Optional[int] = None     # the last complete state, if the marker names one
-        self.error: Optional[Error] = None  # is set once the marker has existed for too long
+        self.error: Optional[Error] = None  # the error to report once the marker has existed for OVERDUE_MS
 
     def _find(self, state: State, update: Update) -> Optional[bytes]:
         key = self._key
@@ -39,7 +39,7 @@ class MarkerHold:
 
     def holds(self, state: State, update: Update, now_ms: int) -> bool:
         """Returns True if the state must be held back because a large publish is incomplete. Call it for every Synced
-        event. A marker that only claims the prefix holds nothing back, and is removed from the new state."""
+        event. A marker without `base` holds nothing back, and is removed from the new state."""
         marker = self._find(state, update)
         self.base = None if marker is None else base_of(marker)
         if self.base is None:

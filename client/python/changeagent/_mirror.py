@@ -39,7 +39,7 @@ def _check_path(file: Any) -> str:
         raise UsageError("file: a path is expected, not %.60r" % (file,))
     if sys.platform == "win32":
         raise UsageError("file: the file of a mirror is not supported on Windows")
-    return os.path.realpath(os.fsdecode(file))  # the program may call chdir()
+    return os.path.realpath(os.fsdecode(file))  # absolute, because the program may call chdir()
 
 
 def _check_timeout(timeout: Any) -> Optional[float]:
@@ -118,7 +118,8 @@ class _Mirror(Mapping[str, bytes]):
 
     def on_change(self, callback: C, *, initial: bool = False) -> C:
         """Calls `callback(keys)` after each later state in which keys were written or deleted, with a frozenset of
-        them. The next state is published when it has returned. A named mirror reports an exception as a failure.
+        those keys. The next state is not published until the callback has returned. A named mirror reports an exception
+        as a failure.
 
         With `initial`, it is first called with all keys, as soon as there is a state. Returns the callback, so this
         method can be used as a decorator."""
@@ -131,8 +132,8 @@ class _Mirror(Mapping[str, bytes]):
         """Returns the id that the mirror should actively poll for, and the earliest confirmation time that satisfies
         the wait.
 
-        Ids from before a restore, or of another cluster, cannot be compared. If the client knows another log than the
-        mirror, either of them may be out of date, so a node must confirm the state first."""
+        Ids from before a restore, or of another cluster, cannot be compared. If the client and the mirror have
+        different cluster or history ids, either one may be out of date, so a node must confirm the state first."""
         check_number("id", id)
         cursor, engine = cursor_parse(self._state.cursor), self._engine
         if id and cursor and engine.history and (engine.cluster, engine.history) != (cursor.cluster, cursor.history):
@@ -321,7 +322,8 @@ async def close_soon(updaters: List[Updater]) -> None:
 
 
 class Mirrors:
-    """The mirrors of a client. They run until they or the client are closed, or neither is referenced any longer."""
+    """The mirrors of a client. A mirror runs until it or the client is closed, or until the program has dropped
+    both."""
 
     def __init__(self, engine: Engine, access: Access, session: Optional[Session] = None) -> None:
         self._engine, self._access = engine, access

@@ -1,10 +1,10 @@
 """The file of a mirror, which several processes may share.
 
-A header of fixed size has the cursor, the time of confirmation, and the length and checksum of the body. The body is a
-series of groups of keys, in which later groups override earlier ones. A writer appends the keys that changed, syncs
-them, and then overwrites the header, which fits into one disk sector. Bytes after the body are an unfinished append.
-When the body has doubled, the file is rewritten under a temporary name. That temporary file is also the writers' lock;
-readers take none."""
+A header of fixed size has the cursor, the time at which a node last confirmed the state, and the length and checksum of
+the body. The body is a series of groups of keys, in which later groups override earlier ones. A writer appends the keys
+that changed, syncs them, and then overwrites the header, which fits into one disk sector. Bytes after the body are an
+unfinished append. When the body has doubled, the file is rewritten under a temporary name. That temporary file is also
+the writers' lock; readers take no lock."""
 from __future__ import annotations
 
 import contextlib
@@ -62,8 +62,8 @@ def distance(older: str, newer: str) -> Optional[int]:
 
 @contextlib.contextmanager
 def _opened(path: str, flags: int) -> Iterator[int]:
-    """Opens a raw descriptor, because a child could flush a buffer a second time after fork(). O_NONBLOCK keeps the
-    open from blocking on a pipe."""
+    """Opens a raw descriptor, because with a buffered file a child could write the buffer a second time after fork().
+    O_NONBLOCK keeps the open from blocking on a pipe."""
     fd = os.open(path, flags | os.O_NONBLOCK | os.O_NOFOLLOW, 0o600)
     try:
         if not flags & os.O_DIRECTORY and not stat.S_ISREG(os.fstat(fd).st_mode):
@@ -105,7 +105,8 @@ def _append(fd: int, header: Header, keys: Iterable[str], rows: Rows) -> Header:
 
 
 class MirrorFile:
-    """Call the methods that write, and read_header(), inside locked(). All of them can raise OSError."""
+    """Reads and writes the file. Call append(), rewrite() and read_header() only inside locked(). These methods can
+    raise OSError."""
 
     def __init__(self, path: str, prefix: str) -> None:
         self.path, self._prefix_hash = path, hashlib.sha256(prefix.encode()).digest()
@@ -115,7 +116,7 @@ class MirrorFile:
     # ---- reading ----
 
     def _decode_header(self, fd: int) -> Header:
-        for _ in range(3):  # another process may be overwriting it
+        for _ in range(3):  # retry, because another process may be overwriting the header
             data = os.pread(fd, HEADER_BYTES, 0)
             if len(data) == HEADER_BYTES and data[-4:] == struct.pack("<I", zlib.crc32(data[:-4])):
                 break
@@ -150,7 +151,8 @@ class MirrorFile:
         return header, rows, has_private
 
     def read_header(self) -> Optional[Header]:
-        """Returns None if there is no file that this process can append to. Raises Unusable."""
+        """Returns the file's header, or None if there is no file that this process can append to. Raises Unusable if
+        the file is corrupt or belongs to another prefix."""
         try:
             with _opened(self.path, os.O_RDWR) as fd:
                 header = self._decode_header(fd)
@@ -171,7 +173,7 @@ class MirrorFile:
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:
-        """Raises BlockingIOError if another process is writing."""
+        """Holds the write lock. Raises BlockingIOError if another process is writing."""
         self._lock_fd = os.open(self._temporary, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         try:
             fcntl.flock(self._lock_fd, fcntl.LOCK_EX | fcntl.LOCK_NB)

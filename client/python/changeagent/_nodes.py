@@ -1,4 +1,4 @@
-"""The nodes that a client knows: those that the program named, and those that other nodes name in a hello. Pure."""
+"""The nodes that a client knows: the endpoints that the program gave, and the members listed in hello replies. Pure."""
 from __future__ import annotations
 
 import re
@@ -23,7 +23,7 @@ class Node:
         self.endpoint = endpoint
         # Whether the program named this node, and whether the last member list in a hello reply included it.
         self.is_given, self.is_member = is_given, not is_given
-        self.failure = ""  # why its host name has no address
+        self.failure = ""  # why the node's host name could not be resolved, or empty
         self.state, self.hello_due_ms, self.up = UNKNOWN, 0, False
         self.stream = self.history = ""  # the stream endpoint and the history id in the node's last hello reply
         self.denials = 0  # the number of consecutive hellos that the node denied
@@ -52,7 +52,7 @@ class Refresh:
         slot = next((slot for slot in ring if nodes[slot].state == ANSWERS), -1)
         if slot < 0:
             return -1
-        is_first = self.due_ms == 0  # the first hello has just been answered
+        is_first = self.due_ms == 0  # skip the first refresh: a hello reply has just listed the members
         self.due_ms, self._slot = now_ms + self._pause_ms, slot
         self._pause_ms = min(2 * self._pause_ms, REFRESH_MAX_MS)
         return -1 if is_first else slot

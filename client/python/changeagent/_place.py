@@ -1,4 +1,4 @@
-"""The position of a named consumer, which the cluster stores. Time is an argument.
+"""The position of a named consumer, which the cluster stores. The caller passes in the current time.
 
 The position is read first. A new consumer stores its start before it delivers anything. After that the position is
 written at most once a second, and when the follower is closed."""
@@ -21,7 +21,8 @@ CHECK_TIMEOUT_MS, END_TIMEOUT_MS = 500, 2500
 NONE = -1         # no position; 0 is the start of the log
 # After these errors the position can never be stored, which the program must be told.
 FOR_EVER = ("E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT")
-# Errors that mean that the start position is not in the log. The follower's first read reports them if they affect it.
+# Errors that mean that the start position is not in the log. They are ignored here, because the follower's first read
+# fails too if it is affected.
 BAD_START = ("E_TRUNCATED", "E_AHEAD", "E_HISTORY")
 
 
@@ -65,7 +66,7 @@ class Place:
         self.done, self._due_ms, self.is_started = position, 0, False
 
     def step(self, now_ms: int) -> bool:
-        """Sends what is due. Returns whether the next change may be delivered."""
+        """Starts a read or write of the position if one is due. Returns whether the next change may be delivered."""
         if now_ms - self._step_ms > SEND_MS and self.done > max(self._stored, self._needed):
             # The application has not called us for a while, so the connection may be gone. Wait until the position is
             # stored, not merely sent.

@@ -13,7 +13,8 @@ from ._encodings import DECODED_MAX, decompress
 from ._request import Reply, Request
 from .types import Write
 
-# A node could not read its data. That ends a single call, but followers and watches wait for the node to repair it.
+# These errors mean that a node could not read its data. They fail a single call, but followers and watches wait for the
+# node to repair the data.
 REPAIRABLE, REPAIR_PAUSE_MS = ("E_CORRUPT", "E_IO"), 1000
 
 # The expected types of the fields that the library reads from replies and their changes. Other fields are not checked.
@@ -94,7 +95,7 @@ def decode(body: bytes) -> Optional[Dict[str, Any]]:
         return None
     if reply["verb"] == "event":
         return reply if row_is_valid(reply) else None
-    if reply["verb"] == "key_history_is":  # only here `next` is a number
+    if reply["verb"] == "key_history_is":  # this is the only reply whose `next` is a number, so convert it
         reply["next"] = str(reply["next"]) if isinstance(reply.get("next"), int) else ""
     if len(reply) > FIELDS_MAX or not _reply_fits(tuple(reply), tuple(map(type, reply.values()))):
         return None
@@ -138,7 +139,8 @@ def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) 
         return bool(fields.get("abort"))
     if verb == "outcome" and error == "E_UNKNOWN_VERB":
         return each_once
-    # The node is merely lagging, unless the position came from outside this client.
+    # Retry if this client has already seen the position, because then the node is merely lagging. A position from
+    # elsewhere may not exist.
     if error == "E_AHEAD" and verb != "put":
         from_elsewhere = fields.get("cursor") or (fields.get("id" if verb == "scan_at" else "since") or 0) > seen
         return not from_elsewhere
@@ -148,8 +150,9 @@ def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) 
 
 
 def needs_newer_born(request: Request, failed: Reply) -> bool:
-    """Whether a put was rejected only for its old `born`. The put certainly did not take effect if it was sent only
-    once and the caller does not know its write id."""
+    """Returns True if a put was rejected only because its creation time (`born`) was too old, and can safely be sent
+    again with a newer time. The put certainly did not take effect if it was sent only once and the caller does not know
+    its write id."""
     return (failed.get("error") == "E_OUTCOME_EXPIRED" and request.verb == "put" and not request.named
             and request.attempt.count == 1 and (failed.get("born") or 0) > request.fields["born"])
 

@@ -1,8 +1,8 @@
-"""The reports of a named mirror: which state it uses, or could not use. Time is an argument.
+"""The reports of a named mirror: which state it uses, or could not use. The caller passes in the current time.
 
 A report is sent at the start, after the first state, after each state in which something changed, and otherwise once an
-hour, or three times per `hold_s`. At most one is in flight, and at most one is sent per second. In between, the mirror
-reads its own row, and repeats the report if someone else has changed it."""
+hour, or three times per `hold_s`. At most one report is in flight, and at most one is sent per second. In between, the
+mirror reads its row in the cluster's consumer table, and repeats the report if another client has changed that row."""
 from __future__ import annotations
 
 import os
@@ -15,7 +15,8 @@ from ._request import Reply, Request
 from .errors import Refused
 from .types import Synced
 
-SEND_MS, IDLE_MS, REJECTED_MS_MAX = 1000, 3600000, 120000  # nodes forget a rejection after 10 minutes
+# Nodes remember for only 10 minutes that they rejected a report, so REJECTED_MS_MAX must be shorter than that.
+SEND_MS, IDLE_MS, REJECTED_MS_MAX = 1000, 3600000, 120000
 CHECK_MS, CHECK_JITTER_MS = 40000, 10000
 NAME_MAX, FAILURE_BYTES_MAX = 128, 200
 TOO_OLD = ("E_UNSUPPORTED", "E_BAD_REQUEST", "E_UNKNOWN_VERB")
@@ -92,8 +93,9 @@ class Reporter:
         self._check_ms = now_ms + CHECK_MS + CHECK_JITTER_MS * os.urandom(1)[0] // 256
 
     def _is_true(self, row: Any, stored: Dict[str, Any]) -> bool:
-        """Returns True if the row matches the report `stored`. Workers that share a name report different positions for
-        the same state, so any position of that state is accepted."""
+        """Returns True if the row matches the report `stored`. Workers that share a consumer name may report different
+        log positions for the same data, so the row may have any position from the one that we reported up to our
+        current one."""
         fields = ("name", "prefix", "failure", "flags", "detail", "starting", "expire_s")
         if not isinstance(row, dict) or any(row.get(field) != stored.get(field) for field in fields):
             return False
@@ -110,7 +112,8 @@ class Reporter:
                 self._resets += 1
 
         name = self._consumer.name
-        after = (name[:-1] + chr(ord(name[-1]) - 1) + "~")[:NAME_MAX]  # lets the node find the row by a binary search
+        # Start the page just before the consumer's name, so that the node can find the row by binary search.
+        after = (name[:-1] + chr(ord(name[-1]) - 1) + "~")[:NAME_MAX]
         request = Request("consumer_page", {"verb": "consumer_page", "pattern": name, "after": after, "limit": 1,
                                             "consistency": "local"}, done)
         request.is_call = False
@@ -118,7 +121,7 @@ class Reporter:
         engine.start(request, now_ms)
 
     def finish(self, engine: Engine, now_ms: int) -> None:
-        """Sends what has not been stored yet, without a pause. `request` is None once that has succeeded or failed."""
+        """Sends any pending report immediately. `request` is None once that has succeeded or failed."""
         if self.request is None and self._has_news:
             self._send(engine, now_ms)
 

@@ -16,7 +16,8 @@ def ignore(_: "Request", __: Optional[Reply]) -> None:
 
 
 class Request:
-    """`done` is called once, with the reply, or with None and `error` set."""
+    """A request and its retry state. `done` is called once: with the reply on success, or with None on failure, in
+    which case `error` is set."""
 
     __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
                  "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
@@ -29,12 +30,13 @@ class Request:
         self.attempt: Attempt
         # How long to wait for a reply before retrying, and the total timeout. 0 selects the client's setting.
         self.patience_ms = self.timeout_ms = 0
-        self.preferred, self.pinned = -1, False  # pinned: no other node may reply
+        self.preferred, self.pinned = -1, False  # a pinned request is sent only to the preferred node
         self.slot = -1                           # the slot of the node that the request was last sent to
         self.numbers: List[int] = []
         self.refusal: Optional[Reply] = None
         self.error: Optional[Error] = None
-        self.named = False                       # the write may have been sent before, by another call
+        # The caller supplied the write id, so an earlier call may already have sent this write.
+        self.named = False
         self.began = 0                           # for a `named` write, the log time at this call's first send
         self.deadline_ms = self.reply_ms = 0
         self.has_deadline = self.queued = False
@@ -46,8 +48,9 @@ class Request:
         self.start_ms = self.sent_ms = 0
         self.too_old: Tuple[int, ...] = ()       # slots of the nodes that do not support this request
         self.tried, self.is_for_follower = NO_SLOTS, False  # see _stale.py
-        self.is_call = True                      # the application made this call, so a timeout that it has set applies
-        # The request reads a page for a watch or follower; the engine sets its `bytes`.
+        # True for a call by the application, to which the configured timeout applies; false for a background request.
+        self.is_call = True
+        # The request reads a page for a watch or follower; the engine chooses the page size.
         self.is_page = False
         self.is_pending = False                  # the last send has no reply yet, and its connection still exists
         self.was_slow = False                    # receiving the parts of the reply took at least SLOW_MS

@@ -24,7 +24,7 @@ class Rules:
     def __init__(self, topics: int, position: int, now_ms: int) -> None:
         self.state = CATCHING_UP
         self.topics = topics
-        self.joined: Set[int] = set()  # the topics whose first progress message has arrived
+        self.joined: Set[int] = set()  # the topics that have "joined": their first progress message has arrived
         self.position = position
         self.target = 0                # catching up continues at least until this id
         # In the truncated state, the joined topics have no undelivered change up to this id. It is -1 until a topic has

@@ -83,7 +83,8 @@ def _find_credentials(environment: Mapping[str, str]) -> Tuple[Tuple[str, ...], 
 
 
 def _region_in_host(url: str) -> str:
-    """The region is the last label before the domain, as in s3.eu-north-1 and s3-eu-west-1."""
+    """Returns the region in an AWS host name, or an empty string. The region is the last label before the domain, as in
+    s3.eu-north-1 and s3-eu-west-1."""
     origin = _origin(url)
     label = re.sub("^s3-", "", origin.host.split(".")[-3]) if origin is not None and origin.is_aws() else ""
     return label if label.count("-") > 1 else ""
@@ -139,7 +140,7 @@ class Read:
         return True
 
     def retry(self, status: int, body: bytes, was_redirected: bool) -> bool:
-        """Takes an error reply. Returns True if the read continues with another request."""
+        """Handles an error reply. Returns True if the caller should send the request again."""
         is_denied = status in (400, 401, 403)  # some stores report a missing signature with 400
         if was_redirected:
             self.advice = "requests are not signed after a redirect" if is_denied else ""

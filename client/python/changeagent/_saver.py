@@ -52,7 +52,8 @@ class Saver:
 
     def note(self, update: Update, changed: FrozenSet[str]) -> None:
         """Records an update that is about to be published. The caller holds the lock of the state."""
-        # A new private value counts too, because it may replace a secret that lacked the mark.
+        # The file is rewritten if the old or the new value of a changed key is marked private. The new value counts
+        # because it may replace a secret that was not marked.
         for details in self._state.rows.details, update.written.details:
             self._must_erase |= any(PRIVATE_MARK in details[key] for key in details.keys() & changed)
         if update.is_reset:
@@ -71,7 +72,7 @@ class Saver:
         """Returns True if the file must be rewritten now to erase old private values. If the file is ahead of our
         state, the rewrite waits until we have caught up."""
         behind = distance(found.cursor, self._state.cursor) or 0
-        if behind <= 0 and found.length == found.rewritten:  # another process has rewritten it
+        if behind <= 0 and found.length == found.rewritten:  # another process has rewritten the file
             self._must_erase = False
         return self._must_erase and behind >= 0
 
@@ -96,7 +97,7 @@ class Saver:
             self._file.append(found._replace(cursor=header.cursor, confirmed=confirmed), keys, rows)
 
     def _try_to_save(self) -> float:
-        """Returns the time until the next attempt."""
+        """Tries once to save the state. Returns how many seconds to wait before the next attempt."""
         began = time.monotonic()
         try:
             with self._file.locked():
@@ -113,7 +114,8 @@ class Saver:
             with State.lock:
                 self._base, self._dirty, self._is_due = "", set(), True
                 self._must_erase = True
-            return RETRY_S + 10 * (time.monotonic() - began)  # a large file on a full disk must not occupy a core
+            # Wait longer after a slow attempt, so that retrying a large file on a full disk does not keep a CPU busy.
+            return RETRY_S + 10 * (time.monotonic() - began)
         return PAUSE_S
 
     def run(self) -> None:

@@ -2,9 +2,9 @@
 
 A session does not refer to its Client, so the Client can be freed as soon as the program drops it.
 
-A signal handler, a logging handler or a finalizer can call the client while its own thread holds the lock and the
-state is inconsistent. Such a call can neither wait for the outer one nor use the state. A request therefore gets a
-temporary session, and closing is left to a thread."""
+A signal handler, a logging handler or a finalizer can call the client while its own thread holds the lock and the state
+is inconsistent. Such a call can neither wait for the outer one nor use the state. Such a reentrant request therefore
+uses a temporary session, and a reentrant close() runs in a new thread."""
 from __future__ import annotations
 
 import os
@@ -63,7 +63,8 @@ class Session:
             raise UsageError("the client is closed", "E_CLOSED")
 
     def work(self) -> int:
-        """Sends and receives without waiting. Returns the time of the next call. The caller holds the lock."""
+        """Sends and receives without waiting. Returns the time at which it must be called again. The caller holds the
+        lock."""
         if self._closed:
             return 0
         now = clock_ms()
@@ -71,8 +72,8 @@ class Session:
         return self.sockets.work(now)
 
     def tend(self) -> None:
-        """Sends hellos while the program makes no calls; a mirror's thread calls this. A node pings a connection every
-        second until the client has sent a hello on it."""
+        """Sends hellos while the program makes no calls; a mirror's thread calls this. This stops the pings that a node
+        sends every second until it has received a hello on the connection."""
         if self._pid == os.getpid() and self.loop.lock.acquire(blocking=False):
             try:
                 if not self.loop.is_watched() and not self.engine.under_way():

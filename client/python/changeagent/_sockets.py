@@ -25,9 +25,10 @@ from .errors import UsageError
 
 UNREAD_MS = 10   # how long replies may stay unread while puts are being sent
 RETRY_MS = 250   # the pause after a socket could not be opened
-RIVALS_MAX = 8   # other addresses of a host name that are tried at the same time
+RIVALS_MAX = 8   # how many other addresses of a host name are tried in parallel
 
-# The age of a log time must include the time for which the machine was suspended.
+# Prefer a clock that keeps running while the machine is suspended. Otherwise a log time received before a suspend would
+# seem recent afterwards.
 _clock_ns: Callable[[], int] = time.monotonic_ns
 if hasattr(time, "CLOCK_BOOTTIME"):
     _clock_ns = functools.partial(time.clock_gettime_ns, time.CLOCK_BOOTTIME)
@@ -38,8 +39,8 @@ def clock_ms() -> int:
 
 
 class Subscription:
-    """The live stream of one node at a time. Silence is noticed in _rules.py. ZMTP heartbeats are off: if a connection
-    closes while the socket is not being read, libzmq aborts the process at the next heartbeat."""
+    """The live stream of one node at a time. A silent node is detected in _rules.py. ZMTP heartbeats are off: if a
+    connection closes while the socket is not being read, libzmq aborts the process at the next heartbeat."""
 
     def __init__(self, sockets: "Sockets") -> None:
         self._sockets = sockets
@@ -85,8 +86,8 @@ class Subscription:
 
 
 class Sockets:
-    """For the callbacks, see Events. The credentials file is read again when a node rejects its certificate, or has
-    another key than we expect. Close all subscriptions before close()."""
+    """Owns the connections to all nodes. For the callbacks, see Events. The credentials file is reloaded when a node
+    rejects our certificate, or has an unexpected public key. Close all subscriptions before close()."""
 
     def __init__(self, engine: Engine, access: Access, ready: Callable[[], None],
                  watch: Callable[[int, Callable[[], None]], None], unwatch: Callable[[int], object]) -> None:
@@ -140,7 +141,7 @@ class Sockets:
         old, self.connections[slot] = self.connections[slot], connection
         connection.down_ms = connection.down_ms or old.down_ms
         old.close()
-        self.engine.lost(slot, clock_ms())  # the node must see a certificate again, before anything else
+        self.engine.lost(slot, clock_ms())  # the new connection must begin with a hello, which has our certificate
 
     def _connect_again(self, slot: int, server: bytes, failures: int = 0) -> None:
         self._close_rivals(slot)
@@ -279,7 +280,8 @@ class Sockets:
             self._replace(slot, self._connect(target._replace(is_slow=is_slow), self.connections[slot].failures))
 
     def work(self, now: int) -> int:
-        """Receives all that has arrived, handles timeouts, and sends. Returns the time of the next call."""
+        """Receives all that has arrived, handles timeouts, and sends. Returns the time at which it must be called
+        again."""
         try:
             self._work(now)
         except zmq.ZMQError as error:

@@ -19,9 +19,10 @@ STILL_MS, HOLD_MAX_MS = 10000, 60000
 
 
 class StaleHold:
-    """A node of an earlier release reports each state that it passes while it catches up, including values that were
-    rolled back later. A mirror holds such states back until the node is current, or has stood still for STILL_MS.
-    A node that never catches up delivers a state after HOLD_MAX_MS."""
+    """Keeps a mirror from publishing outdated states. While a node that runs an older release catches up, it reports
+    every intermediate state, including values that were rolled back later. The mirror holds such states back until the
+    node has caught up, or its position has not changed for STILL_MS. If the node never catches up, a state is published
+    after HOLD_MAX_MS."""
 
     def __init__(self) -> None:
         self._id, self._since_ms, self._began_ms = -1, 0, 0
@@ -39,8 +40,8 @@ class StaleHold:
 
 
 class StaleNodes:
-    """Decides how to handle stale replies. Nodes that are still connecting are awaited for `wait_ms`, since they may
-    never reply."""
+    """Decides how to handle stale replies. A request waits at most `wait_ms` for nodes that are still connecting, since
+    they may never reply."""
 
     def __init__(self, nodes: List[Node], wait_ms: int, log: Log) -> None:
         self._nodes, self._wait_ms, self._log = nodes, wait_ms, log
@@ -59,7 +60,8 @@ class StaleNodes:
         is_result = not reply.get("retryable")
         if not is_read and request.verb != "put":
             return reply
-        # For a write, only stale nodes count as tried, because any other node may get a leader soon.
+        # For a write, only stale nodes count as tried, because a node that is not stale may get a leader soon, and is
+        # worth retrying.
         if is_stale or is_read:
             request.tried |= {slot}
         has_other = is_stale and self._has_other(request, now_ms)

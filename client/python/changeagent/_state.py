@@ -81,7 +81,7 @@ class State:
         return frozenset(chain(gone, (key for key, details in new.items() if old.get(key) != details)))
 
     def publish(self, update: Update, changed: FrozenSet[str], id: int, cursor: str) -> None:
-        """The caller holds the lock."""
+        """Applies the update, after saving the old values in all live snapshots. The caller holds the lock."""
         for snapshot in list(self._snapshots.values()):
             snapshot._preserve(changed)
         gone = [key for key in changed if key not in update.written.values] if self.rows.values else []
@@ -120,7 +120,8 @@ class Snapshot(Mapping[str, bytes]):
         """The snapshot equals the state of the cluster at this change."""
         return self._id
 
-    # Each read looks at the shared dictionary first. If it finds a newer value there, the old one is already preserved.
+    # Each read looks at the shared dictionary first, and at `_old` second. This order needs no lock, because an old
+    # value is saved in `_old` before it is overwritten.
 
     def __getitem__(self, key: str) -> bytes:
         value = self._values.get(key)

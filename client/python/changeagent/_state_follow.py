@@ -1,5 +1,6 @@
-"""A follower of the state: it follows the log, and if the log cannot continue from its position, it delivers a reset
-and the rows of a checkpoint first. Time is an argument."""
+"""A follower that lets the application maintain the newest change of each key. It follows the log, and if the log
+cannot continue from its position, it delivers a reset and the rows of a checkpoint first. The caller passes in the
+current time."""
 from __future__ import annotations
 
 import copy
@@ -31,7 +32,7 @@ class StateFollower:
     """See Follower for the meanings of the public members."""
 
     def __init__(self, engine: Engine, stream: Stream, start: Start, work: Callable[[], object], now_ms: int) -> None:
-        from . import _checkpoint_loader  # on demand: urllib is slow to import, and sqlite3 is optional
+        from . import _checkpoint_loader  # imported lazily: urllib is slow to import, and sqlite3 is optional
         self._loading = _checkpoint_loader
         self._engine, self._stream, self._start, self._work = engine, stream, start, work
         self._phase = LOG
@@ -101,7 +102,7 @@ class StateFollower:
         if self._was_trimmed and loaded and loaded.id and self.log and self.log.position.id == loaded.id:
             self._engine.log("checkpoint loaded too late:", "the log after it was trimmed in the meantime; increase "
                              "every_s of the checkpointer")
-        if isinstance(cause, Refused):  # the log was replaced, and other reads must not wait for its ids
+        if isinstance(cause, Refused):  # the log was replaced, so reads must not wait for ids of the old log
             self._engine.seen, self._forgets = 0, bool(self._start.consumer)
         self._phase, self._due_ms = LIST, max(now_ms, self._reset_ms + PAUSE_MS)
         self._release()
@@ -134,7 +135,8 @@ class StateFollower:
         elif self._was_trimmed or (first_id > 1 and not tags):
             self._end(Truncated("E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run "
                                 "changeagent-checkpointer, or follow the log with oldest=True", reply=reply))
-        else:  # the application drops its rows at a reset, so a page must first show that no match was trimmed
+        # The application drops its rows at a reset, so first read a page to verify that no matching change was trimmed.
+        else:
             self._follow(Start(tags), self._engine.now_ms)
             self._phase = FIRST_PAGE
 
@@ -155,8 +157,9 @@ class StateFollower:
         elif isinstance(result, Error):
             self._end(result)
         else:
-            # Remove the stored position first. Otherwise another node might find the trim harmless for these tags, and
-            # let the consumer resume with only some of the rows.
+            # Remove the consumer's stored position before delivering the checkpoint. Otherwise, after an interruption,
+            # another node might find that no change with these tags was trimmed, and let the consumer resume with only
+            # some of the checkpoint's rows.
             self._forgets = bool(self._was_trimmed and self._start.consumer and self._selected_tags())
             self._reset_to(result.cursor, True, now_ms)
 
@@ -220,7 +223,7 @@ class StateFollower:
     def next(self, now_ms: int) -> Optional[StateEvent]:
         self.undo = None
         if self.error is not None:
-            raise copy.copy(self.error)  # a traceback in the original would keep the client alive
+            raise copy.copy(self.error)  # raise a copy: a traceback on the stored error would keep the client alive
         if self._is_complete():
             self._resume_log(now_ms)
         if self._phase == LOG:

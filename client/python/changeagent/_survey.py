@@ -1,4 +1,5 @@
-"""Decides whether a watch may follow a node into another history. Pure.
+"""Decides whether a watch may accept data from a node with a different history id, which means that the node's log was
+restored. Pure.
 
 A single node that was restored by mistake looks like a restored cluster. So before a watch accepts a page of another
 history, it asks the other endpoints for a linearizable head, which only a node with a leader can give."""

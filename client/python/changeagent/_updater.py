@@ -1,4 +1,5 @@
-"""The thread that keeps a mirror current: it watches the prefix, publishes each state, runs the callbacks and reports.
+"""The thread that keeps a mirror current: it watches the prefix, publishes each state, runs the callbacks, and sends
+reports.
 
 It has its own connections. So it does not compete with the calls of the program, works beside any event loop, and can
 be started again in a child process."""
@@ -40,13 +41,14 @@ TICK_MS = 1000       # how often the thread checks that a node replies, and that
 HURRY_MS = 20        # how long wait_for() waits for a change under the prefix before it asks for the position
 POLL_MS = 100        # the interval between position requests to a node that has not reached the id
 STUCK_MS = 10000     # a callback that runs longer than this is reported as the mirror's error
-BUSY_S = 2           # a callback that runs longer makes another thread send the heartbeats
+BUSY_S = 2           # if a callback runs longer than this, another thread sends the heartbeats
 RETRY_S = 5          # the pause after an error that ended the watch
 LAST_REPORT_MS, JOIN_S = 2500, 10
 FALLBACK_MS = 800    # how long wait_ready() waits for the cluster if the file has a state
-REFRESH_MS = 4000    # after FALLBACK_MS, close() waits this long for a connected node, so that the file is updated
-# A forked child waits this long before it connects, so that it does not close our new sockets if it closes all
-# descriptors, as before exec().
+# After FALLBACK_MS has passed, close() waits this long for a connected node, so that the file is updated.
+REFRESH_MS = 4000
+# A forked child waits this long before it connects. A child may close all its descriptors right after the fork, for
+# example before exec(), which would break the new sockets.
 FORK_DELAY_S = 0.1
 BASE_PAGE_KEYS = 10000
 STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes"
@@ -83,7 +85,7 @@ class Updater:
         self._failure = ""                               # why a callback failed for the current state, or empty
         self.task: object = None                         # the asyncio task of the callback that is running
         self._call_ms = NEVER                            # when the callback that is running began
-        self._tend_ms = 0                                # when the client's connections are looked after next
+        self._tend_ms = 0                                # when to call tend() on the client's session next
         self._threads: List[threading.Thread] = []
         self._session: Optional[Session] = None
         self._waiter, self._stop = Waiter(), threading.Event()
@@ -110,7 +112,7 @@ class Updater:
             self._start_threads(0)
 
     def resume(self) -> None:
-        """Starts a paused mirror if this process is a worker."""
+        """Starts a paused mirror if this process is a uWSGI worker."""
         if self.is_paused and not _uwsgi.will_fork():
             with State.lock:
                 if self.is_paused:
@@ -151,7 +153,7 @@ class Updater:
         return copy.copy(self.error)
 
     def fallback_s(self) -> float:
-        """How much longer wait_ready() waits for the cluster although there is a state."""
+        """How much longer wait_ready() waits for the cluster before it uses the state from the file."""
         self.resume()
         if self._has_answer or self.is_stopped or not self.state.cursor:
             return 0
@@ -367,7 +369,7 @@ class Updater:
                 return False
             for row in page.get("changes") or ():
                 update.add(decode_change(row, ""))
-        # Nodes do not compare a hash of zeros.
+        # The hash at `base` is unknown, so the cursor gets an all-zero hash, which nodes do not check.
         synced = Synced(base, cursor_print(cursor._replace(id=base, hash=bytes(32))), synced.stale)
         self._publish_and_report(session, reporter, update, synced)
         return True
@@ -389,7 +391,8 @@ class Updater:
         self._set_error(error)
 
     def _watch(self, session: Session, reporter: Optional[Reporter]) -> None:
-        """Runs one watch. Returns when the mirror is stopped, or must continue from the last state before a marker."""
+        """Runs one watch. Returns when the mirror is stopped, or after falling back to the last complete state before a
+        large publish, from which the next watch continues."""
         watcher, update = Watcher(session.engine, self.prefix, self.state.cursor, 0), Update()
         watcher.wake = lambda: session.loop.notify(self._waiter)
         synced: Optional[Synced] = None
@@ -400,7 +403,7 @@ class Updater:
                     update.add(event)
                 elif isinstance(event, Reset):
                     update = Update(True)
-                    if reporter is not None and synced is not None:  # a restored cluster may not know the name
+                    if reporter is not None and synced is not None:  # a restored cluster may not know this consumer
                         reporter.announce()
                 elif hold.holds(event.id, event.stale, bool(self.state.cursor) and not update.is_empty(), clock_ms()):
                     self._set_error(NoLeader("E_NO_LEADER", STALE))
