@@ -68,7 +68,7 @@ uint64_t cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, ui
         return cost_us;
     if (now_ms < stalls->held_until_ms)
         stalls->paid_ms +=
-            sub_or_zero(BACKLOG_MS, wait_ms); /* the waiting queries may be long ones */
+            sub_or_zero(BACKLOG_MS, wait_ms); /* stay over budget; waiting queries may be long */
     return cost_us * BACKLOG_FACTOR;
 }
 

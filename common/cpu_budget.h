@@ -18,7 +18,8 @@ enum {
     CPU_LARGE_PUT_BYTES = 65536, /* a smaller put is cheap to reject */
 };
 
-/* The last two clients that were active. A client is any number, such as an address. */
+/* The last two clients that were active. A client is identified by an arbitrary number, such as a
+ * pointer. */
 struct cpu_activity {
     uintptr_t client;
     uint64_t until_ms, other_until_ms;
@@ -32,7 +33,8 @@ struct cpu_share {
     uint64_t paid_us;
 };
 
-/* Counts work that has just ended. `percent` is above 0. */
+/* Charges work that has just ended to the client. `percent` is the client's share of the thread,
+ * and must be above 0. */
 void cpu_share_charge(struct cpu_share *share, uint64_t cost_us, uint64_t percent, uint64_t now_us);
 
 /* Like cpu_share_charge, for work that was rejected because the client is over a limit. The cost is
@@ -46,7 +48,8 @@ uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us);
  * first 5 ms are free, and no client waits longer than 30 s. */
 struct cpu_stalls {
     uint64_t paid_ms;
-    uint64_t held_until_ms; /* until this time, a backlog keeps the client over budget */
+    /* Until this time, a client that is over budget stays so while it has queries waiting. */
+    uint64_t held_until_ms;
 };
 
 void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms);
@@ -54,10 +57,11 @@ void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now
 /* Charges a query to the stall budget. Call this for every query.
  *
  * Queries have a larger budget than other stalls: the first `percent` times 10 ms are free, and
- * after that they may use a quarter of the client's share. A client that is over budget gets short
- * pages, which should only happen to a client that reads continuously. A query counts eight times
- * if it took more than 20 ms, or if the client has a backlog of other waiting queries. A backlog
- * keeps a client over budget for up to 16 s after its last long query.
+ * after that they may use a quarter of the client's share. The queries of a client that is over
+ * budget are cut short and return smaller pages. This should only happen to a client that reads
+ * continuously. A query counts eight times if it took more than 20 ms, or if the client has a
+ * backlog of other waiting queries. While it has such a backlog, a client that is over budget stays
+ * so for up to 16 s after its last long query.
  *
  * Returns the amount to charge to the client's share: `cost_us`, or four times as much if the
  * client is over budget and has a backlog. */

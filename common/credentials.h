@@ -1,5 +1,5 @@
-/* credentials.h - a file with all that a program needs to connect to a cluster, or to be a server
- * of it: its keys, its certificate, and whom it trusts.
+/* credentials.h - the credentials file, which contains everything that a client or a server needs
+ * to connect to a cluster: its key pair, its certificate, and the public keys that it trusts.
  *
  *   credentials
  *       version = 1
@@ -51,12 +51,13 @@ MUST_USE enum err credentials_read(struct credentials *credentials, const char *
 /* Parses the content of a credentials file. Returns false if it is invalid. */
 bool credentials_parse(struct credentials *credentials, struct span text);
 
-/* Returns true if `next` names an authority or a cluster key that `last` does not. */
+/* These functions return true if `next` lists an authority, or a cluster public key, that `last`
+ * does not list. */
 bool credentials_add_authority(const struct credentials *last, const struct credentials *next);
 bool credentials_add_server_key(const struct credentials *last, const struct credentials *next);
 
-/* Reads the secret key of a key file (keys.h) or of a credentials file. Errors as credentials_read.
- */
+/* Reads the secret key of a key file (keys.h) or of a credentials file. Returns the same errors as
+ * credentials_read. */
 MUST_USE enum err credentials_read_key(uint8_t secret_key[KEY_SIZE], const char *path,
                                        char wrong[CREDENTIALS_WRONG_MAX]);
 

@@ -20,8 +20,8 @@ char *endpoint_text_complete(const char *given, size_t size);
 /* Returns true for a host, with or without tcp://, that has no port. */
 bool endpoint_text_lacks_port(const char *given, size_t size);
 
-/* Sets the default port that endpoint_text_complete added: 7603 if the client connects with keys,
- * and 7600 otherwise. */
+/* Rewrites the default port that endpoint_text_complete added to `endpoint`: to 7603 if the client
+ * connects with CURVE keys, and to 7600 otherwise. */
 void endpoint_text_set_default_port(char *endpoint, bool has_keys);
 
 /* ---- probes ---------------------------------------------------------------------------------- */
@@ -55,12 +55,13 @@ bool probe_split(const char *endpoint, char host[ADDRESS_HOST_MAX], char port[8]
 enum { SERVER_ADDRESS_MAX = ADDRESS_TEXT_MAX, SERVER_ADDRESS_LIST_MAX = 512 };
 
 /* Converts HOST, HOST:PORT, an IPv6 address or an endpoint to tcp://HOST:PORT. The default port is
- * 7603, where clients with keys connect. Returns false if the text is invalid, and sets `*reason`
- * to a static message. */
+ * 7603, where clients with CURVE keys connect. Returns false if the text is invalid, and sets
+ * `*reason` to a static message. */
 bool server_address_parse(const char *text, char endpoint[SERVER_ADDRESS_MAX], const char **reason);
 
-/* True if this machine has the address of the endpoint; a name is looked up. A name for any
- * loopback address counts, because Debian gives a machine's own name the address 127.0.1.1. */
+/* Returns true if the endpoint's host is an address of this machine. A host name is resolved first.
+ * A name that resolves to any loopback address counts, because Debian maps a machine's own name to
+ * 127.0.1.1. */
 bool server_address_is_own(const char *endpoint);
 
 /* True if this machine has an IPv6 address that is neither loopback nor link-local. */

@@ -138,7 +138,8 @@ enum err file_replace(const char *path, struct span data, mode_t mode, unsigned 
     }
     if (!syncs || file_sync(dirname(temporary)))
         return ERR_NONE;
-    /* A directory may be writable but not readable, and some file systems cannot sync one. */
+    /* Ignore these two errors from syncing the directory: it may be writable but not readable
+     * (EACCES), and some file systems cannot sync a directory (EINVAL). */
     return errno == EACCES || errno == EINVAL ? ERR_NONE : ERR_IO;
 }
 

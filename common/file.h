@@ -1,6 +1,6 @@
 /* file.h - reads and replaces small files, and decides whether a file may hold a secret.
  *
- * Storage has its own I/O. */
+ * The storage process does its database and log I/O elsewhere. */
 #ifndef COMMON_FILE_H
 #define COMMON_FILE_H
 
@@ -25,11 +25,11 @@ enum file_flag {
     FILE_NO_SYNC = 16,
 };
 
-/* Appends the content to `out`, which may be a soft buffer (bytes.h). Memory is allocated once, so
- * file_wipe leaves no copy behind. After an error, `*reason` is a constant string with the cause
- * and, if there is one, the remedy. Returns ERR_NOT_FOUND, ERR_DENIED if the owner or the mode is
- * wrong, ERR_LIMIT if the file has more than `max` bytes (`out` then has the first max + 1), ERR_IO
- * or ERR_NOMEM. */
+/* Appends the content to `out`, which may have `soft` set (bytes.h) so that running out of memory
+ * is not fatal. Memory is allocated once, so file_wipe leaves no copy behind. After an error,
+ * `*reason` is a constant string with the cause and, if there is one, the remedy. Returns
+ * ERR_NOT_FOUND, ERR_DENIED if the owner or the mode is wrong, ERR_LIMIT if the file has more than
+ * `max` bytes (`out` then has the first max + 1), ERR_IO or ERR_NOMEM. */
 MUST_USE enum err file_read(const char *path, size_t max, unsigned flags, struct bytes *out,
                             const char **reason);
 

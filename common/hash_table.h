@@ -1,8 +1,8 @@
 /* hash_table.h - an intrusive hash table whose entries can be removed, and are kept in the order in
  * which they were added.
  *
- * Each table draws a random key for its hash, so that clients cannot choose keys that collide. No
- * result depends on that key. Several entries may have the same key. As in bytes.h, the process
+ * Each table seeds its hash function randomly, so that clients cannot choose keys that collide. No
+ * result depends on the seed. Several entries may have the same key. As in bytes.h, the process
  * exits if memory runs out. */
 #ifndef COMMON_HASH_TABLE_H
 #define COMMON_HASH_TABLE_H
@@ -15,7 +15,7 @@ struct hash_link {
     struct hash_link *chain, **at;
     uint64_t hash;
     struct span key;
-    void *owner; /* NULL while it is in no table */
+    void *owner; /* the struct that embeds this link; NULL while the link is in no table */
     struct hash_link *older, *newer;
 };
 

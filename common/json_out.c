@@ -28,7 +28,8 @@ static void add_line(struct json_out *json)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
-/* The bytes that can begin a character that is escaped. U+0080 to U+009F begin with c2. */
+/* True for the first byte of each character that may need escaping. In UTF-8, the control
+ * characters U+0080 to U+009F begin with 0xc2. */
 static const bool is_special[256] = {
     [0 ... 0x1f] = true, ['"'] = true, ['\\'] = true, [0x7f] = true, [0xc2] = true,
 };

@@ -8,7 +8,8 @@
 
 #include "common/bytes.h"
 
-/* A zeroed writer collects one line without whitespace for json_out_print. */
+/* A zeroed writer produces compact JSON on one line, and buffers it in `text` until json_out_print
+ * is called. */
 struct json_out {
     struct bytes *to; /* the buffer to append to; if NULL, `text` is used */
     struct bytes text;

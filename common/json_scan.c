@@ -19,7 +19,8 @@ static bool fail(struct scan *scan, const char *wrong)
     return false;
 }
 
-/* Returns the next byte, or 0 at the end of the text. No JSON token begins with 0. */
+/* Returns the next byte, or 0 at the end of the text. A NUL byte begins no JSON token, so the end
+ * cannot be mistaken for a token. */
 static uint8_t peek(const struct scan *scan)
 {
     return scan->at < scan->text.size ? scan->text.data[scan->at] : 0;

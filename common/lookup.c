@@ -12,7 +12,8 @@ static void *run_thread(void *self)
     return NULL;
 }
 
-/* The thread inherits the signal mask. It must not receive the signals of the program. */
+/* Starts the thread with all signals blocked, so that it never receives the program's signals. A
+ * new thread inherits the signal mask of its creator. */
 static bool start_thread(struct lookup *lookup)
 {
     pthread_t thread;

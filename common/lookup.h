@@ -7,21 +7,22 @@
 
 #include "common/bytes.h"
 
-/* The first member of a struct that holds the query and the result. */
+/* The caller embeds this as the first member of its own struct, which holds the query and the
+ * result. */
 struct lookup {
     void (*run)(struct lookup *lookup);
-    uint32_t references; /* atomic: the caller and the thread */
+    uint32_t references; /* atomic reference count; the caller and the thread each hold one */
 };
 
 /* Copies the `size` bytes of the struct that begins with `query`, and calls `run` with the copy in
- * a new thread, in which all signals are blocked. Returns the copy, or NULL if there is no memory
- * or thread. */
+ * a new thread, in which all signals are blocked. Returns the copy, or NULL if memory runs out or
+ * the thread cannot be created. */
 void *lookup_open(const struct lookup *query, size_t size);
 
 /* Returns true once `run` has returned. Until then, the caller must not read the result. */
 bool lookup_is_done(const struct lookup *lookup);
 
-/* Never blocks. NULL is allowed. */
+/* Releases the caller's reference without waiting for the thread. `lookup` may be NULL. */
 void lookup_close(struct lookup *lookup);
 
 #endif

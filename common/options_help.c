@@ -114,8 +114,8 @@ static void print_entry(const char *label, const char *sentence, const char *not
     putchar('\n');
 }
 
-/* Prints the description of an option, its range if it is a number, and `brackets`, which can be
- * empty. */
+/* Prints the description of an option, its range if it is a number, and then `brackets`, a note
+ * such as "[default 5]" that can be empty. */
 static void print_option(const char *label, const struct option *option, const char *brackets)
 {
     unsigned long long min = option->min, max = option->max;

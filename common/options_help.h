@@ -11,8 +11,8 @@
  * with NULL. */
 void options_help_print(const struct option *const *tables, const char *program, const char *about);
 
-/* Prints the options as they are written in the file, except for the section `node` and the options
- * that the supervisor sets. */
+/* Prints the options as they are written in the configuration file, except for the section `node`
+ * and the options that the supervisor sets. */
 void options_help_print_sections(const struct option *const *tables);
 
 #endif

@@ -21,8 +21,8 @@ bool quantity_parse(struct span text, enum unit unit, uint64_t *value);
 /* Like quantity_parse, but the suffix is required. */
 bool quantity_parse_suffixed(struct span text, enum unit unit, uint64_t *value);
 
-/* Returns the unit that the name of an option or setting states: it contains "bytes", or ends in
- * _ms, _s or _mib. The caller excludes names in which _s means "per second". */
+/* Infers the unit from the name of an option or setting: the name either contains "bytes", or ends
+ * in _ms, _s or _mib. The caller must not pass a name in which _s means "per second". */
 enum unit unit_of_name(const char *name);
 
 /* Returns what a unit accepts, for messages: "a whole number of seconds (such as 90 or 7d)". */

@@ -1,7 +1,9 @@
 /* restore_conflict.h - checks whether a running server conflicts with a restore.
  *
- * A server with the history of the backup belongs to the cluster that the restore replaces. Any
- * other history may have come from this backup, directly or through later restores. */
+ * Each restore starts a new history, which is a lineage of the log with its own id. A server with
+ * the same history id as the backup is not a conflict, because it belongs to the cluster that the
+ * restore replaces. Any other id is a conflict, because that history may already have been restored
+ * from this backup, directly or through later restores. */
 #ifndef COMMON_RESTORE_CONFLICT_H
 #define COMMON_RESTORE_CONFLICT_H
 
@@ -16,7 +18,8 @@ enum { RESTORE_CONFLICT_REPLY_MS = 6000, RESTORE_CONFLICT_CONNECT_MS = 1500 };
 bool restore_conflict_with_history(const char *server, uint64_t history,
                                    const char *backup_history);
 
-/* For a server whose history is unknown: returns true, and logs why, if it accepts a connection. */
+/* Checks a server whose history id is unknown. Returns true, and logs the conflict, if the server
+ * accepts a connection. */
 bool restore_conflict_with_unknown(const char *server);
 
 #endif

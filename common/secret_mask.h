@@ -15,7 +15,8 @@ struct secret_mask {
     bool has_run[UINT16_MAX + 1]; /* set for the hash of each six-byte run in `original` */
 };
 
-/* Borrows the text, and truncates it if necessary. */
+/* Starts masking the message `text`, which is borrowed. The result is truncated to fit into
+ * `mask->text`. */
 void secret_mask_begin(struct secret_mask *mask, const char *text);
 
 /* Masks the parts of the text that occur in `data`. The secret may be passed in several pieces. */

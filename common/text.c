@@ -80,8 +80,8 @@ static bool decode(struct span text, int variant, struct bytes *out)
     return true;
 }
 
-/* Encodes whole groups without libsodium, whose constant-time encoder is too slow for the data of
- * changes. */
+/* Encodes all complete three-byte groups here, because libsodium's constant-time encoder is too
+ * slow for bulk data. Only the last one or two bytes go through libsodium. */
 void base64_encode(struct span data, struct bytes *out)
 {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";

@@ -9,14 +9,15 @@
 /* Writes 2 * size lowercase digits and a NUL. */
 void hex_encode(const uint8_t *data, size_t size, char *text);
 
-/* Appends the digits, without a NUL. */
+/* Appends `data` as hex digits, without a NUL. */
 void hex_append(struct span data, struct bytes *out);
 
-/* Returns the value of a digit of either case, or -1. */
+/* Returns the value of an uppercase or lowercase hex digit, or -1. */
 int hex_digit(uint8_t byte);
 
-/* Return false unless the text consists of exactly 2 * size digits. hex_decode accepts either case;
- * hex_decode_lowercase is for values that have only one spelling. */
+/* These functions decode hex, and return false unless the text consists of exactly 2 * size digits.
+ * hex_decode accepts either case; hex_decode_lowercase rejects uppercase, for values that must have
+ * a unique encoding. */
 bool hex_decode(struct span text, uint8_t *data, size_t size);
 bool hex_decode_lowercase(struct span text, uint8_t *data, size_t size);
 
@@ -25,8 +26,8 @@ bool hex_decode_lowercase(struct span text, uint8_t *data, size_t size);
 void base64_encode(struct span data, struct bytes *out);
 bool base64_decode(struct span text, struct bytes *out);
 
-/* The same with the alphabet for URLs (section 5) and without padding. A value has only one
- * spelling: decoding also fails if the unused bits of the last character are not zero. */
+/* Base64 with the URL-safe alphabet (section 5) and without padding. To keep the encoding of a
+ * value unique, decoding also fails if the unused bits of the last character are not zero. */
 void base64url_encode(struct span data, struct bytes *out);
 bool base64url_decode(struct span text, struct bytes *out);
 
