@@ -2,7 +2,8 @@
  *
  * After a restart, DNS may still return the former address of a member that has moved, or nothing.
  * The cache is kept in identity/peer-addresses so that this server finds the member anyway. It is
- * only a suggestion: the file is not synced, and a peer must prove its key at any address. */
+ * only a suggestion: the file is not synced, and a peer must authenticate with its key pair
+ * wherever it is reached. */
 #ifndef CONSENSUS_ADDRESS_CACHE_H
 #define CONSENSUS_ADDRESS_CACHE_H
 
@@ -22,7 +23,8 @@ struct address_cache {
  * skipped. */
 void address_cache_open(struct address_cache *cache, const char *data);
 
-/* Returns the address, borrowed until the next change, or "" if none is known. */
+/* Returns the member's address, or "" if none is known. The string is valid until the cache is next
+ * modified. */
 const char *address_cache_find(const struct address_cache *cache, const char *endpoint);
 
 /* Records that the member with this endpoint was reached at `address`, and writes the file if the

@@ -5,7 +5,8 @@
 
 #include <stdio.h>
 
-/* Also checks the role, because a server that was removed still reports its last leader. */
+/* Returns true if this server has a leader. The role is checked too, because a server that was
+ * removed from the cluster still reports its last leader. */
 static bool has_leader(const struct raft_status *status)
 {
     return status->leader != 0 && status->role != ROLE_OUTSIDE;

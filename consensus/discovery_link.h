@@ -1,5 +1,6 @@
-/* discovery_link.h - what consensus tells the discovery process of its node, and what discovery
- * adds to the status. */
+/* discovery_link.h - the link between the consensus process and the discovery process of the same
+ * node. Consensus reports its state over the link, and adds what discovery is waiting for to the
+ * node's status. */
 #ifndef CONSENSUS_DISCOVERY_LINK_H
 #define CONSENSUS_DISCOVERY_LINK_H
 
@@ -12,7 +13,7 @@ struct discovery_link {
     struct link *link;
     const struct raft *raft;
     const struct peer_link *peers;
-    const char *self; /* endpoint and key of this server */
+    const char *self; /* endpoint and public key of this server */
 
     bool is_connected;
     uint32_t neighbour, hint_count;
@@ -21,7 +22,8 @@ struct discovery_link {
     char waits_for[RAFT_TEXT_MAX];
 };
 
-/* Replies to a HINTS message. `count` is the number of valid hints in the message. */
+/* Replies to a HINTS message, in which discovery lists the servers that it has found. `count` is
+ * the number of valid entries in that list. */
 MUST_USE enum err discovery_link_reply(struct discovery_link *discovery, uint32_t neighbour,
                                        const struct message_hints *hints, uint32_t count);
 
@@ -31,7 +33,8 @@ void discovery_link_on_down(struct discovery_link *discovery, uint32_t neighbour
  * discovery is waiting for to `status->waits_for`. */
 void discovery_link_on_status(struct discovery_link *discovery, struct raft_status *status);
 
-/* Sends the reply again if `was_member` or `unsettled` has changed since it was last sent. */
+/* Sends the reply to HINTS again if its field `was_member` or `unsettled` has changed. A server is
+ * unsettled while it has no leader, or is disconnected from a member. */
 void discovery_link_tick(struct discovery_link *discovery, const struct raft_status *status);
 
 #endif

@@ -166,9 +166,10 @@ static bool has_this_machine(const struct server_list *list)
     return false;
 }
 
-/* A server may mistake the entry of another server on the same host for its own. If two or more
- * servers are listed, the mistake is harmless: the server finds one more server than it expects,
- * and waits until it can join. */
+/* Sets `*count` to the number of listed servers if this server appears to be one of them, and
+ * otherwise to 0. A server may mistake the entry of another server on the same host for its own. If
+ * two or more servers are listed, the mistake is harmless: the server finds one more server than it
+ * expects, and waits until it can join. */
 static enum err count_servers_at(const struct service_base *base, const char *listen,
                                  const char *advertise, uint64_t *count)
 {

@@ -6,11 +6,11 @@
 #include "common/endpoint.h"
 #include "common/service.h"
 
-/* Finds the host at which other servers reach this server. In order of preference, that is
- * node/address, the entry of node/server that belongs to this machine, or the machine's only
- * address. If node/server is a single DNS name for all servers, its addresses count as the entries.
- * On failure, returns ERR_CONFIG and prints the reason, such as the candidate addresses, to
- * stderr. */
+/* Finds the host at which other servers reach this server. In order of preference, that is the
+ * option node/address, the entry of the option node/server that belongs to this machine, or the
+ * machine's only address. If node/server is a single DNS name for all servers, its addresses count
+ * as the entries. On failure, returns ERR_CONFIG and prints the reason, such as the candidate
+ * addresses, to stderr. */
 MUST_USE enum err founders_find_host(const struct service_base *base,
                                      char host[SERVER_ADDRESS_MAX]);
 

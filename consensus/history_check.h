@@ -1,4 +1,5 @@
-/* history_check.h - before a restore: asks the listed members which history they serve. */
+/* history_check.h - asks the configured members for their history ids before a restore, to detect a
+ * running cluster that conflicts with the restore. */
 #ifndef CONSENSUS_HISTORY_CHECK_H
 #define CONSENSUS_HISTORY_CHECK_H
 

@@ -1,5 +1,5 @@
 /* retire_notices.h - after force-new-cluster was run on this node, sends RETIRE to each member that
- * it removed, until the member replies or joins the new history.
+ * it removed, until the member replies or joins the new cluster.
  *
  * The removed members are not peers of the Raft core. This node opens a separate connection to the
  * peer port of each member, and ignores everything on it except the reply. */
@@ -34,8 +34,8 @@ void retire_notices_close(struct retire_notices *notices);
 /* Call it a few times per second, with the status of the core. */
 void retire_notices_tick(struct retire_notices *notices, const struct raft_status *status);
 
-/* Returns how many members force-new-cluster has removed on this node, or 0 if the node no longer
- * has the history that began then. */
+/* Returns how many members force-new-cluster has removed on this node, or 0 if the node's history
+ * id is no longer the one that force-new-cluster created. */
 uint32_t retire_notices_count(const struct retire_notices *notices, const struct raft *raft);
 
 #endif

@@ -49,9 +49,10 @@ enum retirement_verdict retirement_on_notice(struct retirement *retirement,
     return RETIREMENT_ACCEPTED;
 }
 
-/* Dismisses a notice once its sender has kept sending claims for RETIREMENT_QUIET_MS. A single
- * claim is not enough: claims from a process that has exited can arrive late, but they then arrive
- * in one burst. */
+/* Dismisses a RETIRE notice once its sender has kept sending CLAIM messages for
+ * RETIREMENT_QUIET_MS, which shows that the sender still runs in our cluster. A single claim is not
+ * enough: claims from a process that has exited can arrive late, but they then arrive in one
+ * burst. */
 void retirement_on_claim(struct retirement *retirement, uint64_t sender, uint64_t now_ms)
 {
     const struct retirement_record *record = &retirement->record;

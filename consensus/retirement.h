@@ -1,9 +1,13 @@
-/* retirement.h - PURE: decides whether this node is retired, because a member has replaced its
- * history with force-new-cluster.
+/* retirement.h - PURE: decides whether this node is retired, which means that another member has
+ * continued the cluster without it by running force-new-cluster.
  *
- * A block-level copy of a member, such as a clone of its virtual machine, has that member's key. If
- * force-new-cluster is run on such a copy while the original member keeps running, no node is
- * retired. retirement_link.h has the messages and the file. */
+ * That command starts a new history (a lineage of the log with its own id), called the successor.
+ * The member then sends a notice, the RETIRE message, to the nodes that it removed. Separately,
+ * every running member regularly sends a claim, the CLAIM message, which names its current history.
+ *
+ * A block-level copy of a member, such as a clone of its virtual machine, has that member's key
+ * pair. If force-new-cluster is run on such a copy while the original member keeps running, no node
+ * is retired. retirement_link.h has the messages and the file. */
 #ifndef CONSENSUS_RETIREMENT_H
 #define CONSENSUS_RETIREMENT_H
 
@@ -27,8 +31,8 @@ struct retirement_record {
 
 struct retirement {
     struct retirement_record record;
-    /* The successor and sender of a notice that is undecided until the sender stops sending
-     * claims. */
+    /* The successor and the sender from a notice that cannot be accepted yet, because its sender
+     * was still sending claims for our history. */
     uint64_t pending, pending_sender;
     uint64_t claimed_since_ms; /* time of the sender's first claim after its notice, or 0 */
 };

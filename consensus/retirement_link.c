@@ -43,9 +43,9 @@ static void log_retired(const struct retirement_link *link, uint32_t slot)
                                 "this node accepts no writes; see `changeagent doctor`"));
 }
 
-/* Decides whether to accept a RETIRE message. The peer link has already checked the sender's key. A
- * node with ROLE_OUTSIDE stays undecided, because it may be receiving the log of the new history,
- * which begins with the entries of the old history. */
+/* Decides whether to accept a RETIRE message. The peer link has already checked the sender's public
+ * key. A node that is not a member (ROLE_OUTSIDE) postpones the decision, because it may be joining
+ * the new cluster, whose log begins with the entries of the old cluster. */
 static enum retirement_verdict judge(struct retirement_link *link, uint32_t slot,
                                      const struct raft_status *status,
                                      const struct message *message)
@@ -93,7 +93,8 @@ static void on_claim(struct retirement_link *link, uint32_t slot, const struct m
     if (dismissed == link->state.record.dismissed[0])
         return;
     log_warn("forced_copy_ignored", kv_text("of", raft_peer(link->raft, slot).endpoint));
-    /* If saving fails, the member's claims dismiss the notice again after a restart. */
+    /* A failed save is ignored: after a restart, the member's CLAIM messages cause its RETIRE to be
+     * dismissed again. */
     (void)!save(link);
 }
 
@@ -108,8 +109,8 @@ void retirement_link_open(struct retirement_link *link, const struct raft *raft,
     link->state.record = link->saved;
 }
 
-/* MEET and MET are allowed, so that the new cluster learns that it must not add this data
- * directory. */
+/* The introductory messages MEET and MET are not blocked, so that the new cluster learns that it
+ * must not add this node with its current data directory. */
 bool retirement_link_blocks(const struct retirement_link *link, const struct message *message)
 {
     return retirement_link_is_retired(link) && message->type != MESSAGE_MEET &&

@@ -1,8 +1,10 @@
-/* retirement_link.h - the messages and the file of a node that may be retired (retirement.h).
+/* retirement_link.h - handles the peer messages that retire a node (retirement.h), and stores the
+ * result on disk.
  *
- * A retired node exchanges no Raft messages, which to the core is a partition. So a site in which a
- * majority is retired cannot write, even through nodes that were never told. The record is the file
- * identity/retired. Writing it is the only time at which a voter's consensus waits for the disk. */
+ * A retired node exchanges no Raft messages, so the Raft core sees a network partition. Once a
+ * majority of the old cluster is retired, that cluster cannot commit writes, even through nodes
+ * that never received RETIRE. The state is stored in the file identity/retired. Writing this file
+ * is the only time that a voter's consensus process waits for the disk. */
 #ifndef CONSENSUS_RETIREMENT_LINK_H
 #define CONSENSUS_RETIREMENT_LINK_H
 
@@ -28,17 +30,20 @@ static inline bool retirement_link_is_retired(const struct retirement_link *link
     return link->state.record.successor != 0;
 }
 
-/* Returns true if a retired node must neither send nor handle this message of the core. */
+/* Returns true if this node is retired, and must therefore neither send nor handle this Raft
+ * message. */
 bool retirement_link_blocks(const struct retirement_link *link, const struct message *message);
 
 /* Call for each message from a peer. Handles CLAIM and RETIRE, and returns true for RETIRE. */
 bool retirement_link_on_message(struct retirement_link *link, uint32_t slot,
                                 const struct message *message);
 
-/* Call it with each status of the core. For a retired node, it replaces the role and the leader. */
+/* Call it with each status of the Raft core. If the node is retired, it changes `status` to show
+ * the role "retired" and no leader. */
 void retirement_link_on_status(struct retirement_link *link, struct raft_status *status);
 
-/* Returns ERR_IO if the file cannot be written; the node then stays retired. */
+/* Returns a retired node to service. Returns ERR_IO if the file cannot be written; the node then
+ * stays retired. */
 MUST_USE enum err retirement_link_reinstate(struct retirement_link *link);
 
 #endif

@@ -30,10 +30,13 @@ static struct forwarded *find(struct forwards *forwards, struct span record)
     return NULL;
 }
 
-/* Forgets the writes that have timed out or are committed. In a new epoch it forgets all writes:
- * messages may have been lost, so the api proposes everything again. The commit index is used
- * because the api also retries a write whose entry was stale, and can do so before storage reports
- * that entry as applied. */
+/* Forgets the forwarded writes that have timed out or are committed. If `raft->epoch` has changed,
+ * because the leader changed or the link to it broke, forgets all writes: messages may have been
+ * lost, so the api process proposes everything again.
+ *
+ * A write is forgotten as soon as it is committed, without waiting for it to be applied. If its
+ * entry turns out to be stale (see may_follow_stale), the api retries the write, and that retry can
+ * arrive before storage reports the entry as applied. */
 static void remove_finished(struct raft *raft)
 {
     struct forwards *forwards = &raft->forwards;
@@ -63,9 +66,10 @@ bool forwards_admit(struct raft *raft, struct span record)
     return true;
 }
 
-/* Returns the first index whose entry can still give the sender at `slot` the outcome of its write.
- * A peer sends its writes and its acknowledgements on one connection, so it forwarded the write
- * before it stored any entry after its `match`. */
+/* Returns the first log index at which to search for an earlier copy of a write from the sender at
+ * `slot`. An entry can still tell the sender the outcome if it is uncommitted, or if the sender had
+ * not stored it when it forwarded the write. A peer sends its writes and its acknowledgements on
+ * one connection, so the latter holds for all entries after its match index. */
 static uint64_t first_unanswered(const struct raft *raft, uint32_t slot)
 {
     bool is_known =
@@ -78,9 +82,11 @@ static struct span body_of(struct span record)
     return SPAN(record.data + ENTRY_HEADER_SIZE, record.size - ENTRY_HEADER_SIZE);
 }
 
-/* Returns true if `record` may be a retry that was sent because `entry` turned out to be stale. A
- * stale entry does not complete the write. The peer can apply it and forward the write again before
- * sending its acknowledgement; such a retry has an inheritance mark or a different body. */
+/* Returns true if `record` may be a necessary retry, sent because `entry` turned out to be stale.
+ * An entry is stale if what it inherits from existing keys (inheritance.h) is out of date when it
+ * is applied; it then does not complete the write. The peer can apply such an entry and forward the
+ * write again before sending its acknowledgement. That retry has an `inherit` field or a different
+ * body. */
 static bool may_follow_stale(struct span entry, struct span record)
 {
     struct inheritance mark;

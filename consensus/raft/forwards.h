@@ -1,8 +1,8 @@
-/* forwards.h - recognizes copies of a write that is still crossing a slow link.
+/* forwards.h - recognizes retries of a write that is still crossing a slow link.
  *
- * A client repeats a write that takes more than a few seconds. Each copy would be queued after the
- * original, and delay all other writes. Dropping a copy is safe, because any message may be
- * lost. */
+ * A client retries a write that takes more than a few seconds. Each retry would be queued after the
+ * original, and delay all other writes. Dropping a retry is safe, because the protocol tolerates
+ * the loss of any message. */
 #ifndef CONSENSUS_RAFT_FORWARDS_H
 #define CONSENSUS_RAFT_FORWARDS_H
 
@@ -12,8 +12,9 @@
  * forwards it to the leader, which must be known. */
 bool forwards_admit(struct raft *raft, struct span record);
 
-/* At the leader: returns true if this proposal is already on its way to a distant majority, or to
- * the peer at `slot`, which has forwarded it. */
+/* Called at the leader. Returns true if the proposal duplicates a log entry that is still being
+ * replicated, either to a distant majority or to the peer at `slot`, which forwarded the
+ * proposal. */
 bool forwards_is_replicating(const struct raft *raft, uint32_t slot, struct span record);
 
 /* Call for each entry received from the leader. Records the log index of a forwarded write. */

@@ -5,7 +5,7 @@
 
 static const uint64_t MS_NS = 1000000;
 
-/* A refusal that is still to be sent. */
+/* A queued rejection of a write, which has not been sent yet. */
 struct refused_write {
     uint32_t slot;
     enum err err;

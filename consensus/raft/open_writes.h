@@ -23,9 +23,9 @@ void open_writes_note_refusal(struct raft *raft, uint32_t slot, uint64_t to,
  * the table. */
 void open_writes_finish(struct raft *raft, struct open_write *write);
 
-/* Call after each step. A node that is not the leader rejects and drops all pending writes, so that
- * a rejected write never enters a log. Then the queued rejections for one sender are sent; other
- * senders get theirs in later steps. */
+/* Call after each step of the Raft core. A node that is not the leader rejects and drops all
+ * pending writes, so that a rejected write never enters a log. Then the queued rejections for one
+ * sender are sent; other senders get theirs in later steps. */
 void open_writes_after_step(struct raft *raft);
 
 void open_writes_close(struct raft *raft);

@@ -50,8 +50,9 @@ static void remove_at(struct raft *raft, uint32_t place)
     memmove(check, check + 1, (--checks->count - place) * sizeof *check);
 }
 
-/* Records a verdict. A rejection is sent directly instead of being queued: it is the only kind that
- * carries a detail message, and this step rejects no other write. */
+/* Records a verdict. A rejection is sent directly instead of through the queue of open_writes.h,
+ * because queued rejections cannot carry the validator's message. That is safe because no other
+ * write is rejected in this step. */
 void put_checks_on_checked(struct raft *raft, const struct raft_input *in)
 {
     const struct message_checked *checked = &in->message->checked;

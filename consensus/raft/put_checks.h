@@ -1,11 +1,11 @@
 /* put_checks.h - puts that wait at the leader for the verdict of validators.
  *
- * Every put that follows a validator entry in the log is validated against a validator table that
- * includes that entry, even after a change of leader. Each node therefore tracks
- * `put_checks.after`: initially the last index of the loaded log, then the index of each validator
- * entry that it appends. A put enters the log only when this node has applied that index, and the
- * verdict is based on that index or a later one. The code in validator/ decides which validators
- * are called, and how.
+ * A validator entry is a log entry that changes the table of validators. Every later put must be
+ * validated against a table that includes that change, even after a change of leader. Each node
+ * therefore tracks `put_checks.after`: initially the last index of the loaded log, then the index
+ * of each validator entry that it appends. A put enters the log only when this node has applied
+ * that index, and the verdict is based on that index or a later one. The code in validator/ decides
+ * which validators are called, and how.
  *
  * A put does not overtake an earlier put from the same sender. The index field of a proposal, which
  * the leader overwrites, identifies the sender; 0 means that the put needs no ordering. */
@@ -15,7 +15,8 @@
 #include "consensus/raft/core.h"
 #include "protocol/log/entry.h"
 
-/* The number of validators until storage has reported the table. It counts as having validators. */
+/* The value of `put_checks.validators` until storage has reported the validator table. Meanwhile,
+ * puts are handled as if validators exist. */
 #define PUT_CHECKS_UNKNOWN UINT64_MAX
 
 /* Returns true if a put must go through put_checks_add. Without validators, this test is the only

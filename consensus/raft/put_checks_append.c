@@ -10,8 +10,9 @@ enum {
     ABSENT_MS = 1000, /* how long a put waits if the validator process is not connected */
 };
 
-/* Appends a put to the log. A put with a deadline moves to open_writes.h instead, like any other
- * write with a deadline; its verdict is checked again when its changes are appended. */
+/* Appends a put to the log. A put with a deadline moves to the table of pending writes
+ * (open_writes.h) instead, like any other write with a deadline; its verdict is checked again when
+ * its changes are appended. */
 static void append(struct raft *raft, struct put_check *check)
 {
     struct span record = bytes_span(&check->record);
@@ -40,8 +41,8 @@ static void ask(struct raft *raft, struct put_check *check)
 }
 
 /* Returns the cell of a hash set that holds this put's sender, or else a free cell, which contains
- * 0. Sender ids are already hashes. A put that needs no ordering has the sender 0, so it is never
- * found. */
+ * 0. Sender ids are already hashes, so they are not hashed again. A put that needs no ordering has
+ * the sender 0, so it is never found. */
 static uint64_t *find_sender(uint64_t *set, size_t size, const struct put_check *check)
 {
     uint64_t sender = entry_index_of(bytes_span(&check->record));
@@ -58,7 +59,7 @@ void put_checks_flush(struct raft *raft)
     if (count == 0 || core_is_transferring(raft) || raft->applied < checks->after)
         return;
     size_t size = 2 * (size_t)count;
-    uint64_t *waiting = bytes_zeroed(size, sizeof *waiting); /* senders of the puts that are kept */
+    uint64_t *waiting = bytes_zeroed(size, sizeof *waiting); /* senders of the puts still waiting */
     for (uint32_t i = 0; i < count; i++) {
         struct put_check *check = &checks->at[i];
         uint64_t *sender = find_sender(waiting, size, check);
@@ -77,8 +78,8 @@ void put_checks_flush(struct raft *raft)
     checks->count = kept;
 }
 
-/* Returns true if the put has a deadline that has been reached. The api replies to the client at
- * the deadline, and an ABORT entry then ensures that no copy of the put takes effect. */
+/* Returns true if the put has a deadline that has been reached. The api process replies to the
+ * client at the deadline, and an ABORT entry then ensures that no retry of the put takes effect. */
 static bool is_past_deadline(const struct raft *raft, const struct put_check *check)
 {
     uint64_t deadline = entry_deadline_of(bytes_span(&check->record));

@@ -8,7 +8,8 @@ static bool is_catching_up(const struct raft *raft, const struct peer *peer)
 /* Adds `bytes` of credit, plus the credit that has accrued since the last call. */
 static void add_credit(const struct raft *raft, struct throttle *throttle, int64_t bytes)
 {
-    const int64_t min = -(int64_t)RAFT_WAITING_BYTES; /* the largest commit */
+    /* Limit the debt to the size of the largest commit. */
+    const int64_t min = -(int64_t)RAFT_WAITING_BYTES;
     int64_t passed_ms = (int64_t)(raft->now_ms - throttle->credited_ms);
     int64_t credit = throttle->credit + passed_ms * THROTTLE_BYTES_PER_MS + bytes;
     throttle->credit = credit < min                   ? min

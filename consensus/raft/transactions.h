@@ -1,4 +1,5 @@
-/* transactions.h - a write with a deadline takes two entries, so that it is done in time or never.
+/* transactions.h - commits a write that has a deadline in two log entries, so that it either takes
+ * effect by its deadline or never takes effect.
  *
  * The leader first commits an entry without the changes (PREPARE), which shows that a majority is
  * storing its entries. Only then does it append the changes, which act as the commit record. Until
