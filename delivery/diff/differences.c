@@ -36,7 +36,7 @@ static bool next_header(struct header_walk *walk)
     return false;
 }
 
-/* Returns true if `other` has each of the headers, in any order. */
+/* Returns true if `other` has every header that `walk` yields, in any order. */
 static bool are_headers_in(struct header_walk walk, const struct ca_row *other)
 {
     while (next_header(&walk)) {
@@ -140,7 +140,7 @@ enum ca_code differences_next_key(struct differences *differences, struct differ
     enum ca_code code = differences_peek(differences, &differences->from, &from);
     if (code != CA_OK)
         return code;
-    /* Both points must be in one history. */
+    /* Read both points in the same history, so that a restore between the reads is noticed. */
     memcpy(differences->to.point.history, differences->from.point.history,
            sizeof differences->to.point.history);
     code = differences_peek(differences, &differences->to, &to);

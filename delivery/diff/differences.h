@@ -1,4 +1,4 @@
-/* differences.h - finds the keys under a prefix that differ between two points.
+/* differences.h - finds the keys under a prefix that differ between two points in the log.
  *
  * Both states are read page by page in the order of the keys, so memory does not grow with the
  * number of keys. */
@@ -18,14 +18,15 @@ enum difference_part {
 
 enum { DIFFERENCE_PARTS = 5 };
 
-/* A row with the id 0 stands for a local file. */
+/* One key with its row at each of the two points. A row with the id 0 stands for a local file. */
 struct difference {
     struct span key;
     const struct ca_row *from, *to; /* NULL: the key is absent at that point */
     /* The DIFFERENCE_ bits of the parts that differ; only DIFFERENCE_DATA if one row is NULL. */
     unsigned parts;
-    bool keeps_mark;     /* the key is private, and stays so although `to` is not marked */
-    bool may_be_private; /* the key is added, and may have been meant to be private */
+    /* The key is private, and stays private although the row `to` is not marked as private. */
+    bool keeps_mark;
+    bool may_be_private; /* the key is new, and may be a private file that was moved */
 };
 
 struct differences_side {
@@ -53,8 +54,9 @@ unsigned differences_compare(const struct ca_row *from, const struct ca_row *to)
 unsigned differences_compare_except(const struct ca_row *from, const struct ca_row *to,
                                     const char *ignored);
 
-/* Finds the next row of one side, or NULL after the last one. The row is borrowed until the caller
- * has incremented `side->next` and calls again. Returns an error of ca_scan_at. */
+/* Sets `*row` to the next row of one side without consuming it, or to NULL after the last row. The
+ * row is borrowed until the caller has incremented `side->next` and calls again. Returns an error
+ * of ca_scan_at. */
 enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
                               const struct ca_row **row);
 

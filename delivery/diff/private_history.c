@@ -7,9 +7,10 @@
 #include "delivery/format/split_file.h"
 #include "protocol/log/change.h"
 
-/* A listing of the prefix's past changes rules out all keys that never existed, but it may be
- * arbitrarily long. So one page of it is read after every QUESTIONS_PER_PAGE single-key probes,
- * which together cost more than the page. */
+/* A probe is a request about a single key. A complete listing of the prefix's past changes makes
+ * probes unnecessary for keys that never existed, but the listing may be arbitrarily long. So one
+ * page of the listing is read after every QUESTIONS_PER_PAGE probes, which together cost more than
+ * the page. */
 enum { QUESTIONS_PER_PAGE = 512, PAGE_ROWS = 4000 };
 
 enum mark { MARK_UNKNOWN, MARK_NONE, MARK_PRIVATE };
@@ -47,8 +48,8 @@ static bool needs_question(const struct private_history *history, struct span ke
             string_table_find(&history->listed, key) != STRING_TABLE_NONE);
 }
 
-/* Returns true if this row shows whether the key was private. An unmarked deletion does not,
- * because a deletion with explicit tags does not inherit the private mark. */
+/* Returns true if this row shows whether the key was private. A deletion without the private mark
+ * shows nothing, because a deletion with explicit tags does not inherit the private mark. */
 static bool decides_mark(const struct ca_row *row)
 {
     return !row->removes || row_is_private(row);
@@ -81,10 +82,11 @@ static enum mark newer_mark(const struct key_probe *own, const struct key_probe 
     return own_id > index_id ? own_mark : index_mark;
 }
 
-/* Probes the new link targets and records their marks. It reads their values instead of their
- * histories, because a node reads a whole put for each row of a history. Their index keys, which
- * rarely exist, are probed first. If that probe fails, the value is skipped: a client limit that
- * stopped the probe would stop the read of the value too. */
+/* Finds out, for each symbolic link target that is not cached yet, whether it is private. It reads
+ * a target's current value instead of its history, because a node must read a whole put for each
+ * row of a history. The target's index key (split_file.h), which rarely exists, is probed first. If
+ * that probe fails, the value is not read, because a client limit that stopped the probe would stop
+ * that read too. */
 static enum ca_code probe_targets(struct private_history *history, const char *const *keys,
                                   uint32_t count)
 {

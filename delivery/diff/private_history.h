@@ -1,7 +1,7 @@
 /* private_history.h - finds out whether a key that no longer exists was private.
  *
- * The answer comes from the history of the key, so the private mark is forgotten once the history
- * no longer includes the key's deletion. */
+ * The answer comes from the key's past changes in the log. Once the key's deletion has been trimmed
+ * from the log, the key no longer counts as private. */
 #ifndef DELIVERY_DIFF_PRIVATE_HISTORY_H
 #define DELIVERY_DIFF_PRIVATE_HISTORY_H
 
@@ -24,29 +24,33 @@ struct private_history {
     struct ca *ca;
     const char *prefix;
     struct string_table unmarked; /* keys whose history has shown that they were not private */
-    struct string_table listed;   /* deleted keys and indexes, up to the change `listed_to` */
-    struct string_table targets;  /* link targets that have been probed */
-    struct bytes target_marks;    /* one result byte for each entry of `targets` */
+    /* The deleted keys and the index keys of split files that the log has up to the change
+     * `listed_to`. */
+    struct string_table listed;
+    struct string_table targets; /* the keys of symbolic link targets that have been looked up */
+    struct bytes target_marks;   /* one result byte for each entry of `targets` */
     uint64_t listed_to;
     bool is_list_complete;
-    bool is_trimmed;         /* the log lacks deletions, so no list can be complete */
-    uint32_t question_count; /* keys probed since the last page of `listed` was read */
+    bool is_trimmed;         /* the log was trimmed, so `listed` can never be complete */
+    uint32_t question_count; /* keys looked up since the last page of `listed` was read */
 };
 
 void private_history_open(struct private_history *history, struct ca *ca, const char *prefix);
 
-/* Asks about up to PRIVATE_HISTORY_BATCH keys together, which makes private_history_find faster for
- * them. Returns an error of ca_list_keys or of key_probes.h. */
+/* Looks up as many as PRIVATE_HISTORY_BATCH keys in one batch, which makes later calls of
+ * private_history_find for these keys faster. Returns an error of ca_list_keys or of
+ * key_probes.h. */
 enum ca_code private_history_prefetch(struct private_history *history, const char *const *keys,
                                       uint32_t count);
 
-/* The same as private_history_of_key, for a key under the prefix. The index of a large file of that
- * name counts too. */
+/* The same as private_history_of_key, for a key under the prefix. The key also counts as private if
+ * a split file with the same name had a private index key. */
 enum ca_code private_history_find(struct private_history *history, const char *key,
                                   bool *is_private);
 
-/* The same as private_history_of_file for keys[0], which is the target of a link. The other keys,
- * up to PRIVATE_HISTORY_BATCH in all, are the next targets, and are read together with it. */
+/* The same as private_history_of_file for keys[0], which is the target of a symbolic link. The
+ * remaining keys are the targets that the caller will ask about next, and are prefetched in the
+ * same batch. `count` is at most PRIVATE_HISTORY_BATCH. */
 enum ca_code private_history_of_target(struct private_history *history, const char *const *keys,
                                        uint32_t count, bool *is_private);
 void private_history_close(struct private_history *history);

@@ -8,7 +8,8 @@
 #include "protocol/log/change.h"
 #include "protocol/log/cursor.h"
 
-/* A page has room for the largest put and for the row that shows where it ends. */
+/* A page holds all changes of the largest put, plus one more row, which shows that the put has
+ * ended. */
 enum { PAGE_ROWS = CHANGES_MAX + 1 };
 
 /* Upper bounds on the bytes that encoding adds to a change and to a tag. */
@@ -23,7 +24,8 @@ struct put {
     bool has_ordinary_key; /* the put changes a key that is neither a marker nor a lock */
 };
 
-/* The puts of one large publish. */
+/* The puts of one large publish, which is a series of puts written while a marker key
+ * (prefix_marker.h) exists. */
 struct put_group {
     uint64_t base; /* all puts of the publish come after this id */
     /* True if every put of the publish changes `marker`. A subdirectory's marker is not changed by
@@ -179,7 +181,8 @@ static bool is_in_group(const struct put_group *group, const struct put *put)
 }
 
 /* Reads the last two values of the marker, to set the group's `base` and `is_top`. `*has_base`
- * stays false if the marker is only a claim, or if its value was trimmed from the log. */
+ * stays false if the marker has no base because its writer had only claimed the prefix, or if its
+ * value was trimmed from the log. */
 static enum ca_code find_base(struct ca *ca, const struct put *put, struct put_group *group,
                               bool *has_base)
 {

@@ -3,17 +3,17 @@
  * All changes of a put have the same log time, which is unique to that put. Changes are found
  * through the key index and read without their data. The name of a writer comes from writer.h.
  *
- * A large publish, which is a series of puts by one writer while a marker is set (prefix_marker.h),
- * is returned as a single summary. Interleaved puts by other writers are returned after that
- * summary. Changes to markers are not counted. */
+ * A large publish, which is a series of puts by one writer while a marker key exists
+ * (prefix_marker.h), is returned as a single summary. Interleaved puts by other writers are
+ * returned after that summary. Changes to markers are not counted. */
 #ifndef DELIVERY_DIFF_PUT_HISTORY_H
 #define DELIVERY_DIFF_PUT_HISTORY_H
 
 #include "client/changeagent.h"
 #include "common/bytes.h"
 
-/* Describes only those changes of a put that are under the prefix. Any writer can set the headers
- * from which the token, the message and the mark of a rollback are taken. */
+/* Describes only those changes of a put that are under the prefix. `token`, `message` and the
+ * rollback fields are not trustworthy, because they come from headers that any writer can set. */
 struct put_summary {
     uint64_t first_id, last_id;
     uint64_t first_ts, ts;  /* log times of `first_id` and `last_id` */
@@ -56,8 +56,9 @@ struct put_history {
  * ca_list_keys, except CA_TRUNCATED: the history ends where the log begins. */
 enum ca_code put_history_next(struct put_history *history, struct put_summary *summary);
 
-/* Instead of put_history_next: reads the next change, without its data, or NULL after the last one.
- * It is borrowed until the next call. Markers and locks are included. */
+/* An alternative to put_history_next that returns single changes. Sets `*row` to the next change,
+ * without its data, or to NULL after the last one. The row is borrowed until the next call. Changes
+ * to markers and locks are included. */
 enum ca_code put_history_next_change(struct put_history *history, const struct ca_row **row);
 
 void put_history_close(struct put_history *history);
@@ -65,7 +66,8 @@ void put_history_close(struct put_history *history);
 /* Returns an upper bound on the encoded size of the change within its put, in bytes. */
 uint64_t put_history_size_max(const struct ca_row *row);
 
-/* Returns true if the change takes, renews or releases a lock. It may read the key's past. */
+/* Returns true if the change takes, renews or releases a lock. It may read the key's previous value
+ * from the cluster. */
 bool put_history_is_locking(struct ca *ca, const struct ca_row *row);
 
 #endif

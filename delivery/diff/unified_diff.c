@@ -37,8 +37,8 @@ static void lines_close(struct lines *lines)
 
 /* ---- finding the changed lines --------------------------------------------------------------- */
 
-/* Row d has d + 1 cells. Cell i is the furthest x that d edits reach on the diagonal
- * x - y = 2 * i - d. */
+/* Returns one row of the triangular table in `trace`. Row d has d + 1 cells. Cell i is the furthest
+ * x that d edits reach on the diagonal x - y = 2 * i - d. */
 static int32_t *row_of(const struct bytes *trace, long edits)
 {
     return (int32_t *)(void *)trace->data + edits * (edits + 1) / 2;

@@ -24,9 +24,10 @@ struct writer_cache {
     struct ca_clients clients;
 };
 
-/* Returns the name of the writer of a row, which is borrowed until the next call. It is empty if
- * the cluster does not know it, does not show it to this client, or does not reply. Nodes of
- * earlier releases know only the listed clients, and show them only to operators. */
+/* Returns the name of a row's writer. The name is borrowed until the next call. It is empty if the
+ * cluster does not know the name, does not show it to this client, or does not reply. Nodes that
+ * run older versions know only the names in the cluster's client list, and show these names only to
+ * operators. */
 struct span writer_name(struct writer_cache *cache, struct ca_bytes writer);
 
 #endif

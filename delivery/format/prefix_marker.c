@@ -117,7 +117,8 @@ uint32_t prefix_markers_find_foreign(const struct prefix_markers *markers, const
     return STRING_TABLE_NONE;
 }
 
-/* A directory without a base of its own is incomplete if one of its subdirectories is. */
+/* If the directory's own marker has no base, the oldest base of its subdirectories is used, because
+ * a directory is incomplete while any subdirectory is incomplete. */
 uint64_t prefix_markers_base(const struct prefix_markers *markers, uint32_t number, uint64_t id)
 {
     if (markers->entries[number].found.has_base)

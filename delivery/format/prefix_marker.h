@@ -1,8 +1,9 @@
 /* prefix_marker.h - PURE: marker keys, which show that a directory is being changed in several
  * puts.
  *
- * The marker of web/ is web//incomplete. Its value is {} while a writer only claims the prefix, and
- * {"base":ID,"tree":"…"} once keys may have changed. The order of the puts is in prefix_steps.h. */
+ * The marker of web/ is web//incomplete. Its value is {} (a claim) while a writer has reserved the
+ * prefix but changed no key, and {"base":ID,"tree":"…"} once keys may have changed. The order of
+ * the puts is in prefix_steps.h. */
 #ifndef DELIVERY_FORMAT_PREFIX_MARKER_H
 #define DELIVERY_FORMAT_PREFIX_MARKER_H
 
@@ -15,7 +16,7 @@ enum { PREFIX_MARKER_TREE_SIZE = 65 };
 struct prefix_marker {
     bool has_base;                      /* false for a claim */
     uint64_t base;                      /* id of the directory's last complete state */
-    char tree[PREFIX_MARKER_TREE_SIZE]; /* identifies what is being written */
+    char tree[PREFIX_MARKER_TREE_SIZE]; /* identifies the set of files being written */
 };
 
 /* Builds the marker key of `prefix` in `key`, replacing its content, and returns it as a string.
@@ -52,12 +53,14 @@ void prefix_markers_close(struct prefix_markers *markers);
 bool prefix_markers_note(struct prefix_markers *markers, struct span key, uint64_t id,
                          struct span value);
 
-/* Adds a marker for each subdirectory that contains this key, which will change. */
+/* Call this for a key that will be changed. Adds a marker for each subdirectory on the key's
+ * path. */
 void prefix_markers_cover(struct prefix_markers *markers, struct span key);
 
-/* Returns the number of a marker that has a base and was written for a tree other than `tree`, or
- * STRING_TABLE_NONE. If there is such a marker, a writer may continue only if it sets the state of
- * every key. If `tree` is NULL, any marker with a base counts. */
+/* Returns the index in `keys` of a marker that has a base and was written for a tree other than
+ * `tree`, or STRING_TABLE_NONE. Such a marker belongs to an unfinished publish of other files, so a
+ * writer may continue only if it determines the state of every key under the prefix. If `tree` is
+ * NULL, any marker with a base counts. */
 uint32_t prefix_markers_find_foreign(const struct prefix_markers *markers, const char *tree);
 
 /* Returns the change id of the last complete state of a marker's directory. `id` is the change at

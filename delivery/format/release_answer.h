@@ -1,14 +1,15 @@
 /* release_answer.h - the flags with which a machine reports on a staged release.
  *
- * The flags are part of the report of the consumer NAME.release. The report's detail begins with
- * the id of the release to which they refer, optionally followed by a space and a reason. A report
- * without flags is interpreted as older publishers interpret it, so releases are also safe on a
- * cluster that cannot store flags. */
+ * A machine NAME sends the flags in the reports of its consumer NAME.release. The report's detail
+ * begins with the id of the release to which they refer, optionally followed by a space and a
+ * reason. A report without flags is interpreted as older publishers interpret it, so releases are
+ * also safe on a cluster that cannot store flags. */
 #ifndef DELIVERY_FORMAT_RELEASE_ANSWER_H
 #define DELIVERY_FORMAT_RELEASE_ANSWER_H
 
 enum release_answer {
-    /* The machine has seen the call for ready machines, and will answer it. */
+    /* The machine has seen that the publisher is asking which machines are ready, and will
+     * answer. */
     RELEASE_ANSWER_CHECKING = 1 << 8,
     /* The machine was ready, and will not switch to the new version while this flag is stored. */
     RELEASE_ANSWER_UNSWITCHED = 1 << 9,
@@ -18,9 +19,11 @@ enum release_answer {
     RELEASE_ANSWER_AFFECTED = 1 << 11,
     /* The change does not alter the machine's files. */
     RELEASE_ANSWER_UNAFFECTED = 1 << 12,
-    /* The process that was ready no longer takes part in the release. */
+    /* The `sync` process that had reported the machine as ready no longer takes part in the
+     * release. */
     RELEASE_ANSWER_GONE = 1 << 13,
-    /* The machine signed off during a trial that had not failed. */
+    /* The machine signed off (left the fleet on purpose) while it was trying the new version, and
+     * had not failed. */
     RELEASE_ANSWER_LEFT = 1 << 14,
     /* The machine has reverted, reloaded and run its health command. */
     RELEASE_ANSWER_BACK = 1 << 15,

@@ -68,7 +68,8 @@ void release_decoder_add(struct release_decoder *decoder, struct span slice)
     sha256_add(&decoder->sha256, slice);
 }
 
-/* Decodes one change with generous size limits; the cluster applies its own limits at promotion. */
+/* Decodes one change with generous size limits; the cluster applies its own limits when the release
+ * is promoted and the change is written. */
 static bool decode_record(struct span record, struct change *change)
 {
     struct change_limits limits = change_limits_default;

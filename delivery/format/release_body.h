@@ -1,4 +1,5 @@
-/* release_body.h - PURE: the changes of a staged release as a series of slices.
+/* release_body.h - PURE: encodes and decodes the body of a staged release, which is the list of its
+ * changes. The body is stored in slices, one per key.
  *
  * Each change is encoded as its size in four bytes, followed by the body of a put with only that
  * change. This stream is split into slices of a fixed size, so a change can span slices. The
@@ -53,7 +54,7 @@ void release_decoder_add(struct release_decoder *decoder, struct span slice);
  * take effect before release_decoder_end has accepted the body. */
 bool release_decoder_next(struct release_decoder *decoder, struct change *change);
 
-/* Returns true if the slices were exactly the body of the plan. */
+/* Returns true if the slices decoded completely, and their number and SHA-256 match the plan. */
 bool release_decoder_end(struct release_decoder *decoder, const struct release_plan *plan);
 void release_decoder_close(struct release_decoder *decoder);
 

@@ -277,8 +277,9 @@ static bool needs_guard(const struct release_plan *plan)
 }
 
 /* Alters the options that older versions read, so that an older publisher cannot advance the
- * release: it sees a different tree and no later stage, and can complete neither the call nor,
- * because of GUARD_NAME, a stage. An older `sync` still finds the values that it needs. */
+ * release: it sees a different digest of the files, sees no later stage, and never finds enough
+ * ready machines to start. GUARD_NAME also keeps it from completing a stage. An older `sync` still
+ * finds the values that it needs. */
 static void guard_flags(struct release_plan *plan)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -360,9 +361,10 @@ static void encode_roster(const struct release_plan *plan, struct json_out *json
     json_out_text(json, "ranges", bytes_span(&ranges));
 }
 
-/* Writes the fields that older versions do not know. Format 2 names this object "extension2"
- * instead of raising `format`, because an older publisher that could not read the plan at all would
- * be unable to abort the release, and would overwrite the plan with its own. */
+/* Writes the fields that older versions do not know. If the machines are stored in separate lists,
+ * this object is named "extension2". The `format` number is not raised, because an older publisher
+ * that could not read the plan at all would be unable to abort the release, and would overwrite the
+ * plan with its own. */
 static void encode_extension(const struct release_plan *plan, bool is_guarded,
                              struct json_out *json)
 {
@@ -419,7 +421,7 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out)
     json_out_end(&json, '}');
 }
 
-/* Returns the value of a member, or an empty span. */
+/* Returns the value of the JSON field `wanted`, or an empty span. */
 static struct span find(struct span object, const char *wanted)
 {
     struct span name, value;
@@ -462,8 +464,9 @@ static size_t decode_name(struct span value, const char *const *names, size_t co
     return slot;
 }
 
-/* Adds the machines in `members`. GUARD_NAME is skipped, unless an older publisher has dropped the
- * extension of an open plan: then it is kept as a machine, so that no stage can pass. */
+/* Adds the machines in `members`. GUARD_NAME is skipped, unless an older publisher has rewritten an
+ * open plan without its "extension" object: then GUARD_NAME is kept as a machine, so that no stage
+ * can pass. */
 static bool decode_members(struct release_plan *plan, struct span stages)
 {
     struct span names, value;

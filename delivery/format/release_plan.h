@@ -4,7 +4,13 @@
  * beside it (release_body.h) until they are promoted, and so are the machines of a large release
  * (release_roster.h). What a publisher does next is in release_rules.h.
  *
- * A machine NAME watches the plan's key as the consumer NAME.release, and answers with reports:
+ * A release begins with a call, in which the publisher asks which machines are ready. Each stage
+ * then admits some of the ready machines, in one or more rounds. An admitted machine switches to
+ * the new version, and must stay healthy for the bake time. After the last stage, the release is
+ * promoted: its changes are written to the prefix.
+ *
+ * A machine NAME watches the plan's key as the consumer NAME.release, and either acknowledges each
+ * plan or reports a failure. The meaning of the answer depends on the plan's state:
  *
  *   plan                      acknowledged                  failure
  *   none, or not open         the machine exists            -
@@ -12,7 +18,7 @@
  *   running, if admitted      it has passed this plan       its trial has failed
  *   running, for the others   ignored                       it has dropped out
  *
- * If the plan asks for them, the flags of a report say more; see release_answer.h. */
+ * If `asks` is set in the plan, reports also carry the flags of release_answer.h. */
 #ifndef DELIVERY_FORMAT_RELEASE_PLAN_H
 #define DELIVERY_FORMAT_RELEASE_PLAN_H
 
@@ -50,7 +56,8 @@ enum release_state {
 /* Why a release was aborted. */
 enum release_cause {
     RELEASE_CAUSE_NONE,
-    RELEASE_CAUSE_REQUEST, /* release abort, the console, or a plain publish or rollback */
+    /* Requested with `release abort` or the console, or by an unstaged publish or rollback. */
+    RELEASE_CAUSE_REQUEST,
     RELEASE_CAUSE_FAILED,
     RELEASE_CAUSE_SILENT,
     RELEASE_CAUSE_TOO_FEW,
@@ -80,7 +87,8 @@ enum release_role {
     RELEASE_ROLE_UNAFFECTED,
     RELEASE_ROLE_DROPPED,   /* it went away while it was waiting */
     RELEASE_ROLE_WITHDRAWN, /* it went away after its admission, but before it switched */
-    RELEASE_ROLE_LEFT,      /* it signed off on the new version, without having failed */
+    /* It left the fleet while running the new version, and had not failed. */
+    RELEASE_ROLE_LEFT,
 };
 
 struct release_machine {
@@ -140,11 +148,12 @@ struct release_plan {
     struct release_machine *machines;
     size_t machine_count;
 
-    /* Format 2; see release_roster.h. */
+    /* These fields are used only if the machines' names are stored in separate keys, the lists of
+     * release_roster.h. */
     uint32_t list_count; /* 0: the plan itself names its machines */
     uint32_t last_place;
     struct release_range *ranges;
-    size_t range_count; /* 0 unless the plan is packed */
+    size_t range_count; /* nonzero only while the plan is packed (its lists are unread) */
 };
 
 /* One item of --stages. */
@@ -159,9 +168,9 @@ struct release_stage {
     uint64_t amount;
 };
 
-/* These functions write the key of the plan, of a body slice and of a machine list. The plan's key
- * is also the prefix that machines watch. `prefix` ends in a slash, and has at most
- * RELEASE_PREFIX_MAX bytes. */
+/* These functions write the key of the plan, of a body slice and of a machine list. Machines use
+ * the plan's key as the prefix of their watch. `prefix` is the prefix being released; it ends in a
+ * slash, and has at most RELEASE_PREFIX_MAX bytes. */
 void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE]);
 void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE]);
 void release_plan_list_key(const char *prefix, uint64_t list, char key[RELEASE_KEY_SIZE]);
@@ -190,7 +199,7 @@ bool release_plan_awaits_approval(const struct release_plan *plan);
 /* Returns the number of the last `approve` stage, or 0. */
 uint32_t release_plan_last_approval(const struct release_plan *plan);
 
-/* Adds a key with its newest change. */
+/* Adds one key to the fingerprint. `row` is the newest change of that key. */
 void release_fingerprint_add(struct release_fingerprint *fingerprint, struct state_row row);
 
 /* Returns true if no key was written between the two fingerprints, or if their digests show that no
@@ -222,7 +231,8 @@ void release_plan_sort_machines(struct release_plan *plan);
 const struct release_machine *release_plan_find(const struct release_plan *plan, const char *name);
 size_t release_plan_count(const struct release_plan *plan, enum release_role role);
 
-/* Returns the number of admitted and waiting machines that a stage adds, also in a packed plan. */
+/* Returns the number of admitted and waiting machines that a stage adds, even if the plan has only
+ * `ranges` and no `machines`. */
 uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stage);
 
 /* A machine is due if its stage has been reached but it still waits to be admitted in a round. The

@@ -22,9 +22,10 @@ static const struct release_range *find_range(const struct release_plan *plan, u
     return bsearch(&place, plan->ranges, plan->range_count, sizeof *plan->ranges, compare_place);
 }
 
-/* Returns true if a machine with this role must appear in the lists. Waiting and dropped machines
- * may be missing unless the plan is running: the lists are rewritten just before a call ends, and
- * then no longer have the old places of these machines. */
+/* Returns true if a machine with this role must appear in the stored lists. Waiting and dropped
+ * machines may be missing unless the plan is running. When the publisher has asked again which
+ * machines are ready, it rewrites the lists before the plan, and the new lists no longer have the
+ * old positions of these machines. */
 static bool must_be_listed(const struct release_plan *plan, enum release_role role)
 {
     bool is_called = role == RELEASE_ROLE_WAITING || role == RELEASE_ROLE_DROPPED;
@@ -33,7 +34,8 @@ static bool must_be_listed(const struct release_plan *plan, enum release_role ro
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* A list is {"id": "...", "places": {"NAME": PLACE, ...}}. */
+/* Checks that `list` belongs to this release, and finds its "places" object. A list is {"id":
+ * "...", "places": {"NAME": PLACE, ...}}. */
 static bool open_list(const struct release_plan *plan, struct span list, struct span *places)
 {
     struct json_fault fault;

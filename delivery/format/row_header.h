@@ -7,8 +7,10 @@
 #include "delivery/format/state_digest.h"
 #include "protocol/log/private_mark.h"
 
-#define MESSAGE_HEADER  "changeagent-message"
-#define TOKEN_HEADER    "http-client" /* set by the gateway, but any writer can set it too */
+#define MESSAGE_HEADER "changeagent-message"
+/* The HTTP client that made the write. The gateway sets this header, but any writer can set it
+ * too. */
+#define TOKEN_HEADER    "http-client"
 #define MODE_HEADER     "mode"
 #define MODE_EXECUTABLE "0755"
 /* The change id that a rollback restored, in decimal. */
@@ -19,7 +21,7 @@
 /* Returns the value, which is borrowed from the row, or an empty span. */
 struct span row_header(const struct ca_row *row, const char *name);
 
-/* Returns true for the headers that describe a rollback, and not the value that it has restored. */
+/* Returns true for a header that describes the rollback itself rather than the restored value. */
 static inline bool row_header_is_of_rollback(struct span name)
 {
     return span_is(name, ROLLBACK_HEADER) || span_is(name, UNDO_HEADER);
@@ -35,7 +37,7 @@ bool row_is_private(const struct ca_row *row);
  * private, or its data contains a PEM private key. Returns false for NULL. */
 bool row_is_secret(const struct ca_row *row);
 
-/* Returns the parts of a row that a digest covers. They are borrowed from it. */
+/* Returns the parts of a row that a digest covers. The result borrows from the row. */
 struct state_row row_for_digest(const struct ca_row *row);
 
 #endif

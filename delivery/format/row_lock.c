@@ -3,8 +3,9 @@
 #include "common/text.h"
 #include "delivery/format/row_header.h"
 
-/* Consul's clients give these flags to the key that lists the holders of a semaphore. No session
- * holds that key, but without it the semaphore admits a second set of holders. */
+/* Consul's clients give these flags to the key that lists the holders of a semaphore. That key
+ * counts as a lock although no session holds it, because deleting it would let the semaphore admit
+ * a second set of holders. */
 #define SEMAPHORE_FLAGS "16210313421097356768"
 
 #define SESSION_STATE_PREFIX "_consul/"

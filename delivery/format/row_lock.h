@@ -1,7 +1,8 @@
-/* row_lock.h - PURE: recognizes locks, which a writer of a whole prefix must leave alone.
+/* row_lock.h - PURE: recognizes keys that serve as locks, which a publish or rollback of a whole
+ * prefix must not change.
  *
- * Only the row is examined, because the writer may not be allowed to read the sessions. The header
- * and key names match gateway/consul/layout.h. */
+ * Only the row is examined, because the writer may not be allowed to read the keys that store
+ * Consul sessions. The header and key names match gateway/consul/layout.h. */
 #ifndef DELIVERY_FORMAT_ROW_LOCK_H
 #define DELIVERY_FORMAT_ROW_LOCK_H
 

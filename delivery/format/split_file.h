@@ -1,8 +1,8 @@
 /* split_file.h - PURE: how a file that is too large for one key is stored in several.
  *
  * The file NAME has no key of its own. NAME//index holds {"size":…,"sha256":"…","parts":[0,7,2]},
- * and has the headers of the file. The file consists of the values of NAME//0, NAME//7 and NAME//2,
- * in this order. A number may occur more than once. */
+ * and carries the headers that the file's own key would have. The file consists of the values of
+ * NAME//0, NAME//7 and NAME//2, in this order. A number may occur more than once. */
 #ifndef DELIVERY_FORMAT_SPLIT_FILE_H
 #define DELIVERY_FORMAT_SPLIT_FILE_H
 

@@ -10,12 +10,14 @@ struct search {
     const struct consumer_states *states;
     struct ca *ca;
     struct presence_map presence;
-    struct consumer_list answers; /* the NAME.release consumers */
+    /* The NAME.release consumers, through which machines report on staged releases. */
+    struct consumer_list answers;
     uint64_t written_ns;
 };
 
-/* Returns the log time of the last publish under the prefix up to `states->change`, or 0. The
- * history is searched because a retried publish waits for a later change id than it wrote. */
+/* Returns the log time of the last publish under the prefix up to `states->change`, or 0. The time
+ * of `states->change` itself is not used, because a retried publish may wait for a change that is
+ * later than its own write. */
 static uint64_t find_written_ns(const struct consumer_states *states, struct ca *ca)
 {
     SCOPED(put_history)
@@ -27,8 +29,8 @@ static uint64_t find_written_ns(const struct consumer_states *states, struct ca 
     return put_history_next(&history, &put) == CA_OK && put.count > 0 ? put.first_ts : 0;
 }
 
-/* Returns true if the release that the machine was trying has been promoted. The machine's last
- * answer contains the id of that release. */
+/* Returns true if the release that the machine was trying has been promoted. `answer`, the last
+ * report of its NAME.release consumer, contains the id of that release. */
 static bool is_trial_promoted(struct ca *ca, const struct ca_consumer_info *info,
                               const struct ca_consumer_info *answer)
 {
@@ -43,8 +45,9 @@ static bool is_trial_promoted(struct ca *ca, const struct ca_consumer_info *info
            record.plan.state == RELEASE_STATE_PROMOTED;
 }
 
-/* Returns true if the machine's last report announced a switch. A change can kill a machine before
- * it reports its trial, but the machine announces the switch in its answer beforehand. */
+/* Returns true if the last thing that the machine reported was that it is switching to a release. A
+ * bad release can kill a machine before `info` shows that it is trying the release, but the switch
+ * is always announced beforehand in `answer`. */
 static bool has_died_switching(const struct ca_consumer_info *info,
                                const struct ca_consumer_info *answer)
 {

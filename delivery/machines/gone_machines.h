@@ -5,10 +5,11 @@
 
 #include "delivery/rollout/consumer_states.h"
 
-/* Call it after consumer_states_open, with the same pattern. It moves the machines for which
- * machine_is_gone holds from the counted consumers to `gone`, except those that may run a release
- * that was not promoted. `undone_ns` is the log time of the publish that the change undoes, or 0. A
- * machine stays counted if the information about it cannot be read. */
+/* Moves each machine for which machine_is_gone returns true from the counted consumers to
+ * `states->gone`. A machine stays counted if it may still be running an unpromoted release, or if
+ * the information about it cannot be read. Call this after consumer_states_open, with the same
+ * pattern. If the change being rolled out undoes a publish, `undone_ns` is the log time of that
+ * publish; otherwise it is 0. */
 void gone_machines_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
                           uint64_t undone_ns);
 

@@ -29,8 +29,8 @@ static bool is_unheard(const struct machine_facts *facts)
            (has_flag(facts, CA_REPORT_ONCE) ? MACHINE_ONCE_SILENT_MS : PRESENCE_SILENT_MS);
 }
 
-/* Returns true if the machine sends heartbeats. The report of a mirror that is starting has no
- * flags, so such a mirror is recognized by the heartbeat that accompanies its report. */
+/* Returns true if the machine sends heartbeats. The report of a watcher that is still starting has
+ * no flags, so such a watcher is recognized by the heartbeat that accompanies its report. */
 static bool sends_heartbeats(const struct machine_facts *facts)
 {
     return has_flag(facts, CA_REPORT_PRESENCE) ||

@@ -1,5 +1,6 @@
-/* machine_state.h - PURE: decides the state of a machine from its last report, and from what the
- * members have heard of it. Every view of machines uses this; docs/machines.md has the table. */
+/* machine_state.h - PURE: decides the state of a machine from its last report, and from the
+ * heartbeats that the cluster members have received from it. All output that shows a machine's
+ * state uses this file; docs/machines.md has a table of the states. */
 #ifndef DELIVERY_MACHINES_MACHINE_STATE_H
 #define DELIVERY_MACHINES_MACHINE_STATE_H
 
@@ -20,8 +21,9 @@ enum machine_state {
 };
 
 enum {
-    MACHINE_REPORT_SILENT_MS = 2 * 3600 * 1000, /* a running watcher reports every hour */
-    /* A one-shot sync may be run by cron only once a week. */
+    /* Twice the interval at which a running watcher reports. */
+    MACHINE_REPORT_SILENT_MS = 2 * 3600 * 1000,
+    /* The silence limit for a one-shot sync, which cron may run only once a week. */
     MACHINE_ONCE_SILENT_MS = 8 * 24 * 3600 * 1000,
 };
 
@@ -34,7 +36,8 @@ struct machine_facts {
     uint64_t now_ns;                /* log time */
 };
 
-/* Returns true for a named watcher, except the watch of a release plan. */
+/* Returns true if the consumer is a machine, which means that it watches a prefix other than the
+ * key of a release plan. */
 bool machine_is_one(const struct ca_consumer_info *report);
 
 enum machine_state machine_state_of(const struct machine_facts *facts);
@@ -43,8 +46,9 @@ enum machine_state machine_state_of(const struct machine_facts *facts);
 uint64_t machine_seen_ms(const struct machine_facts *facts);
 
 /* Returns true if the machine has been silent long enough to be ignored under a `--seen-within` of
- * less than two hours. `written_ns` is the log time of the change being rolled out, which may
- * itself have disconnected the machine. */
+ * less than two hours. `written_ns` is the log time of the change being rolled out. A machine that
+ * sends heartbeats counts as gone only if it was already silent at that time, because the change
+ * itself may have disconnected it. */
 bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns);
 
 /* Appends the reason for the machine's state, which may be empty. Parts of this text are supplied

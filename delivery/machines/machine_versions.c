@@ -19,8 +19,8 @@ struct turn {
     struct machine *machine;
 };
 
-/* The machines of a prefix are visited in descending order of position, so each put is read
- * once. */
+/* The machines of a prefix are visited in descending order of their log position, so each put is
+ * read once. */
 struct search {
     struct machine_list *list;
     struct ca *ca;
@@ -56,8 +56,8 @@ static void begin_prefix(struct search *search, const char *prefix)
         newest_change_find(search->ca, &keys, NULL, &newest) == CA_OK ? newest.id : UINT64_MAX;
 }
 
-/* Finds the message of the prefix's newest put after the put was trimmed from the log. Keys still
- * have the headers of their last change. */
+/* Finds the message of the prefix's newest put after the put was trimmed from the log. The message
+ * is taken from the current keys, which keep the headers of their last change. */
 static const char *find_trimmed_message(struct search *search)
 {
     const struct ca_scan scan = {.prefix = search->prefix.text, .limit = SCAN_ROWS};
@@ -92,9 +92,9 @@ static void find_version(struct search *search, uint64_t position)
                                                           : NULL;
 }
 
-/* Returns the id of the release that a machine runs. The machine's own answer is preferred, because
- * a dead machine may run an older release than the stored plan. Below feature level 9 the answer
- * has no id, so the plan's id is used. */
+/* Returns the id of the release that a machine runs. The id in the report of the machine's
+ * NAME.release consumer is preferred, because a dead machine may run an older release than the
+ * stored plan. Below feature level 9 that report has no id, so the plan's id is used. */
 static const char *find_release(struct search *search, const char *name)
 {
     SCOPED(release) release = {0};

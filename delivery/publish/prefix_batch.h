@@ -1,5 +1,5 @@
-/* prefix_batch.h - the changes under a prefix as one put or several, and how they are rehearsed and
- * written. */
+/* prefix_batch.h - collects changes under a prefix into one or more puts, and sends the puts either
+ * as a dry run (a rehearsal) or as real writes. */
 #ifndef DELIVERY_PUBLISH_PREFIX_BATCH_H
 #define DELIVERY_PUBLISH_PREFIX_BATCH_H
 
@@ -17,7 +17,8 @@ struct prefix_batch {
     bool in_parts; /* begin another put when one is full */
     bool is_large; /* there are no `parts`; `changes` is written with prefix_write.h */
     struct change_limits limits;
-    /* Empty with `in_parts`, and incomplete if the put does not fit. */
+    /* A copy of the added changes. It stays empty if `in_parts` is set, and is incomplete if the
+     * changes exceed the limits of a single put without `is_large`. */
     struct prefix_changes changes;
     const char *violation; /* with `is_large`: the first validation error, or NULL */
     struct prefix_put *parts;
@@ -29,10 +30,12 @@ struct prefix_batch {
 /* Reads the limits that a node applies to a new put. Returns an error of ca_settings. */
 enum ca_code prefix_batch_read_limits(struct ca *ca, struct change_limits *limits);
 
-/* Returns `history` if a cluster with these limits accepts it in a condition, and otherwise 0. */
+/* Returns the history id to use in a put's condition: `history`, or 0 if the cluster's feature
+ * level does not support history ids in conditions. */
 uint64_t prefix_batch_history(const struct change_limits *limits, uint64_t history);
 
-/* Copies the change. Returns false if its put exceeds the limits; it is still counted. */
+/* Adds a copy of the change to the batch. Returns false if the put now exceeds the limits; the
+ * change is still included in `count`. */
 bool prefix_batch_add(struct prefix_batch *batch, const struct change *change);
 bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key);
 bool prefix_batch_has_key_under(const struct prefix_batch *batch, struct span prefix);
@@ -46,9 +49,11 @@ const char *prefix_batch_check(const struct prefix_batch *batch);
  * be accepted. */
 void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *result);
 
-/* Writes one put, unless a key under the prefix has changed after `base` in a way that counts for
- * `needs`, or a restore has discarded `base` of `history`. After CA_CONFLICT in `result`, the
- * verdict says why; PREFIX_UNCHANGED then means that locks were written during every attempt. */
+/* Writes the put with the index `part`. The put fails with CA_CONFLICT in `result` if a key under
+ * the prefix has changed after the change `base`, or if a restore has discarded that change, whose
+ * history id is `history`. `needs` selects writes that are ignored (prefix_check.h). After a
+ * conflict, the return value gives the cause; PREFIX_UNCHANGED then means that every attempt
+ * conflicted with a write to a lock. */
 enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_t part,
                                        uint64_t base, uint64_t history,
                                        const struct prefix_needs *needs, struct ca_result *result);

@@ -5,7 +5,8 @@
 #include <errno.h>
 #include <unistd.h>
 
-/* A record is a size, and then a body with one change. */
+/* Each change is stored as a record: a 32-bit size, followed by the body of a put that contains
+ * only this change. */
 enum { SIZE_BYTES = sizeof(uint32_t), TAIL_BYTES_MAX = 1 << 20 };
 
 static void spill(struct prefix_changes *changes)

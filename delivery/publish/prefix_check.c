@@ -10,7 +10,8 @@ enum { LAG_WAIT_MS = 100, LAG_TRIES_MAX = 100 };
 
 const struct prefix_needs prefix_needs_same_values = {0};
 
-/* Returns false if the key was an ordinary key at `id`, or if that is not known. */
+/* Returns true if the key was absent or was a lock as of the change `id`. Returns false if it
+ * cannot be read. */
 static bool was_absent_or_lock(struct ca *ca, struct span key, uint64_t id)
 {
     char name[CHANGE_KEY_MAX + 1];
@@ -75,7 +76,8 @@ static void find_change(struct ca *ca, const struct ca_page *page, uint64_t base
     }
 }
 
-/* Leaves the verdict unknown if another step is needed. */
+/* Sets the verdict if the watch was reset, has moved to another history, or has reached `head`.
+ * Otherwise the verdict stays unknown, and the caller reads on. */
 static void examine(const struct watch_step *step, const struct cursor *base,
                     const struct cursor *head, struct prefix_check *check)
 {

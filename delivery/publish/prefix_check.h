@@ -1,8 +1,8 @@
 /* prefix_check.h - finds out whether a prefix has changed after a position in the log.
  *
- * The condition of a put also fails after a restore, or if the cluster has discarded its record of
- * a later deletion under any prefix. A watch from the same position can tell these cases from a
- * real change. */
+ * A put that is conditional on an unchanged prefix can fail although the prefix has not changed:
+ * after a restore, or if the cluster has discarded its record of a later deletion under any prefix.
+ * A watch from the same position can distinguish these cases from a real change. */
 #ifndef DELIVERY_PUBLISH_PREFIX_CHECK_H
 #define DELIVERY_PUBLISH_PREFIX_CHECK_H
 
@@ -15,13 +15,13 @@ enum prefix_verdict {
     PREFIX_UNCHANGED,
     PREFIX_CHANGED,
     PREFIX_FORGOTTEN, /* the cluster has discarded deletions or old values that are needed */
-    PREFIX_RESTORED,  /* the present history cannot be shown to contain the position */
+    PREFIX_RESTORED,  /* the cluster was restored, and the position may be lost */
 };
 
 struct prefix_check {
     enum prefix_verdict verdict;
-    /* With PREFIX_CHANGED, one of the changes. With PREFIX_UNCHANGED, `id` is the last change of
-     * the log that was examined. */
+    /* With PREFIX_CHANGED, these fields describe one of the changes that were found. With
+     * PREFIX_UNCHANGED, `id` is the last change of the log that was examined. */
     uint64_t id;
     bool removes;
     char key[CHANGE_KEY_MAX + 1];
@@ -40,8 +40,8 @@ struct prefix_needs {
  * in the shared digest of state_digest.h. */
 extern const struct prefix_needs prefix_needs_same_values;
 
-/* Examines the changes after `base`, at least up to `head`. A cursor's hash of all zeros is not
- * compared. `needs` may be NULL. Returns the errors of a watch. */
+/* Examines the changes after `base`, at least up to `head`. If the hash in a cursor is all zeros,
+ * it is not compared with the log. `needs` may be NULL. Returns the errors of a watch. */
 enum ca_code prefix_check_run(struct ca *ca, const char *prefix, const struct cursor *base,
                               const struct cursor *head, const struct prefix_needs *needs,
                               struct prefix_check *check);

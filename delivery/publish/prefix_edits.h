@@ -20,7 +20,8 @@ struct prefix_edit_totals {
 struct prefix_edits {
     struct ca *ca;
     const char *prefix;
-    uint64_t history;                   /* 0: not compared */
+    /* Expected history id, to detect a restore; 0 skips the check. */
+    uint64_t history;
     const struct string_table *markers; /* the keys of the writer's markers */
     /* The last change that has been read. The caller sets it before the first read. */
     uint64_t read_to;

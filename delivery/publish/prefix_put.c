@@ -73,8 +73,8 @@ void prefix_put_encode(const struct prefix_put *put, uint64_t base, uint64_t his
     bytes_append_span(body, bytes_span(&put->changes));
 }
 
-/* The condition uses the prefix as a key, which the writer may read, and expects the id INT64_MAX,
- * which no change ever has. */
+/* The condition always fails, because it expects a key to have the change id INT64_MAX. The prefix
+ * itself serves as that key, because the writer has permission to read it. */
 void prefix_put_encode_rehearsal(const struct prefix_put *put, struct bytes *body)
 {
     struct prefix_put on_key = *put;

@@ -1,5 +1,5 @@
-/* prefix_put.h - builds a put that resolves differences under a prefix, on the condition
- * that the prefix has not changed since they were read.
+/* prefix_put.h - builds a put that applies a diff to the keys under a prefix, on the condition that
+ * the prefix has not changed since the diff was computed.
  *
  * The put is encoded here, because keys and headers may contain a NUL that struct ca_change cannot
  * carry. */
@@ -23,7 +23,8 @@ struct prefix_put {
 void prefix_put_change(const struct prefix_put *put, const struct difference *difference,
                        struct change *change);
 
-/* The change is counted even if the put exceeds its limits. */
+/* Adds the change to the put. It is included in `count` and `changes_size` even if the put then
+ * exceeds its limits. */
 void prefix_put_add_change(struct prefix_put *put, const struct change *change);
 
 /* prefix_put_fits returns true if the put is within its limits, and prefix_put_has_room if it still
@@ -34,9 +35,9 @@ bool prefix_put_has_room(const struct prefix_put *put, const struct change *chan
 /* Returns the size of the body, with the longest encoding of its condition. */
 uint64_t prefix_put_size(const struct prefix_put *put);
 
-/* Appends the body of a put that fits. It takes effect unless a key under the prefix has changed
- * after `base`. With `is_key`, `base` must be the newest change of the key, or 0 if it is absent.
- * `history` is as in struct condition. */
+/* Appends the encoded put, which must be within its limits, to `body`. The put takes effect unless
+ * a key under the prefix has changed after `base`. With `is_key`, `base` must be the newest change
+ * of the key, or 0 if it is absent. `history` is as in struct condition. */
 void prefix_put_encode(const struct prefix_put *put, uint64_t base, uint64_t history,
                        struct bytes *body);
 

@@ -3,7 +3,11 @@
  *
  * Every put ends with a change of the prefix's own marker, on the condition that the marker is as
  * the previous put left it. A writer therefore stops if another writer has taken over, or if a
- * restore has discarded one of its puts. The requests are sent by prefix_write.h. */
+ * restore has discarded one of its puts. The requests are sent by prefix_write.h.
+ *
+ * The first put, the claim, reserves the prefix by writing the marker. Before any other key
+ * changes, the marker is given a base, which is the change id of the prefix's last complete state.
+ * Some steps work through a range of items (markers or changes), and may take several puts. */
 #ifndef DELIVERY_PUBLISH_PREFIX_STEPS_H
 #define DELIVERY_PUBLISH_PREFIX_STEPS_H
 
@@ -11,12 +15,14 @@
 
 enum prefix_step_kind {
     PREFIX_STEP_CLAIM,
-    PREFIX_STEP_CHECK,  /* only reads; fails if a key other than the marker changed after `since` */
-    PREFIX_STEP_BEGIN,  /* the marker gets its base; a promotion writes its plan in this put */
-    PREFIX_STEP_MARK,   /* writes the markers of subdirectories; items are marker numbers */
-    PREFIX_STEP_CHANGE, /* writes the changes; items are change numbers */
-    PREFIX_STEP_UNMARK, /* deletes the markers of subdirectories; items are marker numbers */
-    PREFIX_STEP_END,    /* deletes the marker */
+    PREFIX_STEP_CHECK, /* only reads; fails if a key other than the marker changed after `since` */
+    /* Stores the base in the marker. The promotion of a release also writes its plan in this
+     * put. */
+    PREFIX_STEP_BEGIN,
+    PREFIX_STEP_MARK,     /* writes the markers of subdirectories; items are marker numbers */
+    PREFIX_STEP_CHANGE,   /* writes the changes; items are change numbers */
+    PREFIX_STEP_UNMARK,   /* deletes the markers of subdirectories; items are marker numbers */
+    PREFIX_STEP_END,      /* deletes the marker */
     PREFIX_STEP_WITHDRAW, /* deletes a claim after a failure */
     PREFIX_STEP_DONE,     /* this kind and the following ones are final */
     PREFIX_STEP_FAILED,   /* no key other than the marker was changed */
@@ -36,7 +42,9 @@ struct prefix_step {
 
 /* Set the first four members, and zero the rest. */
 struct prefix_steps {
-    const struct prefix_markers *markers; /* as read at `diff_id`, and covering all changes */
+    /* The markers that existed at `diff_id`, the change at which the diff was computed, plus the
+     * markers that the changes need. */
+    const struct prefix_markers *markers;
     const char *tree;
     uint64_t diff_id, change_count;
     enum prefix_step_kind kind;
@@ -54,7 +62,7 @@ struct prefix_step prefix_steps_next(const struct prefix_steps *steps);
 struct prefix_marker prefix_steps_marker(const struct prefix_steps *steps, uint32_t number);
 
 /* Reports that the step has succeeded with `count` items, and that its put ended at `last_id`. Both
- * are ignored after a check. */
+ * arguments are ignored after PREFIX_STEP_CHECK. */
 void prefix_steps_succeed(struct prefix_steps *steps, uint64_t count, uint64_t last_id);
 
 /* Reports that the step has failed, or that its outcome is unknown. */

@@ -54,7 +54,8 @@ static void add_change(struct writer *writer, const struct change *change)
     writer->count++;
 }
 
-/* Deletes the key if `marker` is NULL. */
+/* Adds a write of the marker key with the index `number` to the put, or a deletion if `marker` is
+ * NULL. */
 static void add_marker(struct writer *writer, uint32_t number, const struct prefix_marker *marker)
 {
     SCOPED(bytes) json = {0};
@@ -107,7 +108,8 @@ static bool add_item(struct writer *writer, enum prefix_step_kind kind, uint64_t
     return writer->walk.error == 0 && !writer->has_read_failed;
 }
 
-/* Adds at least one item if there is any, and leaves room for the marker. */
+/* Fills the put with the step's remaining markers or changes, and returns how many were consumed.
+ * Takes at least one if any remain, and leaves room for the prefix's own marker. */
 static uint64_t add_items(struct writer *writer, const struct prefix_step *step)
 {
     const struct change_limits *limits = writer->write->limits;
@@ -311,8 +313,9 @@ static bool take_step_behind_marker(struct writer *writer, struct prefix_step st
     }
 }
 
-/* Returns true if a put was rejected while the markers guard nothing: no key has changed, no
- * earlier writer has left an unfinished publish, and no release was promoted. */
+/* Returns true if the markers may be deleted again after a rejected put. That requires that no
+ * other key has changed, no earlier writer has left an unfinished publish, and this write does not
+ * promote a release. */
 static bool may_undo(const struct writer *writer)
 {
     const struct prefix_steps *steps = &writer->steps;
@@ -346,7 +349,8 @@ static void begin_steps(struct writer *writer)
                                           .change_count = write->changes->count};
 }
 
-/* The outcome keeps the first failure, and not the result of withdrawing the claim. */
+/* Performs all steps of a publish of several puts. After a failure, the outcome keeps that first
+ * error; the results of the puts that clean up the markers are discarded. */
 static void run_steps(struct writer *writer)
 {
     struct prefix_outcome *outcome = writer->outcome, ignored = {0};

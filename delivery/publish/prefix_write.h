@@ -1,5 +1,6 @@
-/* prefix_write.h - rehearses and writes any number of changes under a prefix: in one put if they
- * fit, and otherwise in several puts guarded by a marker (prefix_steps.h). */
+/* prefix_write.h - writes any number of changes under a prefix, or rehearses the write as a dry
+ * run. The changes are sent in one put if they fit, and otherwise in several puts guarded by a
+ * marker (prefix_steps.h). */
 #ifndef DELIVERY_PUBLISH_PREFIX_WRITE_H
 #define DELIVERY_PUBLISH_PREFIX_WRITE_H
 
@@ -24,8 +25,9 @@ struct prefix_write {
      * need are added to this set. The caller has checked with prefix_markers_find_foreign that it
      * may take over the existing markers. */
     struct prefix_markers *markers;
-    /* An optional extra change and condition. They are added to the put that commits the writer to
-     * the publish: the only put, or PREFIX_STEP_BEGIN. */
+    /* An optional extra change and condition. They are added to the put after which the publish
+     * cannot be withdrawn: the single put of a small publish, or the PREFIX_STEP_BEGIN put of a
+     * large one. */
     const struct change *extra;
     const struct condition *extra_condition;
     /* Reports how many changes are done. May be NULL. */
@@ -49,8 +51,8 @@ struct prefix_outcome {
 bool prefix_write_needs_marker(const struct prefix_write *write);
 
 /* Performs a dry run, in which the cluster checks permissions and runs validators for the changes,
- * the markers and `extra`. It is paced to stay within failed_writes_s. `result->error` is CA_OK if
- * everything would be accepted. */
+ * the markers and `extra`. It is paced to stay within the cluster's failed_writes_s limit.
+ * `result->error` is CA_OK if everything would be accepted. */
 void prefix_write_rehearse(const struct prefix_write *write, struct ca_result *result);
 
 /* Writes the changes, without a rehearsal. There must be something to write or a marker to remove.

@@ -1,5 +1,5 @@
-/* publication.h - the changes that a publisher has collected for a prefix, and its position in the
- * log. */
+/* publication.h - the changes that a publisher has collected for a prefix, and the log position at
+ * which the publisher reads the prefix. */
 #ifndef DELIVERY_PUBLISH_PUBLICATION_H
 #define DELIVERY_PUBLISH_PUBLICATION_H
 
@@ -11,8 +11,10 @@ struct publication {
     struct ca *ca; /* linearizable; it is closed with the publication */
     const char *prefix;
     struct prefix_batch batch;
-    struct prefix_markers markers;      /* the caller records the markers that it reads */
-    char tree[PREFIX_MARKER_TREE_SIZE]; /* the caller sets it for the marker of a large batch */
+    struct prefix_markers markers; /* the caller records the markers that it reads */
+    /* Identifies the files being published. The caller sets it, and a large publish stores it in
+     * its marker key (prefix_marker.h). */
+    char tree[PREFIX_MARKER_TREE_SIZE];
     uint32_t put_count;
     struct prefix_edit_totals edits; /* changes by other clients during the last write */
     /* The change at which the prefix is read; after a write, the last change written. */
@@ -20,20 +22,21 @@ struct publication {
     char cursor[CURSOR_TEXT_MAX]; /* the cursor for `id` */
 };
 
-/* Reads the head and the limits. Returns an error of ca_head or ca_settings. */
+/* Reads the cluster's newest change id and its limits for a put. Returns an error of ca_head or
+ * ca_settings. */
 enum ca_code publication_open(struct publication *target, bool in_parts, bool is_large);
 void publication_close(struct publication *target);
 
 void publication_move_to(struct publication *target, uint64_t id, const char *cursor);
 
-/* Returns the history of `id`, or 0 if it is not known. */
+/* Returns the history id from `cursor`, or 0 if it is not known. */
 uint64_t publication_history(const struct publication *target);
 
 /* Returns true if there are changes, or markers to remove. */
 bool publication_has_work(const struct publication *target);
 
-/* Adds a deletion of each existing marker to the batch. Deleting a claim stops the writer that made
- * it, if that writer is still running. */
+/* Adds a deletion of each existing marker to the batch. If the writer that created a marker is
+ * still running, the deletion makes its next put fail. */
 void publication_delete_markers(struct publication *target);
 
 /* Returns a prefix_write for all changes of the batch, which must not use `in_parts`. The result

@@ -20,13 +20,14 @@ enum ca_code rollback_resolve_point(struct differences *differences, uint64_t *i
 
 /* Returns the next key as differences_next_key does, and what to do with it. In `differences`,
  * `from` is the current state and `to` is the earlier state. A private key stays private, even if
- * it has been deleted. Markers get ROLLBACK_KEEP, and are left to the caller. */
+ * it has been deleted. Marker keys (prefix_marker.h) get ROLLBACK_KEEP, and are left to the
+ * caller. */
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action);
 
 /* Builds the change for ROLLBACK_RESTORE, with ROLLBACK_HEADER, and with UNDO_HEADER unless
- * `undone_id` is 0. Unless `message` is NULL, it replaces the message of the value. The change
- * borrows from the difference and from `headers`. */
+ * `undone_id` is 0. Unless `message` is NULL, it replaces the MESSAGE_HEADER of the restored value.
+ * The change borrows from the difference and from `headers`. */
 void rollback_change(const struct differences *differences, const struct difference *difference,
                      uint64_t undone_id, const char *message, struct bytes *headers,
                      struct change *change);

@@ -27,8 +27,8 @@ static bool covers(const struct ca_validator *validator, const struct change *fi
                                         : selector_matches(SPAN_TEXT(validator->tag), file);
 }
 
-/* Rehearses a put of a dummy value to see whether a validator rejects it. ERR_DENIED is not a
- * failure, because a client that may not write the key can only be doing a dry run. */
+/* Sends a dry run of a put with a dummy value, to see whether a validator rejects it. ERR_DENIED is
+ * ignored: a client without permission to write the key can only be previewing the publish. */
 static bool probe(struct split_check *check, const struct change *file, bool *is_covered)
 {
     char prefix[CHANGE_KEY_MAX + 1];

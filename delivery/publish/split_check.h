@@ -1,8 +1,8 @@
 /* split_check.h - finds out whether a validator covers a file that is about to be stored in parts.
  *
  * The validator would see the parts, but never the file. Only operators may list validators. Any
- * other client rehearses a put of a meaningless value under the file's key, and so finds only a
- * validator that rejects that value. */
+ * other client sends a dry run that writes a dummy value to the file's key, and so detects a
+ * validator only if it rejects that value. */
 #ifndef DELIVERY_PUBLISH_SPLIT_CHECK_H
 #define DELIVERY_PUBLISH_SPLIT_CHECK_H
 
@@ -19,12 +19,12 @@ struct split_check {
     struct ca_error error;
 };
 
-/* Returns true if the difference creates the index of a file. `name` is then the key of that file,
- * which is borrowed from the difference. */
+/* Returns true if the difference creates the index key of a split file. `name` is then the key of
+ * that file, which is borrowed from the difference. */
 bool split_check_begins_file(const struct difference *difference, struct span *name);
 
-/* `file` has the key and the tags of the file. Returns false, with `error`, if the cluster has not
- * answered. */
+/* Sets `*is_covered` if a validator applies to the key and the tags in `file`. Returns false, with
+ * the cause in `check->error`, if a request to the cluster fails. */
 bool split_check_is_covered(struct split_check *check, const struct change *file, bool *is_covered);
 void split_check_close(struct split_check *check);
 

@@ -76,7 +76,8 @@ static void take_answers(struct release_report *report, const struct ca_consumer
     report->answers = info->flags & ~(uint64_t)(RELEASE_ANSWER_CHECKING - 1);
     report->answers &= ~(uint64_t)RELEASE_ANSWER_SIGNED_OFF;
     report->detail = rest[0] == ' ' ? rest + 1 : NULL;
-    /* A failed trial is final, even if the machine has stopped and cannot answer a later plan. */
+    /* A machine that failed after switching to the release stays failed, even if it has stopped and
+     * cannot answer a later plan. */
     if ((report->answers & RELEASE_ANSWER_SWITCHING) != 0 && info->failure != NULL &&
         !info->is_rejected)
         report->state = ROLLOUT_FAILED;
@@ -129,13 +130,14 @@ enum ca_code release_read_answers(struct release *release, struct ca *ca, const 
     return CA_OK;
 }
 
-/* Marks machines as silent only if the survey is complete, because a member that was not asked may
- * still be hearing from a machine. */
+/* Marks machines as silent only if every member has given a complete answer, because a member that
+ * was not asked may still be hearing from a machine. */
 void release_apply_presence(struct release *release, const struct presence_map *presence,
                             uint64_t age_ms)
 {
     bool is_complete = presence->gap_count == 0 && !presence->is_starting;
-    /* The age of a report is in log time, which stands still while nothing is written. */
+    /* Report ages are measured in log time, which stands still while nothing is written, so the
+     * idle time since then is added to them. */
     uint64_t idle_ms = sub_or_zero(presence->now_ns, release->consumers.all.now) / 1000000;
     for (size_t i = 0; i < release->report_count; i++) {
         struct release_report *report = &release->reports[i];
@@ -345,8 +347,8 @@ static enum ca_code put_changes(struct ca *ca, const char *prefix, uint64_t plan
     return result->error.code;
 }
 
-/* The cluster's settings may allow less than CHANGES_PER_PUT. Returns true if a put that has failed
- * is worth repeating with the lowered `most`. */
+/* Halves `*most`, the number of changes per put, because the cluster's settings may allow fewer
+ * than CHANGES_PER_PUT. Returns true if the failed put should be retried with fewer changes. */
 static bool shrink_puts(const struct ca_error *error, uint32_t *most)
 {
     *most /= 2;
@@ -501,7 +503,8 @@ enum ca_code release_delete_claim(struct ca *ca, const char *prefix, uint64_t be
                        &(struct ca_change){.key = claim.key, .removes = true}, 1, result);
 }
 
-/* Returns CA_CONFLICT if the plan was written meanwhile. */
+/* Makes one attempt to abort the release. Returns CA_CONFLICT if another client has written the
+ * plan in the meantime. */
 static enum ca_code try_abort(struct ca *ca, const char *prefix, struct release_run *run,
                               struct release_abort *request)
 {
@@ -521,7 +524,7 @@ static enum ca_code try_abort(struct ca *ca, const char *prefix, struct release_
     request->outcome = action.step == RELEASE_STEP_STOP ? action.outcome : RELEASE_OUTCOME_ABORTED;
     if (action.step != RELEASE_STEP_STOP &&
         release_put_plan(ca, prefix, &action, &result) == CA_OK) {
-        struct ca_result ignored; /* the next release deletes what remains */
+        struct ca_result ignored; /* on failure, the next release deletes the leftover keys */
         memcpy(request->aborted_id, action.plan.id, RELEASE_ID_SIZE);
         release_delete_body(ca, prefix, result.last_id, &ignored);
     }

@@ -1,5 +1,5 @@
-/* release_action.h - PURE: a step of the publisher of a staged release, as release_rules.h decides
- * it. */
+/* release_action.h - PURE: describes the next step that the publisher of a staged release must
+ * perform. The step is chosen in release_rules.h. */
 #ifndef DELIVERY_RELEASE_RELEASE_ACTION_H
 #define DELIVERY_RELEASE_RELEASE_ACTION_H
 
@@ -8,7 +8,7 @@
 enum release_outcome {
     RELEASE_OUTCOME_PROMOTED,
     RELEASE_OUTCOME_PASSED,  /* all stages have passed, and `no_promote` is set */
-    RELEASE_OUTCOME_ABORTED, /* see `cause` and `reason` of the run's plan */
+    RELEASE_OUTCOME_ABORTED, /* see `cause` and `reason` in the plan */
     RELEASE_OUTCOME_EXPIRED,
     RELEASE_OUTCOME_VOID,     /* the cluster was restored */
     RELEASE_OUTCOME_MISSING,  /* there is no release */
@@ -19,14 +19,14 @@ enum release_outcome {
     RELEASE_OUTCOME_NEEDS_NO_APPROVAL,
     /* The requested stages omit a stage that has passed, or an `approve` stage. */
     RELEASE_OUTCOME_OTHER_STAGES,
-    RELEASE_OUTCOME_NEEDLESS, /* the run has nothing to write, and no release is open */
+    RELEASE_OUTCOME_NEEDLESS, /* there is nothing to write, and no release is open */
 };
 
 enum release_step {
     RELEASE_STEP_WAIT,
     RELEASE_STEP_WRITE_PLAN, /* write `plan` */
-    RELEASE_STEP_WRITE_BODY, /* delete the slices that exist, and write the new ones */
-    RELEASE_STEP_PROMOTE,    /* write the changes of the body and `plan` in one put */
+    RELEASE_STEP_WRITE_BODY, /* replace the stored changes (release_body.h) with the new ones */
+    RELEASE_STEP_PROMOTE,    /* write the stored changes to the prefix, together with `plan` */
     RELEASE_STEP_STOP,
     /* Write `plan`, which aborts another release, and wait for that release's machines to
      * revert. */

@@ -52,7 +52,9 @@ static void queue_close(struct queue *queue)
     bytes_free(queue->at);
 }
 
-/* After a survey, unaffected machines count neither toward a stage nor toward its percentage. */
+/* Returns how many machines are left out when stage sizes are computed. Once the machines have been
+ * surveyed on whether the change affects them, unaffected machines count neither toward filling a
+ * stage nor toward the total to which a percentage applies. */
 static size_t count_excluded(const struct release_plan *plan)
 {
     return plan->survey == RELEASE_SURVEY_DONE ? release_plan_count(plan, RELEASE_ROLE_UNAFFECTED)
@@ -105,7 +107,7 @@ static uint64_t round_size(const struct release_plan *plan)
     return plan->is_at_once_percent ? share_of(plan, plan->at_once) : plan->at_once;
 }
 
-/* A machine that no stage adds comes last. */
+/* Returns the machine's stage as a sort key. A machine without a stage sorts last. */
 static uint32_t turn_of(const struct release_machine *machine)
 {
     return machine->stage > 0 ? machine->stage : UINT32_MAX;

@@ -1,4 +1,5 @@
-/* release_admission.h - PURE: the order of the machines of a release, and which are admitted next.
+/* release_admission.h - PURE: orders the machines of a staged release, and chooses which machines
+ * are admitted next, that is, allowed to switch to the new version.
  *
  * Machines are sorted by a hash of the release id and their name, so the order need not be stored.
  * When to admit is decided in release_rules.h. */

@@ -52,9 +52,9 @@ static void survey_presence(struct release_driver *driver)
     driver->surveyed_ms = clock_now_ms();
 }
 
-/* Marks silent machines. During a call, it also fails each name that several processes share, which
- * leaves the name out of the release: one process's answer would hide the failures of the other
- * processes. */
+/* Marks silent machines. While the publisher is asking which machines are ready, also marks a
+ * machine as failed if several processes share its name. This leaves the machine out of the
+ * release, because one process's answer would hide the failures of the other processes. */
 static void apply_presence(struct release_driver *driver, const struct release_plan *plan)
 {
     const struct presence_map *presence = &driver->presence;
@@ -107,7 +107,8 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
     enum ca_code code = release_read(seen, ca, prefix);
     if (code != CA_OK)
         return code;
-    /* After a restore, the change that the reports were read for may not exist. */
+    /* A failure to read the reports is ignored after a restore, because the change that they were
+     * requested for may no longer exist. Otherwise, read them once more. */
     if (reports_code != CA_OK && seen->history == run->plan.history)
         return release_read_reports(seen, ca, prefix, run->change) == CA_OK ? CA_AGAIN
                                                                             : reports_code;
@@ -139,8 +140,8 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
 
 /* ---- the steps ------------------------------------------------------------------------------- */
 
-/* Pauses grow with the age of the stage and with the number of machines, so that neither a long
- * bake nor a large fleet costs the node much. */
+/* Pauses grow with the age of the stage and with the number of machines, so that polling puts
+ * little load on the node, even during a long stage or with a large fleet. */
 static void pause_since(const struct release_driver *driver, uint64_t since_ms)
 {
     uint64_t now_ms = clock_now_ms();
@@ -235,7 +236,7 @@ static void record(struct release_driver *driver, uint64_t change)
     const struct release_plan *plan = &driver->action.plan;
     const struct publication *target = driver->promotion.target;
     struct release_run *run = driver->run;
-    struct ca_result ignored; /* the next release deletes what remains */
+    struct ca_result ignored; /* on failure, the next release deletes the leftover keys */
     notify(driver, RELEASE_EVENT_STEP);
     release_rules_done(run, &driver->action, change, clock_now_ms());
     driver->has_promoted = driver->action.step == RELEASE_STEP_PROMOTE;
@@ -247,8 +248,8 @@ static void record(struct release_driver *driver, uint64_t change)
         await_revert(driver, plan, change);
 }
 
-/* Aborts the release because its body or its promotion could not be written. The machines would
- * otherwise keep trying a change that can never be promoted. */
+/* Aborts the release because its changes could not be stored, or could not be written to the
+ * prefix. The machines would otherwise keep trying a change that can never be promoted. */
 static enum release_drive_end reject(struct release_driver *driver, const char *reason)
 {
     const struct publication *target = driver->promotion.target;
@@ -362,7 +363,8 @@ enum release_drive_end release_drive(struct release_driver *driver)
     struct ca *ca = driver->promotion.target->ca;
     for (enum release_drive_end end = RELEASE_DRIVE_CONTINUES;;) {
         struct release_facts facts = {0};
-        /* The run's own last write has ended the release, whatever the cluster holds by now. */
+        /* If this publisher's own last write ended the release, skip the read: whatever the cluster
+         * stores by now cannot change the result. */
         bool is_over = run->change != 0 && !release_plan_is_open(&run->plan, run->plan.history);
         enum ca_code code = is_over ? CA_OK : read_facts(driver, &facts);
         if (code == CA_AGAIN || (code != CA_OK && may_retry(driver, ca_last_error(ca)))) {

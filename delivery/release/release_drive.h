@@ -10,17 +10,19 @@
 enum release_drive_end {
     RELEASE_DRIVE_CONTINUES,   /* never returned by release_drive */
     RELEASE_DRIVE_CONCLUDED,   /* see `action.outcome`; the results below set `error` */
-    RELEASE_DRIVE_UNSTARTED,   /* the rehearsal of the promotion has failed */
+    RELEASE_DRIVE_UNSTARTED,   /* the dry run of the promotion has failed */
     RELEASE_DRIVE_GAVE_UP,     /* the release may still be open */
     RELEASE_DRIVE_UNCONFIRMED, /* another publisher promoted the release; a later read failed */
     RELEASE_DRIVE_UNFINISHED,  /* promoted, but the prefix may be incomplete */
     RELEASE_DRIVE_REPLACED,    /* promoted earlier, but its changes were since overwritten */
 };
 
-/* Set `run` and `promotion`, and zero the rest. To start a release, the target must hold its
- * changes. The callback may read this struct: at RELEASE_EVENT_WAIT, `seen` has the answers to the
- * run's plan so far; at RELEASE_EVENT_STEP, `action` has succeeded, but `run` does not yet show it;
- * and at RELEASE_EVENT_STOP, `action` has the outcome.
+/* Set `run` and `promotion`, and zero the rest. To start a release, `promotion.target` must contain
+ * the changes to release.
+ *
+ * The callback `promotion.on_event` may read this struct. At RELEASE_EVENT_WAIT, `seen` has the
+ * machines' answers to the current plan so far. At RELEASE_EVENT_STEP, `action` has succeeded, but
+ * `run` has not been updated yet. At RELEASE_EVENT_STOP, `action` has the outcome.
  *
  * After an abort, and after the step RELEASE_STEP_SUPERSEDE, the driver waits for the machines to
  * revert. `aborted` is then the aborted plan, and `seen` has the answers for release_rules_return.
@@ -33,15 +35,15 @@ struct release_driver {
     struct release_action action;
     struct release_plan aborted;
     struct ca_error error;        /* may be CA_OK if `promotion.is_body_lost` is set */
-    uint64_t reached_ms;          /* when the facts were last read */
-    uint32_t rounds;              /* number of times the facts have been read */
+    uint64_t reached_ms;          /* when the release's state was last read */
+    uint32_t rounds;              /* number of times that state has been read */
     struct presence_map presence; /* as of `surveyed_ms` */
     uint64_t surveyed_ms;
     bool has_promoted;
 };
 
-/* Runs the release until it has a result. After a promotion, the target's `id` is a change that
- * includes all promoted changes. */
+/* Runs the release until it has a result. After a promotion, `promotion.target->id` is at or after
+ * the last promoted change. */
 enum release_drive_end release_drive(struct release_driver *driver);
 void release_driver_close(struct release_driver *driver);
 

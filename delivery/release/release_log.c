@@ -7,7 +7,8 @@
 #include "protocol/log/cursor.h"
 #include "protocol/log/key_filter.h"
 
-/* A node replies with an empty page when it has searched for a while without a result. */
+/* A node replies with an empty page when it has searched for a while without a result. The search
+ * is abandoned after EMPTY_PAGES_MAX such pages. */
 enum { EMPTY_PAGES_MAX = 100, PAGE_ROWS = 2 };
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -23,8 +24,8 @@ static enum ca_code read_history(struct release_log *log)
     return code;
 }
 
-/* Reads the newest change of the key before `log->before`, which is borrowed until the next call.
- * `*row` is NULL if there is none. */
+/* Sets `*row` to the key's newest change before `log->before`, or to NULL if there is none. The row
+ * is borrowed until the next call. */
 static enum ca_code read_previous(struct release_log *log, const char *key,
                                   const struct ca_row **row)
 {
@@ -63,15 +64,16 @@ static void note_beginning(struct release_log *log, const struct ca_row *row,
     record->first_change = row->id;
     record->began_ns = row->ts;
     span_to_string(record->writer, sizeof record->writer, SPAN_TEXT(plan->writer));
-    /* Only a plan of the first call identifies the client that started the release. A later plan
-     * may come from a client that only resumed or aborted it. */
+    /* Only a plan written before the first stage identifies the client that started the release. A
+     * later plan may come from a client that only resumed or aborted it. */
     if (plan->state != RELEASE_STATE_CALLING || plan->stage > 0 || row->writer.size == 0)
         return;
     name_writer(log, row, record->writer);
 }
 
-/* Finds the first plan of a release. A release can have thousands of plans, all written after its
- * base, so a forward search from the base avoids reading the rest. */
+/* Finds the first plan of a release. The plan can be rewritten thousands of times, but always after
+ * the change `plan.base`, so searching forward from that change avoids reading the later
+ * versions. */
 static enum ca_code find_beginning(struct release_log *log, const char *key,
                                    struct release_record *record)
 {
@@ -101,7 +103,7 @@ static enum ca_code find_beginning(struct release_log *log, const char *key,
     return CA_OK;
 }
 
-/* Returns the state to show for a release. An open plan from another history is "void"; a restore
+/* Returns the state to show for a release. An open plan from before a restore is "void". A restore
  * is the only way for a new release to begin while the previous plan is open. */
 static const char *state_of(const struct release_log *log, const struct release_plan *plan,
                             bool is_removed)
@@ -257,9 +259,9 @@ static enum ca_code visit_change(const struct reading *reading, const struct cha
     return code == CA_NOT_FOUND ? CA_OK : code;
 }
 
-/* Reads the body and visits its changes. For a finished release, the slices are read as of its last
- * plan, because they are deleted only after that plan is written. Returns CA_NOT_FOUND if the
- * slices are missing or do not match the plan. */
+/* Reads the slices that store the release's changes, and visits each change. For a finished
+ * release, the slices are read as of its last plan, because they are deleted only after that plan
+ * is written. Returns CA_NOT_FOUND if the slices are missing or do not match the plan. */
 static enum ca_code read_body(const struct reading *reading)
 {
     const struct release_record *record = reading->record;
@@ -283,8 +285,9 @@ static enum ca_code read_body(const struct reading *reading)
     return code == CA_OK && !release_decoder_end(&decoder, &record->plan) ? CA_NOT_FOUND : code;
 }
 
-/* Checks that the base can still be read. If it was trimmed and the release is open, uses the
- * current state instead, because the prefix does not change while a release is open. */
+/* Checks that the prefix can still be read as it was before the release. If that state was trimmed
+ * from the log and the release is open, uses the current state instead, because the prefix does not
+ * change while a release is open. */
 static enum ca_code check_base(struct reading *reading)
 {
     struct ca_page *page = NULL;

@@ -1,7 +1,8 @@
 /* release_log.h - reads the past and present releases of a prefix, and their changes, from the log.
  *
- * The record is the history of the plan's key and of the slices, so it ends where the log is
- * trimmed. Functions that return enum ca_code leave the detail in ca_last_error. */
+ * Releases are reconstructed from the past values of the keys that store their plans and their
+ * changes, so a release is lost once it is trimmed from the log. Functions that return enum ca_code
+ * leave the detail in ca_last_error. */
 #ifndef DELIVERY_RELEASE_RELEASE_LOG_H
 #define DELIVERY_RELEASE_RELEASE_LOG_H
 
@@ -38,13 +39,13 @@ struct release_log {
 enum ca_code release_log_next(struct release_log *log, struct release_record *record);
 void release_log_close(struct release_log *log);
 
-/* Finds who gave the last approval. `name` is empty if there is none, or the log does not show it.
- */
+/* Sets `name` to the client that last approved the release. It is empty if there was no approval,
+ * or if the log does not show the approver. */
 void release_log_find_approver(struct release_log *log, const struct release_record *record,
                                char name[CA_WRITER_FULL_NAME_SIZE]);
 
-/* Replaces `record` by the release `id`, or by the newest one if that is NULL. Returns CA_NOT_FOUND
- * if the log does not have it. */
+/* Replaces `record` by the release `id`, or by the newest release if `id` is NULL. Returns
+ * CA_NOT_FOUND if the log does not have it. */
 enum ca_code release_log_find(struct ca *ca, const char *prefix, const char *id,
                               struct release_record *record);
 
@@ -73,7 +74,7 @@ enum ca_code release_log_is_in_effect(struct ca *ca, const char *prefix,
                                       bool *is_in_effect);
 
 /* Writes id, state, stage, reason, message, writer, change, began, began_time, written and
- * written_time into an object that is open. */
+ * written_time into an open JSON object. */
 void release_record_write(const struct release_record *record, struct json_out *json);
 void release_record_close(struct release_record *record);
 

@@ -1,13 +1,14 @@
-/* release_promotion.h - the requests of a staged release that concern the prefix itself: whether it
- * has changed, the rehearsal, and the promotion. */
+/* release_promotion.h - promotes a staged release, which means writing its stored changes (its
+ * body) to the prefix. Also checks that the prefix has not changed during the release, and
+ * rehearses the promotion as a dry run. */
 #ifndef DELIVERY_RELEASE_RELEASE_PROMOTION_H
 #define DELIVERY_RELEASE_RELEASE_PROMOTION_H
 
 #include "delivery/publish/publication.h"
 #include "delivery/release/release.h"
 
-/* How long a marker may stay unchanged before its writer is presumed dead. A live writer rewrites
- * its marker with every put, which is far more often. */
+/* How long a marker key (prefix_marker.h) may stay unchanged before its writer is presumed dead. A
+ * live writer rewrites its marker with every put, which is far more often. */
 enum { RELEASE_PROMOTION_PATIENCE_MS = 60000 };
 
 /* The progress of a publisher. The first five kinds are described in release_drive.h. */
@@ -43,8 +44,9 @@ struct release_promotion {
 void release_promotion_notify(const struct release_promotion *promotion,
                               struct release_event event);
 
-/* Finds out whether the prefix has changed between the base of the plan and `head`. The claim that
- * an interrupted large promotion has left does not count as a change. */
+/* Finds out whether the prefix has changed between the base of the plan and `head`. A marker that
+ * was left by a large promotion which was interrupted before it began writing does not count as a
+ * change. */
 enum ca_code release_promotion_check(struct release_promotion *promotion,
                                      const struct release_plan *plan, uint64_t head,
                                      bool *has_changed);
@@ -54,14 +56,14 @@ enum ca_code release_promotion_check(struct release_promotion *promotion,
 void release_promotion_rehearse(struct release_promotion *promotion,
                                 const struct release_plan *plan, struct ca_result *result);
 
-/* Performs RELEASE_STEP_PROMOTE with the stored body, after release_promotion_check. Without an
- * error, the target's id and cursor move to the last put. */
+/* Performs RELEASE_STEP_PROMOTE with the stored body, after release_promotion_check. On success,
+ * advances `target->id` and `target->cursor` to the last change written. */
 void release_promotion_write(struct release_promotion *promotion,
                              const struct release_action *action, struct prefix_outcome *outcome);
 
-/* Waits until another publisher's promotion of `plan` is complete, and moves the target to a change
- * that includes the whole promotion. If the promotion's marker remains and is not rewritten for
- * `patience_ms`, this function takes over and writes the changes again. */
+/* Waits until another publisher's promotion of `plan` is complete, and advances `target->id` to a
+ * change at or after the end of that promotion. If the promotion's marker remains and is not
+ * rewritten for `patience_ms`, this function takes over and writes the changes again. */
 void release_promotion_finish(struct release_promotion *promotion, const struct release_plan *plan,
                               uint64_t patience_ms, struct prefix_outcome *outcome);
 

@@ -21,7 +21,7 @@ static void abort_for_change(struct release_action *action, const struct release
 }
 
 /* Decides the next step when the stored plan is this publisher's last write. A changed prefix is
- * tested first, because it also makes machines fail. */
+ * tested first, because it also makes machines fail, and the abort should name the real cause. */
 static void drive(struct release_run *run, const struct release_facts *facts,
                   struct release_action *action)
 {
@@ -260,7 +260,7 @@ static void follow(struct release_run *run, const struct release_facts *facts,
 }
 
 /* Replaces an illegal state transition with an abort of the release. Crashing on an assertion
- * instead would leave the machines in their trials until the release expires. */
+ * instead would leave the machines running the new version until the release expires. */
 static void check_transition(const struct release_plan *stored, struct release_action *action)
 {
     if (stored == NULL || strcmp(stored->id, action->plan.id) != 0 ||

@@ -1,20 +1,21 @@
 /* release_rules.h - PURE: decides the next step of the publisher of a staged release.
  *
- * The caller reads the facts, performs the action, and repeats that until the action is
- * RELEASE_STEP_STOP. After a put whose condition did not hold, it only reads the facts again. The
- * machines' answers are evaluated in release_stages.h. */
+ * The caller fills struct release_facts from the cluster, calls release_rules_next, and performs
+ * the resulting action, until that action is RELEASE_STEP_STOP. If the condition of a put fails,
+ * the caller skips release_rules_done and reads the facts again. The machines' answers are
+ * evaluated in release_stages.h. */
 #ifndef DELIVERY_RELEASE_RELEASE_RULES_H
 #define DELIVERY_RELEASE_RELEASE_RULES_H
 
 #include "delivery/release/release_action.h"
 #include "delivery/release/release_standing.h"
 
-/* The call for ready machines ends when no further machine has answered for this long, and none is
- * checking. */
+/* The call, in which the publisher asks which machines are ready, ends when no further machine has
+ * answered for this long, and no machine is still running its checks. */
 enum { RELEASE_QUIET_MS = 5000 };
 
 enum release_intent {
-    RELEASE_INTENT_START, /* starts a release, or resumes an open one of the same tree */
+    RELEASE_INTENT_START, /* starts a release, or resumes an open one of the same files */
     RELEASE_INTENT_RESUME,
     RELEASE_INTENT_PROMOTE,
     RELEASE_INTENT_ABORT,
@@ -27,13 +28,14 @@ struct release_facts {
     uint64_t now_ms;
     const struct release_report *reports; /* one for each known machine */
     size_t report_count;
-    /* Machines that signed off during another release. They are not in `reports`. */
+    /* The number of machines that signed off (left the fleet) during another release. They are not
+     * in `reports`. */
     size_t signed_off_count;
     uint64_t reports_change; /* the plan change that the states in `reports` refer to */
     uint64_t history;
     /* The stored plan, or NULL if it is missing or invalid. Unless this run wrote it, the caller
-     * must have added its machine lists, so that it is still packed (release_roster.h) only if the
-     * lists are incomplete. */
+     * must have loaded its machine lists (release_roster.h). A plan that still has ranges instead
+     * of machines is taken to have incomplete lists. */
     const struct release_plan *plan;
     uint64_t plan_change; /* last change of the plan's key; 0 if the key does not exist */
     /* The next two fields refer to the plan that release_rules_subject returns. `is_body_complete`
@@ -50,13 +52,14 @@ struct resume_overrides {
     bool is_at_once_percent, include_unhealthy;
 };
 
-/* The state of one publisher. Set `intent`, and zero the rest. RELEASE_INTENT_START needs the whole
- * `plan`, in the state RELEASE_STATE_CALLING. The other intents accept only the release `plan.id`,
- * unless that is empty, and RELEASE_INTENT_ABORT writes `plan.reason`. Close `plan` at the end. */
+/* The state of one run of a publisher. Set `intent` and the inputs that it needs, and zero the
+ * rest. RELEASE_INTENT_START needs the whole `plan`, in the state RELEASE_STATE_CALLING. The other
+ * intents accept only the release `plan.id`, unless that is empty, and RELEASE_INTENT_ABORT uses
+ * `plan.reason` as the reason for the abort. Close `plan` at the end. */
 struct release_run {
     enum release_intent intent;
-    /* For RELEASE_INTENT_START. If `supersedes` or `is_empty` is set, an open release of a
-     * different tree is aborted. */
+    /* For RELEASE_INTENT_START. If `supersedes` or `is_empty` is set, an open release of different
+     * files is aborted. */
     bool supersedes;
     bool is_empty;            /* there is nothing to write */
     struct release_plan plan; /* as it was last written or seen */
@@ -80,8 +83,8 @@ const struct release_plan *release_rules_subject(const struct release_run *run,
 void release_rules_next(struct release_run *run, const struct release_facts *facts,
                         struct release_action *action);
 
-/* Records that the action has succeeded. `change` is the id that the plan's key got, and is ignored
- * after RELEASE_STEP_WRITE_BODY. */
+/* Records that the action has succeeded. `change` is the id of the change that wrote the plan, and
+ * is ignored after RELEASE_STEP_WRITE_BODY. */
 void release_rules_done(struct release_run *run, const struct release_action *action,
                         uint64_t change, uint64_t now_ms);
 

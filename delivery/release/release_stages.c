@@ -104,7 +104,8 @@ static bool is_met(const struct view *view, struct span pattern)
     return false;
 }
 
-/* Returns the first pattern still to come that matches no ready machine, or an empty span. */
+/* Returns the name pattern of the first upcoming stage that matches no ready machine, or an empty
+ * span. */
 static struct span find_unmet_pattern(const struct view *view)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -116,8 +117,9 @@ static struct span find_unmet_pattern(const struct view *view)
 }
 
 /* Returns the name of a machine that was restarted after passing a stage, if there are more such
- * machines than tolerated, and otherwise NULL. This detects older versions of `sync`: after passing
- * a stage, they answer a call as ready only if they have been restarted. */
+ * machines than tolerated, and otherwise NULL. This check is for older versions of `sync`, which
+ * report no flags: if the publisher asks again which machines are ready, such a machine that has
+ * passed a stage answers as ready only if it has been restarted. */
 static const char *find_restarted_machine(const struct view *view)
 {
     const struct release_plan *plan = view->plan;
@@ -192,8 +194,9 @@ static void call(struct release_run *run, const struct view *view, struct releas
 /* ---- the survey ------------------------------------------------------------------------------ */
 
 /* If no machine has tried the change, aborts the release unless every known machine has reported
- * that it is unaffected. Machines that signed off during an earlier trial count as known, because
- * that trial may have been of the same change. Returns true after an abort. */
+ * that it is unaffected. Machines that signed off (left the fleet) while trying an earlier release
+ * count as possibly affected, because that release may have contained the same change. Returns true
+ * after an abort. */
 static bool abort_if_untested(const struct view *view, struct release_action *action)
 {
     uint64_t unknown = view->facts->signed_off_count;
@@ -264,9 +267,9 @@ static bool has_lost_pattern(const struct view *view)
            lost == added;
 }
 
-/* Returns the name of a machine in a pattern stage that signed off before it was healthy, or NULL.
- * The pattern may have selected the only canary of its kind, and the change may be what stopped
- * that machine. */
+/* Returns the name of a machine that a stage selected by name pattern, and that signed off before
+ * it passed a health check, or NULL. The pattern may have selected the only canary of its kind, and
+ * the change may be what stopped that machine. */
 static const char *find_unproven_canary(const struct view *view)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -334,9 +337,9 @@ static bool withdraw(const struct view *view, struct release_action *action)
     return false;
 }
 
-/* Returns true if rounds are limited in size and a live machine is still in its trial before the
- * deadline. The next round then waits even if the missing answer is within the tolerance, so that
- * rounds do not overlap. */
+/* Returns true if rounds are limited in size and a live machine is still trying the change, and the
+ * deadline has not passed. The next round then waits even if the missing answer is within the
+ * tolerance, so that rounds do not overlap. */
 static bool is_round_busy(const struct view *view)
 {
     for (size_t i = 0; view->plan->at_once > 0 && !view->is_late && i < view->plan->machine_count;
@@ -410,8 +413,8 @@ static void run_stage(const struct view *view, struct release_action *action)
 }
 
 /* Records in the in-memory plan which admitted machines have left or are unaffected, because their
- * consumers may expire before the next plan is written. Writing a plan now would restart the bake
- * time. */
+ * consumers may expire before the next plan is written. Writing a plan now would restart the time
+ * for which the machines must stay healthy. */
 static void remember_answers(struct release_plan *plan, const struct view *view)
 {
     for (size_t i = 0; i < plan->machine_count; i++) {

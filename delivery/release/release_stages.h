@@ -1,5 +1,6 @@
-/* release_stages.h - PURE: decides from the machines' answers when the call for ready machines, a
- * round or a stage of a release ends.
+/* release_stages.h - PURE: decides from the machines' answers when a release advances: when enough
+ * machines are ready, and when a stage, or one round of machines within a stage, has passed or
+ * failed.
  *
  * Whether a publisher may drive the release at all is decided in release_rules.h. */
 #ifndef DELIVERY_RELEASE_RELEASE_STAGES_H

@@ -31,8 +31,9 @@ static enum release_standing standing_at_call(const struct release_plan *plan,
     return report->state == ROLLOUT_FAILED ? RELEASE_STANDING_LEFT_OUT : RELEASE_STANDING_SILENT;
 }
 
-/* Returns the standing of a waiting machine. During a survey, a reported failure means that
- * rendering or checking the change failed, so the machine counts as failed instead of dropped. */
+/* Returns the standing of a waiting machine. While the waiting machines are being surveyed on
+ * whether the change affects them, a reported failure means that rendering or checking the change
+ * failed, so the machine counts as failed instead of dropped. */
 static enum release_standing standing_in_queue(const struct release_plan *plan,
                                                const struct release_report *report)
 {

@@ -1,6 +1,7 @@
-/* release_standing.h - PURE: what the reports of the machines mean for the plan of a release.
+/* release_standing.h - PURE: classifies each machine of a staged release, based on the plan and on
+ * the machine's report.
  *
- * What the publisher does about it is decided in release_rules.h. */
+ * The publisher's next step is decided in release_rules.h. */
 #ifndef DELIVERY_RELEASE_RELEASE_STANDING_H
 #define DELIVERY_RELEASE_RELEASE_STANDING_H
 
@@ -22,12 +23,12 @@ struct release_report {
 
 /* What a plan and a report together say about a machine. */
 enum release_standing {
-    /* During a call. */
+    /* During a call, in which the publisher asks which machines are ready. */
     RELEASE_STANDING_READY,
     RELEASE_STANDING_CHECKING,
     RELEASE_STANDING_SILENT,
     RELEASE_STANDING_LEFT_OUT, /* the machine was not ready; also applies after the call */
-    /* Admitted machines. */
+    /* Admitted machines, which may switch to the new version. */
     RELEASE_STANDING_TRYING, /* it has not answered this plan */
     RELEASE_STANDING_PASSED,
     RELEASE_STANDING_FAILED,
@@ -47,7 +48,8 @@ enum release_return {
     RELEASE_RETURN_UNKNOWN,   /* it has stopped, is silent, or cannot report a revert */
 };
 
-/* The answers of the admitted machines of a running plan, or of all machines during the call. */
+/* Counts the answers of the admitted machines of a running plan, or of all machines during the
+ * call. */
 struct release_tally {
     uint64_t total, passed, failed, silent;
     const struct release_report *first_failed; /* NULL if no machine has failed */
@@ -59,7 +61,7 @@ struct release_tally {
 struct release_tally release_rules_tally(const struct release_plan *plan,
                                          const struct release_report *reports, size_t count);
 
-/* `report` is NULL if the consumer of the machine does not exist. */
+/* Classifies the machine `name`. `report` is NULL if the consumer of the machine does not exist. */
 enum release_standing release_rules_standing(const struct release_plan *plan, const char *name,
                                              const struct release_report *report);
 /* Like release_rules_standing, for a machine that has already been looked up. `machine` is NULL for
@@ -78,7 +80,8 @@ const char *release_rules_reason(const struct release_report *report);
  * the plan does not list it, or it is waiting or has dropped out. */
 bool release_rules_is_called(const struct release_plan *plan, const char *name);
 
-/* Returns the report, or NULL, of each machine of the plan. The caller frees the array. */
+/* Returns an array, parallel to `plan->machines`, with each machine's report or NULL. The caller
+ * frees the array. */
 const struct release_report **release_rules_match(const struct release_plan *plan,
                                                   const struct release_report *reports,
                                                   size_t count);

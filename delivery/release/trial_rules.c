@@ -7,8 +7,10 @@
 
 #define TO(phase) (1U << PHASE_##phase)
 
-/* A new release or a new call leads back to PHASE_IDLE, unless there is a candidate. A process that
- * finds an unfinished trial of an earlier process begins in PHASE_TRYING. */
+/* The legal transitions from each phase. A new release, or a new call (the publisher asking which
+ * machines are ready), leads back to PHASE_IDLE, unless the machine has built or is running the new
+ * version. A process that finds an unfinished trial of an earlier process begins in
+ * PHASE_TRYING. */
 static const unsigned transitions[] = {
     [PHASE_IDLE] = TO(IDLE) | TO(HEALTHY) | TO(DONE),
     [PHASE_HEALTHY] = TO(IDLE) | TO(READY) | TO(DONE),
@@ -52,9 +54,9 @@ static bool has_candidate(const struct trial_rules *rules)
 }
 
 /* Returns true if the plan belongs to another release that is based on a different state of the
- * prefix. The watch may skip our release's promotion if the next release follows immediately. The
- * different base shows that the watch on the prefix is about to deliver a new state, which ends the
- * trial. */
+ * prefix. The machine must then not revert yet, because the watch on the plan may have skipped our
+ * release's promotion if the next release followed immediately. The watch on the prefix is about to
+ * deliver the new state, which ends the trial. */
 static bool is_overtaken(const struct trial_rules *rules)
 {
     const struct trial_plan *plan = &rules->plan;
@@ -203,8 +205,9 @@ static enum trial_step next_when_built(struct trial_rules *rules, const struct t
     return rules->phase != PHASE_CONFIRMED ? STEP_CONFIRM : STEP_SWITCH;
 }
 
-/* Records that the process is stopping during a trial, and whether it signs off. The publisher
- * limits how many machines may leave, because the change may be what stops them. */
+/* Records that the process is stopping during a trial, and whether the machine signs off (leaves
+ * the fleet). The publisher limits how many machines may leave, because the change may be what
+ * stops them. */
 static void note_stop(struct trial_rules *rules, const struct trial_facts *facts)
 {
     if (rules->failure == FAILURE_NONE)
@@ -234,7 +237,8 @@ static void note_return(struct trial_rules *rules, const struct trial_facts *fac
         rules->part.back = facts->is_reverting ? 0 : RELEASE_ANSWER_BACK;
 }
 
-/* A new state of the prefix may be the promotion, so it is handled before any reason to revert. */
+/* Returns the next step while the new version is live. A change of the prefix may be this release's
+ * promotion, so it is handled before any reason to revert. */
 static enum trial_step next_in_trial(struct trial_rules *rules, const struct trial_facts *facts)
 {
     bool is_restored = facts->history != rules->joined.history;
@@ -277,8 +281,9 @@ static void finish_health(struct trial_rules *rules, const struct trial_outcome 
     }
 }
 
-/* A check that fails during the call is retried, because the edit may still be undone in time. A
- * later failure is final, and another machine is admitted instead. */
+/* Handles the result of checking locally edited files. A check that fails during the call is
+ * retried, because the edit may still be undone in time. A later failure is final, and another
+ * machine is admitted instead. */
 static void finish_check_edits(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     rules->has_checked_edits = outcome->is_ok;
@@ -329,8 +334,9 @@ static void finish_discard(struct trial_rules *rules)
         leave_release(rules);
 }
 
-/* Only a plan that is still calling, and has never admitted this machine, proves that no earlier
- * process has tried this release. */
+/* Makes the machine ready if the plan that was just read is still in the calling state, and has
+ * never admitted this machine. Only such a plan proves that no earlier `sync` process has tried
+ * this release. */
 static void finish_first_confirm(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     if (!outcome->is_ok) {
@@ -368,7 +374,8 @@ static void finish_build(struct trial_rules *rules, const struct trial_outcome *
     enter(rules, rules->plan.is_admitted && !is_excused(rules) ? PHASE_BUILT : PHASE_RENDERED);
 }
 
-/* Only a stop signal interrupts the reload, and the next step then reverts. */
+/* Begins the trial. An interrupted reload is not recorded as a failure here: only a stop signal
+ * interrupts it, and the next step then reverts anyway. */
 static void finish_switch(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     enter(rules, PHASE_TRYING);
@@ -550,7 +557,8 @@ enum trial_answer trial_rules_answer(const struct trial_rules *rules)
     return !is_open(plan) || (is_joined(rules, plan) && is_done) ? ANSWER_ACKNOWLEDGE : ANSWER_NONE;
 }
 
-/* An ignored plan is not acknowledged, because its publisher would take that for a pass. */
+/* A plan that this machine ignores is answered with a failure, because the publisher would take an
+ * acknowledgement to mean that the machine has passed. */
 enum trial_failure trial_rules_failure(const struct trial_rules *rules)
 {
     const struct trial_plan *plan = &rules->plan;

@@ -1,9 +1,15 @@
 /* trial_rules.h - PURE: decides how one machine takes part in a staged release.
  *
- * The caller passes each synced event of the watch on the plan to trial_rules_see. It asks
- * trial_rules_next for a step, performs it, and passes the outcome to trial_rules_finish; no event
- * may be passed between these two calls. After an event or a step, trial_rules_answer says what to
- * report for the last event. The steps are performed in trial.h. */
+ * The publisher first asks which machines are ready (the call). Once admitted to a stage, this
+ * machine builds the new version (the candidate) from its local copy of the prefix plus the
+ * release's changes. It then switches to the candidate, and must stay healthy for the bake time.
+ * This is the trial. Meanwhile, the link `good` points to the previous version, so that the machine
+ * can revert.
+ *
+ * The caller watches the plan's key, and calls trial_rules_see for each event that leaves the watch
+ * up to date. The caller then asks trial_rules_next for a step, performs it, and passes the outcome
+ * to trial_rules_finish; no event may be passed between these two calls. After an event or a step,
+ * trial_rules_answer says what to report for the last event. The steps are performed in trial.h. */
 #ifndef DELIVERY_RELEASE_TRIAL_RULES_H
 #define DELIVERY_RELEASE_TRIAL_RULES_H
 
@@ -36,7 +42,9 @@ struct trial_plan {
     bool is_listed;    /* this machine was ready at a call */
     bool was_admitted; /* this machine is admitted, or was admitted earlier */
     bool is_surveyed;  /* this machine must report whether the change affects it */
-    bool needs_list;   /* this machine must read its list; until then it counts as unlisted */
+    /* This machine must still look itself up in its list (release_roster.h); until then it counts
+     * as unlisted. */
+    bool needs_list;
 };
 
 struct trial_facts {
@@ -44,7 +52,7 @@ struct trial_facts {
     /* The last complete state of the prefix in this machine's local copy. */
     uint64_t history, id;
     struct release_fingerprint fingerprint;
-    bool is_live;         /* the directory was brought to that state, and reloaded */
+    bool is_live;         /* the directory has that state, and the service was reloaded */
     uint64_t rest_end_ms; /* no trial begins before this time */
     bool is_stopping, signs_off;
     const char *update_error; /* why an update or a reload keeps failing, or NULL */
@@ -55,18 +63,21 @@ struct trial_facts {
 enum trial_step {
     STEP_WAIT,        /* wait for an event, or until `due_ms` */
     STEP_RUN_HEALTH,  /* run the health command */
-    STEP_CHECK_EDITS, /* if the live files are edited, run the check on them */
+    STEP_CHECK_EDITS, /* run the check command if the live files were edited locally */
     STEP_CONFIRM,     /* read the plan linearizably, and this machine's list if needed */
-    STEP_BUILD,       /* verify the body, build the copy plus the changes, and run the check */
-    STEP_DISCARD,     /* remove what was built */
-    STEP_SWITCH,      /* point `good` at the live version, switch, and reload */
-    STEP_FOLLOW,      /* update the directory from the copy, comparing all files; keep `good` */
-    STEP_KEEP,        /* drop `good` */
-    STEP_REVERT,      /* rename `good` to the directory, and reload; only the rename can fail */
-    STEP_RECALL,      /* read the answers that an earlier process has stored */
-    STEP_ANNOUNCE,    /* wait until the report is stored */
-    STEP_LOCATE,      /* read the list of this machine for the plan of the last event */
-    STEP_CONNECT,     /* make sure that the candidate is unedited, and open a new connection */
+    /* Verify the release's changes, build the candidate, and run the check command. */
+    STEP_BUILD,
+    STEP_DISCARD,  /* remove what was built */
+    STEP_SWITCH,   /* point `good` at the live version, switch, and reload */
+    STEP_FOLLOW,   /* update the directory from the copy, comparing all files; keep `good` */
+    STEP_KEEP,     /* keep the live version, and remove `good` */
+    STEP_REVERT,   /* rename `good` to the directory, and reload; only the rename can fail */
+    STEP_RECALL,   /* read the answers that an earlier process has stored */
+    STEP_ANNOUNCE, /* wait until the cluster has stored the report of the switch */
+    STEP_LOCATE,   /* read the list of this machine for the plan of the last event */
+    /* Check that the candidate's files are unedited, and that a new connection to the cluster can
+     * be opened. */
+    STEP_CONNECT,
 };
 
 struct trial_outcome {
@@ -74,9 +85,10 @@ struct trial_outcome {
     bool is_ok;
     uint64_t begin_ms, end_ms;
     struct trial_plan plan; /* STEP_CONFIRM and STEP_LOCATE: what was read */
-    bool is_interrupted;    /* by a stop signal, or because of trial_rules_interrupts */
-    bool is_unchanged;      /* STEP_BUILD: the candidate equals the live version */
-    uint64_t answers;       /* STEP_RECALL: the stored flags for the release `joined` */
+    /* The step was cut short by a stop signal, or because of trial_rules_interrupts. */
+    bool is_interrupted;
+    bool is_unchanged; /* STEP_BUILD: the candidate equals the live version */
+    uint64_t answers;  /* STEP_RECALL: the flags stored for the current release */
 };
 
 /* What is reported for the plan. */
@@ -88,7 +100,7 @@ enum trial_failure {
     FAILURE_OF_UPDATE,      /* see `update_error` */
     FAILURE_PLAN_IGNORED,   /* the plan has another history or format */
     FAILURE_NOT_READY,      /* this process was not ready at the call */
-    FAILURE_PREFIX_CHANGED, /* the release no longer applies to the keys */
+    FAILURE_PREFIX_CHANGED, /* the prefix has changed since the release was computed */
     FAILURE_CUT_OFF,        /* no contact with the cluster for TRIAL_SILENCE_MS */
     FAILURE_STOPPED,        /* the process was stopped by a signal, or crashed */
     FAILURE_RELEASE_ENDED,  /* the release ended without a promotion */
@@ -110,14 +122,14 @@ enum trial_phase {
     PHASE_DONE,      /* the machine has finished with this release */
 };
 
-/* What a machine knows about its part in the release `joined`. */
+/* What a machine knows about its part in its current release, `trial_rules.joined`. */
 struct trial_part {
     bool is_asked;    /* some plan of the release has asked for answer flags */
     bool was_healthy; /* a health check has passed on the candidate */
     bool was_ready, has_switched, has_left, has_update_error;
     uint64_t effect;    /* RELEASE_ANSWER_AFFECTED, RELEASE_ANSWER_UNAFFECTED or 0 */
     uint64_t back;      /* RELEASE_ANSWER_BACK and RELEASE_ANSWER_UNHEALTHY */
-    uint64_t inherited; /* the answers of an earlier process */
+    uint64_t inherited; /* the flags that an earlier `sync` process reported */
 };
 
 struct trial_rules {
@@ -149,8 +161,8 @@ struct trial_plan trial_rules_summarize(const struct release_plan *plan, uint64_
 /* `has_good` says that an earlier process has left a trial unfinished. */
 void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_good);
 
-/* Handles a synced event of the watch on the plan. `history` and `is_stale` come from that
- * event. */
+/* Handles an event that leaves the watch on the plan up to date. `history` and `is_stale` come from
+ * that event. */
 void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, uint64_t history,
                      bool is_stale, uint64_t now_ms);
 

@@ -8,9 +8,13 @@
 #include "protocol/log/key_filter.h"
 
 enum {
-    MARKER_PATIENCE_S = 60, /* each put of a large publish rewrites its marker */
-    PAGE_BYTES = 64 << 10,  /* smaller than a slice, so that a page ends at the first slice */
-    WATCHED_MS = 200,       /* time limit for examining prefixes known only from consumers */
+    /* A publisher is presumed dead if its marker key is this old, because each put of a large
+     * publish rewrites the marker. */
+    MARKER_PATIENCE_S = 60,
+    /* Smaller than a slice of a release's stored changes, so that a page ends at the first slice
+     * and the remaining slices can be skipped. */
+    PAGE_BYTES = 64 << 10,
+    WATCHED_MS = 200, /* time limit for examining prefixes known only from consumers */
 };
 
 struct search {
@@ -95,7 +99,8 @@ static struct span prefix_of(struct span key)
     return SPAN(key.data + root, has_prefix ? (size_t)(end + 1 - key.data) - root : 0);
 }
 
-/* If the newest change of the prefix cannot be found, the release is left out. */
+/* Adds an aborted release to `list->failed`, unless its prefix has changed since the release began.
+ * If the newest change of the prefix cannot be found, the release is left out. */
 static void add_failed(struct search *search, struct span prefix, const struct release_plan *plan,
                        uint64_t written_ns)
 {
@@ -119,7 +124,9 @@ static void add_failed(struct search *search, struct span prefix, const struct r
     failed->written_ns = written_ns;
 }
 
-/* A plan that claims to be open is read again, to learn whether it is from before a restore. */
+/* If the row is the plan of an open or failed release, adds the release to the list. An open plan
+ * is read again together with the cluster's history id, because a plan from before a restore no
+ * longer counts as open. */
 static enum ca_code add_plan(struct search *search, const struct ca_row *row)
 {
     SCOPED(release) release = {0};

@@ -1,7 +1,8 @@
 /* unfinished.h - finds the open and the failed releases, and the unfinished large publishes.
  *
- * Markers cannot be found without reading all keys, so only some prefixes are examined: those that
- * have a plan or an announcement under RELEASE_ROOT, and those that named consumers watch. */
+ * An unfinished large publish leaves a marker key (prefix_marker.h). Finding every marker would
+ * require reading all keys, so only some prefixes are examined: prefixes that have a release plan
+ * or a large publish's hint key under RELEASE_ROOT, and prefixes that named consumers watch. */
 #ifndef DELIVERY_RELEASE_UNFINISHED_H
 #define DELIVERY_RELEASE_UNFINISHED_H
 
@@ -21,8 +22,8 @@ struct unfinished {
     char message[RELEASE_MESSAGE_SIZE];
 };
 
-/* The latest release of a prefix, if it was aborted without a request, and the prefix has not
- * changed since. */
+/* The latest release of a prefix, if it was aborted by a failure rather than by a user, and the
+ * prefix has not changed since. */
 struct failed_release {
     char prefix[RELEASE_KEY_SIZE], id[RELEASE_ID_SIZE];
     char message[RELEASE_MESSAGE_SIZE], reason[RELEASE_REASON_SIZE];

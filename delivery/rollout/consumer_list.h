@@ -11,8 +11,8 @@
 struct consumer_list {
     struct ca_consumer_page all; /* the rows of all pages; other fields from the last page */
     struct bytes pages;          /* array of struct ca_consumer_page, which own the strings */
-    uint32_t enough;     /* if set, reading stops after a page that exceeds this number of rows */
-    bool is_all_at_head; /* it was read by consumer_list_read_at_head, without a pattern */
+    uint32_t enough;     /* if set, no further page is read once the list has more rows than this */
+    bool is_all_at_head; /* the list was read by consumer_list_read_at_head, without a pattern */
 };
 
 /* Reads the consumers whose names match `pattern`, which may be NULL, into an empty list. If
@@ -38,7 +38,8 @@ void consumer_list_write_details(struct json_out *json, const struct ca_consumer
 /* Returns true if the consumer can receive keys that begin with `prefix`. */
 bool consumer_list_follows(const struct ca_consumer_info *info, const char *prefix);
 
-/* Returns the row NAME.release of a machine in a list that is sorted by name, or NULL. */
+/* Returns the consumer NAME.release, through which the machine `name` reports on staged releases,
+ * or NULL. The list must be sorted by name. */
 const struct ca_consumer_info *consumer_list_find_answer(const struct consumer_list *list,
                                                          const char *name);
 

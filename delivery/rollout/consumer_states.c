@@ -21,7 +21,8 @@ static enum rollout_state state_of_position(const struct consumer_states *states
     return info->state == CA_CONSUMER_FAILED ? ROLLOUT_FAILED : ROLLOUT_BEHIND;
 }
 
-/* An unhealthy machine that lacks the change is only behind, because the change may cure it. */
+/* An unhealthy machine that lacks the change counts as behind rather than failed, because the
+ * change may make it healthy again. */
 enum rollout_state consumer_states_of(const struct consumer_states *states,
                                       const struct ca_consumer_info *info)
 {
@@ -86,7 +87,8 @@ static bool has_missed_keys(struct consumer_states *states, struct ca *ca,
     return states->has_keys;
 }
 
-/* `is_gone` may be NULL. */
+/* Sorts the listed consumers into `consumers`, `others` and `gone`, and recomputes the totals.
+ * `is_gone` may be NULL. */
 static void count(struct consumer_states *states, struct ca *ca, consumer_filter *is_gone,
                   const void *owner)
 {
@@ -97,7 +99,8 @@ static void count(struct consumer_states *states, struct ca *ca, consumer_filter
     bytes_clear(&states->consumers);
     bytes_clear(&states->others);
     bytes_clear(&states->gone);
-    /* Log time stands still while nothing is written. */
+    /* The log time in the listing stands still while nothing is written, so use the client's
+     * estimate if that is later. */
     states->now_ns = max_u64(all->now, ca_log_time(ca));
     for (uint32_t i = 0; i < all->count; i++) {
         const struct ca_consumer_info *info = &all->at[i];
@@ -122,9 +125,9 @@ static void count(struct consumer_states *states, struct ca *ca, consumer_filter
     }
 }
 
-/* Returns the first pattern that matches no counted consumer, or an empty span. If there is a
- * rejected report, all patterns count as matched, because its row also stands for consumers whose
- * names are not listed. */
+/* Returns the first pattern that matches no counted consumer, or an empty span. If the cluster has
+ * rejected the reports of any consumer, all patterns count as matched, because a row with
+ * `is_rejected` can also stand for other rejected consumers, whose names are not listed. */
 static struct span find_unmatched(const struct consumer_states *states, struct span patterns)
 {
     while (patterns.size > 0 && states->rejected == 0) {
@@ -177,7 +180,8 @@ static bool may_lack(const struct ca_consumer_info *info, const char *prefix)
            !release_plan_is_watched(info->prefix);
 }
 
-/* A consumer that was removed meanwhile keeps its state. */
+/* Reads whether one consumer has `change`, and updates `info->state`. If the consumer has been
+ * removed in the meantime, the state is left as it is. */
 static enum ca_code read_state(struct ca_consumer_info *info, struct ca *ca, uint64_t change)
 {
     SCOPED(consumer_list) list = {0};

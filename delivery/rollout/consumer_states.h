@@ -1,4 +1,5 @@
-/* consumer_states.h - reads which consumers have a change. */
+/* consumer_states.h - finds out which consumers have received a given change, which are behind, and
+ * which have failed. */
 #ifndef DELIVERY_ROLLOUT_CONSUMER_STATES_H
 #define DELIVERY_ROLLOUT_CONSUMER_STATES_H
 
@@ -15,7 +16,9 @@ struct consumer_states {
     const void *owner;
     const char *prefix;     /* only consumers that can receive keys under it count; NULL: all */
     bool needs_one_healthy; /* fail if every consumer has the change and is unhealthy */
-    bool is_superseded;     /* a later change is to blame for machines that are unhealthy */
+    /* The prefix has a later change, so machines that became unhealthy do not count as failures of
+     * `change`. */
+    bool is_superseded;
     bool is_at_head;
     bool has_scanned, has_keys; /* whether `prefix` was scanned, and whether it has keys */
     uint64_t now_ns;            /* log time, to compare with `acked` */
@@ -38,10 +41,10 @@ enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
 enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct ca *ca,
                                           const char *pattern);
 
-/* Counts all consumers for `change`. `states` is either zeroed, or was counted without a pattern
- * for a later change. A consumer that has a change also has all earlier changes, so in a long list
- * only the consumers that lacked the later change are read again. Returns the errors of
- * consumer_states_open. */
+/* Determines the states of all consumers for `change`. `states` must either be zeroed, or hold the
+ * result for a later change, read without a pattern. A consumer that has a change also has all
+ * earlier changes, so in a long list only the consumers that lacked the later change are read
+ * again. Returns the errors of consumer_states_open. */
 enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *ca, uint64_t change,
                                     const char *prefix);
 
@@ -50,7 +53,8 @@ typedef bool consumer_filter(const void *owner, const struct ca_consumer_info *i
 void consumer_states_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
                             consumer_filter *is_gone, const void *owner);
 
-/* Returns a consumer that is counted, in the order of the names, or NULL after the last one. */
+/* These functions return the entry `slot` of `consumers`, `others` and `gone` respectively, or NULL
+ * after the last entry. The entries are sorted by name. */
 const struct ca_consumer_info *consumer_states_counted(const struct consumer_states *states,
                                                        size_t slot);
 const struct ca_consumer_info *consumer_states_other(const struct consumer_states *states,
@@ -67,7 +71,7 @@ enum rollout_state consumer_states_of(const struct consumer_states *states,
 const char *consumer_states_cause(const struct consumer_states *states,
                                   const struct ca_consumer_info *info);
 
-/* Writes the result and the number of consumers in each state, into an object that is open. */
+/* Writes the result and the number of consumers in each state, into an open JSON object. */
 void consumer_states_write_counts(const struct consumer_states *states, struct json_out *json);
 void consumer_states_close(struct consumer_states *states);
 

@@ -6,7 +6,8 @@
 #include "delivery/format/release_answer.h"
 #include "delivery/format/release_plan.h"
 
-/* A running machine reports its trial within this time after it has announced the switch. */
+/* After a machine announces that it is switching to a release, it reports CA_REPORT_TRYING within
+ * this time, unless it has died. */
 enum { REPORT_DELAY_NS = 2000000000 };
 
 struct stored_plan {
@@ -63,9 +64,11 @@ static enum ca_code find_plan(struct search *search, const char *prefix,
     return number == count ? read_plan(search->ca, prefix, *stored) : CA_OK;
 }
 
-/* Returns the flag that the report of the machine lacks, or 0. The flags of an answer stay until
- * the machine has reverted, however many releases follow. The lists of a large release are not
- * needed, because all its machines store a flag before they switch. */
+/* Returns the flag, CA_REPORT_TRYING or CA_REPORT_REVERTING, that should be added to the machine's
+ * report `info`, or 0. The flag is inferred from `answer`, the report of the machine's NAME.release
+ * consumer, which keeps its flags until the machine has reverted, even if other releases follow.
+ * The machine lists of a large release need not be read, because each of its machines stores
+ * RELEASE_ANSWER_SWITCHING before it switches. */
 static uint64_t missing_flag(const struct stored_plan *stored, const struct ca_consumer_info *info,
                              const struct ca_consumer_info *answer, uint64_t now_ns)
 {
@@ -99,8 +102,9 @@ static enum ca_code find_answer(struct search *search, const char *name,
     return code;
 }
 
-/* Adds the flag that the machine's NAME.release answer implies. This also finds a canary whose
- * report of its trial has not arrived, or that sends no such report. */
+/* Adds the flag that the machine's NAME.release answer implies. This also finds a machine that has
+ * switched to a release but whose CA_REPORT_TRYING report has not arrived, or that sends no such
+ * report. */
 static enum ca_code mark_unanswered(struct search *search, const struct stored_plan *stored,
                                     struct ca_consumer_info *info)
 {
@@ -125,7 +129,7 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
 }
 
 /* A fleet can have thousands of prefixes, so the plan of a prefix other than `wanted` is read only
- * for a machine that is in a trial or has not acknowledged that plan. */
+ * for a machine that is trying a release or has not acknowledged that plan. */
 static enum ca_code examine_if_needed(struct search *search, struct ca_consumer_info *info,
                                       const char *wanted)
 {

@@ -9,9 +9,9 @@
 
 /* Adds flags to the rows in `consumers`, which the caller has already read: CA_REPORT_REVERTING for
  * a machine that may still run an ended release, and CA_REPORT_TRYING for a machine that died in an
- * open release before it could report its trial. Unless `prefix` is NULL, only machines that can
- * receive keys under it are considered. A plan that this client may not read is skipped. Returns
- * the other errors of ca_get_key and ca_consumer_page. */
+ * open release before it could report that it was trying the new version. Unless `prefix` is NULL,
+ * only machines that can receive keys under it are considered. A plan that this client may not read
+ * is skipped. Returns all other errors of ca_get_key and ca_consumer_page. */
 enum ca_code ended_trials_mark(struct consumer_list *consumers, struct ca *ca, const char *prefix);
 
 #endif

@@ -1,6 +1,7 @@
 /* presence_map.h - PURE: combines what the members of a cluster have heard from named watchers.
  *
- * The members are asked in presence_survey.h. All ages come from the nodes. */
+ * The members are asked in presence_survey.h. All ages are measured by the members, not by this
+ * client. */
 #ifndef DELIVERY_ROLLOUT_PRESENCE_MAP_H
 #define DELIVERY_ROLLOUT_PRESENCE_MAP_H
 
@@ -21,18 +22,18 @@ struct presence_gap {
     const char *reason; /* a constant, such as "does not reply" */
 };
 
-/* A zeroed map is empty. Set a random key in `names` before the first row. */
+/* A zeroed map is empty. Fill `names.key`, the hash seed, with random bytes before adding a row. */
 struct presence_map {
     struct presence_gap gaps[CA_MEMBERS_MAX];
     uint32_t gap_count;
-    bool lacks_endpoints; /* there are more members than endpoints */
+    bool lacks_endpoints; /* this client has no endpoint for some members */
     bool is_starting;     /* every member that has answered has just started */
     uint64_t now_ns;      /* the latest log time of a member */
     struct string_table names;
     struct bytes newest, processes;
 };
 
-/* What is known of one name. */
+/* What the members together have heard from the watchers that use one name. */
 struct presence_contact {
     uint64_t age_ms;    /* time since any member heard from the name; UINT64_MAX if never */
     uint32_t processes; /* number of processes polling concurrently; above 1 for cloned machines */

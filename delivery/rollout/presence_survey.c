@@ -29,7 +29,8 @@ struct survey {
 
 /* ---- one node -------------------------------------------------------------------------------- */
 
-/* Reads all presence rows of one node. Returns why they may be incomplete, or NULL. */
+/* Reads which watchers one node has heard from. Returns why the result may be incomplete, or
+ * NULL. */
 static const char *read_pages(struct survey *survey, struct ca *ca, int slot)
 {
     char after[NAME_SIZE];
@@ -135,8 +136,8 @@ static void read_members(struct survey *survey, struct ca *ca)
     }
 }
 
-/* Returns why some members were not reached. Only a handle with keys learns the members' endpoints,
- * so a handle without keys may have no endpoint for a member. */
+/* Returns why some members were not reached. Only a client handle that connects with CURVE keys
+ * learns the members' endpoints, so any other handle may have no endpoint for a member. */
 static const char *explain_missing(const struct survey *survey)
 {
     uint32_t unanswered = 0;

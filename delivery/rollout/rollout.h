@@ -33,15 +33,16 @@ struct rollout {
 bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t acked_ns,
                  uint64_t now_ns);
 
-/* Returns true if `seen_within_s` is too short to be checked against a watcher's hourly reports. */
+/* Returns true if `seen_within_s` is so short that it must be checked against heartbeats, because
+ * an idle watcher reports only once an hour. */
 bool rollout_needs_heartbeats(const struct rollout *rollout);
 
 /* Returns the number of consumers, without those that are ignored. */
 uint64_t rollout_total(const struct rollout *rollout);
 enum rollout_result rollout_result(const struct rollout *rollout);
 
-/* Returns true if a caller that may wait should ask again. Consumers that have never reported are
- * awaited only if they are expected, so that a mistyped pattern fails immediately. */
+/* Returns true if a caller that may wait should ask again. If no consumer matches, the rollout is
+ * pending only if `expected` is set, so that a mistyped pattern fails immediately. */
 bool rollout_is_pending(const struct rollout *rollout);
 
 /* Returns how long a waiting caller pauses before it asks again, after it has read `rows` consumers

@@ -1,5 +1,5 @@
-/* file_row.h - the change that publishes a file, and how it differs from the current change of its
- * key. */
+/* file_row.h - builds the row that publishes a file, and compares it with the row that is currently
+ * stored under the file's key. */
 #ifndef DELIVERY_SOURCE_FILE_ROW_H
 #define DELIVERY_SOURCE_FILE_ROW_H
 

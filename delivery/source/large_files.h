@@ -1,7 +1,8 @@
 /* large_files.h - finds the changes for the files that are too large for one key.
  *
- * The keys of a file's parts do not sort directly after the file's name. These files are therefore
- * deferred, and compared when the whole prefix has been read. */
+ * Such a file is stored as several parts and an index (split_file.h). The keys of the parts do not
+ * sort directly after the file's name. These files are therefore deferred, and compared when the
+ * whole prefix has been read. */
 #ifndef DELIVERY_SOURCE_LARGE_FILES_H
 #define DELIVERY_SOURCE_LARGE_FILES_H
 
@@ -28,8 +29,8 @@ struct large_files {
 };
 
 /* Call large_files_take_file and large_files_take_key in key order. large_files_take_file returns
- * true if the file is large and has been deferred. It then also adds a deletion of `current`,
- * unless that is NULL. */
+ * true if the file is large and has been deferred. It then also adds a deletion of `current`, the
+ * row stored under the file's own key, unless `current` is NULL. */
 bool large_files_take_file(struct large_files *large, const struct source_file *file,
                            const struct ca_row *current);
 
@@ -40,8 +41,9 @@ bool large_files_take_key(struct large_files *large, const struct ca_row *row);
 /* Returns the file with this key if it was deferred, or NULL. */
 struct large_file *large_files_find(const struct large_files *large, struct span key);
 
-/* Reads the row that has the file's tags and private mark. `*page` stays NULL if there is none.
- * Returns an error of ca_get_key_at. */
+/* Reads the stored row that has the file's tags and says whether it is private: the index if it
+ * exists, and otherwise the file's own key. `*page` stays NULL if neither exists. Returns an error
+ * of ca_get_key_at. */
 enum ca_code large_files_read_current(const struct large_files *large,
                                       const struct large_file *file, struct ca_page **page);
 

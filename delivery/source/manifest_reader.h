@@ -1,8 +1,8 @@
-/* manifest_reader.h - reads the file in which `sync` has recorded the files of a version.
+/* manifest_reader.h - reads a manifest, in which `sync` lists the files of one version of its
+ * directory.
  *
- * The file is written by delivery/sync/version_manifest.h. `publish` needs it too, because a
- * directory written by `sync` is a copy of another prefix, whose private marks must not get
- * lost. */
+ * The manifest is written by delivery/sync/version_manifest.h. `publish` reads it too: if a
+ * directory that `sync` has written is published again, its private files must stay private. */
 #ifndef DELIVERY_SOURCE_MANIFEST_READER_H
 #define DELIVERY_SOURCE_MANIFEST_READER_H
 

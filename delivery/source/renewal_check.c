@@ -9,7 +9,8 @@
 
 #include <inttypes.h>
 
-/* The certificate borrows from `body`. */
+/* Parses the certificate in a credentials file, and returns false if there is no valid one. The
+ * certificate borrows from `body`. */
 static bool read_certificate(struct span file, struct bytes *body, struct certificate *certificate)
 {
     const struct span start = SPAN_TEXT("    certificate = \"");

@@ -5,8 +5,9 @@
 
 #include "client/changeagent.h"
 
-/* Returns true if both rows are credentials files for the same public key, and `to` loses the
- * permission that `from` has to watch `prefix` or the row's own key. `from` may be NULL. */
+/* Returns true if both rows are credentials files for the same public key, and the old certificate
+ * in `from` may watch `prefix`, or the key that stores the file, but the new certificate in `to`
+ * may not. `from` may be NULL. */
 bool renewal_check_locks_out(const struct ca_row *from, const struct ca_row *to,
                              const char *prefix);
 
@@ -21,7 +22,8 @@ struct renewal_check {
 };
 
 /* Records the file at `path` if both rows are credentials without a secret, and their client would
- * reject `to`, or might not reach the nodes of `ca` with it. `from` may be NULL. */
+ * reject `to`, or might be unable to connect with `to` to the nodes that the handle `ca` uses.
+ * `from` may be NULL. */
 void renewal_check_add(struct renewal_check *check, const struct ca *ca, const char *path,
                        const struct ca_row *from, const struct ca_row *to);
 

@@ -188,8 +188,9 @@ static bool is_skipped(const char *name)
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, ".git") == 0;
 }
 
-/* A mounted ConfigMap or Secret has its files in a directory such as ..2026_01_01, to which the
- * link ..data leads. The visible names are links into that directory. */
+/* Recognizes a Kubernetes volume by its ..data link. A mounted ConfigMap or Secret has its files in
+ * a directory such as ..2026_01_01, to which the link ..data leads. The visible names are links
+ * into that directory. */
 static bool is_kubernetes_volume(DIR *directory)
 {
     struct stat status;
@@ -282,8 +283,9 @@ static bool check_count(const struct walk *walk)
     return false;
 }
 
-/* Marks the files that match, and returns false if there are none. A link to a private file is a
- * copy of it, so the name of the target counts too. */
+/* Marks the files that match `pattern` as private, and returns false if there are none. A symbolic
+ * link is published as a copy of its target, so the pattern is also matched against the target's
+ * path. */
 static bool mark_private(const struct walk *walk, const char *pattern)
 {
     bool has_matched = false;

@@ -32,8 +32,9 @@ struct source_tree {
     bool has_unmatched_pattern; /* a --private pattern matches no file, even after stripping */
 };
 
-/* Lists the files that the options select. Returns false if an entry cannot be published; the first
- * few of each cause are named on stderr. An empty directory only causes a warning. */
+/* Lists the files that the options select. Returns false if an entry cannot be published; for each
+ * cause, the first few such entries are printed to stderr. An empty directory only causes a
+ * warning. */
 bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix,
                       const struct source_options *options);
 void source_tree_close(struct source_tree *tree);

@@ -23,7 +23,7 @@ static void name_live_version(const struct audit *audit, char name[AUDIT_VERSION
     span_to_string(name, AUDIT_VERSION_SIZE, SPAN_TEXT(slash != NULL ? slash + 1 : ""));
 }
 
-/* Loads the stored health. A pass recorded for a version that is no longer live becomes
+/* Loads the stored health. HEALTH_PASSED for a version that is no longer live becomes
  * HEALTH_CHANGED, because another process may have switched versions without running the health
  * command. */
 static void load_health(struct audit *audit)

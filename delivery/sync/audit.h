@@ -1,5 +1,6 @@
-/* audit.h - performs the steps that audit_rules.h decides on, and keeps the health of the service
- * in the file STATE/health, so that a restart of `sync` does not hide a regression. */
+/* audit.h - runs the health command and checks the live files for local edits, when audit_rules.h
+ * says so. The service's health is kept in the file `health` in the state directory, so that a
+ * restart of `sync` does not hide that a change has made the service unhealthy. */
 #ifndef DELIVERY_SYNC_AUDIT_H
 #define DELIVERY_SYNC_AUDIT_H
 
@@ -8,13 +9,14 @@
 
 enum { AUDIT_VERSION_SIZE = 64 };
 
-/* The content of STATE/health. Older versions of `sync` read and write only `health`. */
+/* The content of the file `health`. Older versions of `sync` read and write only the first
+ * field. */
 struct stored_health {
     struct health health;
     char version[AUDIT_VERSION_SIZE]; /* the name of the version that was live */
 };
 
-/* A zeroed audit does nothing, which is the case with --sqlite. */
+/* A zeroed audit does nothing, so `sync --sqlite` leaves it zeroed. */
 struct audit {
     struct directory *directory; /* borrowed */
     struct audit_rules rules;
