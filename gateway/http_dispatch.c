@@ -155,11 +155,13 @@ static bool check_size(struct http_request *request)
     return request->reply.status == 0;
 }
 
-/* Stores one request header, or rejects it if it is malformed. libmicrohttpd 0.9.75 appends the
- * second line of a folded header to a copy of the header's name. The text of the name does not
- * reveal this, but the copy no longer precedes the value in memory, so the addresses are compared.
- * Version 1.0 is exempt from this check: it joins the lines with spaces, as RFC 9112 permits, and
- * may store values at any address. */
+/* Stores one request header, or rejects it if it is malformed.
+ *
+ * A folded header, which continues on a second line, is rejected because libmicrohttpd 0.9.75
+ * misparses it: the library copies the header's name and appends the second line to that copy. This
+ * can be detected only by address: a name normally precedes its value in memory, but the copy does
+ * not. Version 1.0 is exempt from this check: it joins the lines with spaces, as RFC 9112 permits,
+ * and may store values at any address. */
 static enum MHD_Result add_header(void *owner, enum MHD_ValueKind kind, const char *name,
                                   const char *value)
 {
@@ -190,7 +192,7 @@ static bool read_headers(struct http_request *request)
     return !request->skips_body;
 }
 
-/* Rejects the conditions that the route would not evaluate. */
+/* Rejects a request with a conditional header, such as If-Match, that its route would ignore. */
 static bool check_conditions(struct http_request *request)
 {
     static const char *const never[] = {"Content-Range", "If-Range", "If"};

@@ -20,9 +20,12 @@
 
 enum {
     CONNECTION_MEMORY = 48 << 10, /* for headers of the allowed size, and a little more */
-    SPARE_CONNECTIONS = 64,   /* accepted beyond the capacity, to tell clients that it is reached */
-    CLOSING_CONNECTIONS = 64, /* shut down, but not yet closed by libmicrohttpd */
-    DISCARDED_MAX = 1 << 30,  /* an oversized body is read and discarded up to this many bytes */
+    /* Connections accepted beyond the capacity, so that clients can be told that the gateway is
+     * full. */
+    SPARE_CONNECTIONS = 64,
+    /* Room for connections that were shut down, but that libmicrohttpd has not closed yet. */
+    CLOSING_CONNECTIONS = 64,
+    DISCARDED_MAX = 1 << 30, /* an oversized body is read and discarded up to this many bytes */
 };
 
 /* ---- replies -----------------------------------------------------------------------------------
@@ -216,7 +219,7 @@ static enum MHD_Result send_when_due(struct http_request *request)
 static enum MHD_Result begin(struct http_server *server, struct http_request *request,
                              const char *method, const char *version)
 {
-    /* make_room has shut the socket down, so no reply could be sent. */
+    /* Drop the request if make_room has shut its socket down, because no reply could be sent. */
     if (request->socket->client == NULL)
         return MHD_NO;
     bool needs_certificate = server->options.client_ca != NULL;

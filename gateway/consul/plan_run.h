@@ -1,8 +1,9 @@
-/* plan_run.h - builds plans against the cluster and sends their puts.
+/* plan_run.h - executes plans. A plan (plan.h) reads keys from the cluster and produces one put,
+ * which takes effect only if those keys have not changed in the meantime.
  *
  * A plan that takes effect has seen every write that was acknowledged before it began. After a
- * conflict the plan is built again, for up to 9 s. A plan without changes sends nothing, and is
- * based on a single state of the log. */
+ * conflict the plan is built again, for up to 9 s. A plan that writes no key sends no put, and all
+ * of its reads see the same point in the log. */
 #ifndef GATEWAY_CONSUL_PLAN_RUN_H
 #define GATEWAY_CONSUL_PLAN_RUN_H
 
@@ -10,8 +11,9 @@
 #include "gateway/http/http_request.h"
 
 /* Fills an empty plan. It may be called several times, so it must not keep results of an earlier
- * call. An error ends the run and sends nothing. With plan_fail, ERR_BAD_REQUEST gives the status
- * 400, ERR_DENIED 403, ERR_NOT_FOUND 404, ERR_LIMIT 413, and any other error 500. */
+ * call. An error ends the run and sends nothing. An error that is reported with plan_fail
+ * determines the HTTP status: 400 for ERR_BAD_REQUEST, 403 for ERR_DENIED, 404 for ERR_NOT_FOUND,
+ * 413 for ERR_LIMIT, and 500 otherwise. */
 typedef enum err plan_build(struct plan *plan, void *owner);
 
 /* Describes a job. Its callbacks may run in any thread, but never concurrently. */
@@ -27,10 +29,10 @@ struct plan_job {
     /* Jobs with the same key in `turn` run in order. The key is borrowed; if it is empty, the job
      * does not wait for other jobs. */
     struct span turn;
-    /* Set if the job only writes a small value to the key `turn`. When several such jobs of one
-     * client are queued for that key, they share one plan and one put, with one change per job. The
-     * first attempt uses a value that may be out of date (plan_guess.h); the reads for these
-     * attempts are batched per client. */
+    /* Set if the job only writes a small value to the key that `turn` names. When several such jobs
+     * of one client are queued for that key, they share one plan and one put, with one change per
+     * job. The first attempt to build that plan relies on a read of the key that may be out of date
+     * (plan_guess.h). Such reads are batched per client. */
     bool may_share;
     bool is_read_only; /* the plan never has changes */
     bool is_stale;     /* a read-only job may read from a node that lags */
@@ -44,7 +46,8 @@ enum http_next plan_run_start(struct http_request *request, const struct plan_jo
 
 /* Builds one plan without a request or a token, in the calling thread, and encodes its put, which
  * the caller sends. The body is empty if the plan has no changes. Uses only `build` and `owner` of
- * the job, and `part_max` of the plan. Leaves the handle linearizable. */
+ * the job, and `part_max` of the plan. Afterwards, `ca` remains set to perform linearizable
+ * reads. */
 void plan_run_build(struct ca *ca, const struct plan_job *job, struct plan *plan,
                     struct bytes *body, struct ca_error *error);
 

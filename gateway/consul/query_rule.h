@@ -1,9 +1,10 @@
-/* query_rule.h - PURE: decides whether a read under /v1/ replies or waits.
+/* query_rule.h - PURE: decides whether a blocking query of the Consul API (/v1/) replies now or
+ * keeps waiting.
  *
- * If the index in a request is higher than the cluster's index, it comes from another key, from
- * before a restore, or from a node that is ahead of the one that was read. Only a linearizable read
- * may reply with a lower index. That reply is held briefly, so that a client that keeps its index
- * does not spin. */
+ * A client can send a higher index than the gateway finds. This happens if the client got its index
+ * for another key, before a restore, or from a node that is further ahead. The gateway replies with
+ * the lower index only after a linearizable read has confirmed it. That reply is delayed briefly,
+ * so that a client that keeps sending the same index does not spin. */
 #ifndef GATEWAY_CONSUL_QUERY_RULE_H
 #define GATEWAY_CONSUL_QUERY_RULE_H
 
@@ -21,8 +22,8 @@ struct query_rule {
 struct query_finding {
     uint64_t index, now_ms;
     bool is_linearizable;
-    /* True if the cluster has a new history, the gateway is stopping, or the client has
-     * disconnected. */
+    /* True if the cluster has a new history id (as after a restore), the gateway is stopping, or
+     * the client has disconnected. */
     bool ends_wait;
 };
 

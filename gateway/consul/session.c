@@ -19,7 +19,7 @@ enum { PAGE_KEYS = 10000 };
 struct call {
     char id[CONSUL_ID_SIZE + 1], alive[CONSUL_NAME_MAX];
     struct bytes record;            /* for create: the record to store */
-    const struct plan_key *renewed; /* for renew: the record that the last plan read */
+    const struct plan_key *renewed; /* for renew: the session record, as most recently read */
     bool has_ended; /* for destroy: the session has ended, and only its cleanup remains */
 };
 
@@ -191,7 +191,7 @@ enum http_next consul_session_destroy_start(struct http_request *request)
 /* ---- reads ----------------------------------------------------------------------------------- */
 
 /* The state of a request that lists sessions. A session that has ended is not shown, because some
- * of its keys may already be free. */
+ * of its locks may already have been released. */
 struct listing {
     struct http_request *request;
     struct json_out json;

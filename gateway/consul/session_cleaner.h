@@ -1,9 +1,10 @@
 /* session_cleaner.h - the thread that finds the sessions that have ended.
  *
- * It watches `_consul/` for records without their `alive` key, and hands them to cleanup_pool.h.
- * Every gateway runs a cleaner. The puts of session_plan.h are conditional, so cleaners can safely
- * repeat or interrupt each other's work. With credentials that may not read `_consul/`, the cleaner
- * does nothing and logs nothing. */
+ * A session has ended if its record, `_consul/session/ID`, exists but `_consul/alive/ID` does not.
+ * The cleaner watches for such sessions and passes them to cleanup_pool.h, which releases their
+ * locks. Every gateway runs a cleaner. The cleanup writes (session_plan.h) are conditional, so
+ * cleaners can safely repeat or interrupt each other's work. With credentials that may not read
+ * `_consul/`, the cleaner does nothing and logs nothing. */
 #ifndef GATEWAY_CONSUL_SESSION_CLEANER_H
 #define GATEWAY_CONSUL_SESSION_CLEANER_H
 

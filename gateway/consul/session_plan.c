@@ -6,10 +6,12 @@
 #include "gateway/consul/session_record.h"
 
 enum {
-    /* A put has a limited number of conditions. It needs one for each key that it frees, and more
-     * for the session's own keys. */
+    /* The maximum number of locked keys that one put unlocks or deletes. A put can have only a
+     * limited number of conditions, and needs one for each of these keys, plus a few for the keys
+     * that store the session itself. */
     KEYS_PER_PLAN = 60,
-    /* A released key is written again with its value, so a plan stops early if values are large. */
+    /* Unlocking a key rewrites its whole value, so a plan stops adding keys once it has read more
+     * than this many bytes. */
     BYTES_PER_PLAN = 256 << 10,
 };
 
@@ -33,7 +35,8 @@ static void write_empty(struct plan *plan, struct plan_key *key, uint64_t ttl_s)
 }
 
 /* Returns true if session `id` still holds the lock on `key`. A write or deletion through the
- * native API breaks a lock without removing the session's `held` key. */
+ * native API breaks a lock without removing the `held` key (layout.h) that records the lock for the
+ * session. */
 static bool is_held(const struct plan_key *key, struct span id)
 {
     return key->exists && span_is(id, key->value.session);
@@ -123,8 +126,9 @@ static void free_key(struct plan *plan, struct plan_key *key, const struct sessi
                     terms->delay_s);
 }
 
-/* Reads the list `held` and frees the keys that it names, unless the session is alive. With
- * `deletes_record`, also deletes the session record once no keys remain. */
+/* Lists the session's locks into `held`, and unlocks or deletes each locked key. Does nothing if
+ * the session is alive. With `deletes_record`, also deletes the session record once no keys
+ * remain. */
 static enum err clean(struct plan *plan, struct span id, struct plan_list *held,
                       bool deletes_record)
 {

@@ -1,5 +1,9 @@
 /* session_plan.h - PURE: the puts that create, renew and end a session.
  *
+ * A session is stored as a record with its settings, an `alive` key that exists until the session
+ * ends, and one `held` key for each lock (layout.h). To free a locked key means to unlock or delete
+ * it, depending on the session's settings.
+ *
  * Permissions are checked against the token in `plan->rights`. Each function also returns the
  * errors of plan_read. Locking and unlocking are in kv_ops.h. */
 #ifndef GATEWAY_CONSUL_SESSION_PLAN_H
@@ -15,19 +19,23 @@ void session_plan_create(struct plan *plan, struct span id, struct span record);
 MUST_USE enum err session_plan_renew(struct plan *plan, struct span id,
                                      const struct plan_key **record);
 
-/* Ends a session. If it holds keys, this sets `has_more`, and session_plan_clean must follow, so
- * that a validator of those keys cannot keep the session alive. Returns ERR_DENIED unless the token
- * may use the session, or the session holds keys and the token may write them all. */
+/* Ends a session. If the session holds locks, this sets `plan->has_more`, and the caller must then
+ * free the locked keys with session_plan_clean. They are freed in a separate put, so that a
+ * validator that rejects writes to them cannot keep the session alive.
+ *
+ * A token that may not use the session gets ERR_DENIED, unless the session holds locks and the
+ * token may write every locked key. */
 MUST_USE enum err session_plan_destroy(struct plan *plan, struct span id);
 
-/* Frees some keys of a session that has ended, and sets `has_more` if others are left.
- * The last plan deletes the record. Does nothing for a session that is alive. */
+/* Frees some keys of a session that has ended, and sets `has_more` if others are left. The plan
+ * that frees the last keys also deletes the session record. Does nothing for a session that is
+ * alive. */
 MUST_USE enum err session_plan_clean(struct plan *plan, struct span id);
 
 /* Frees only one key of a session that has ended, so that a key that cannot be written does not
- * keep the others locked. It takes the first `held` key after `after`, which may be empty, and
- * copies its name into `last`. `last` is set to an empty string if there is no such key. The record
- * is not deleted. */
+ * keep the others locked. Processes the session's first `held` key whose name sorts after the
+ * string `after`, which may be empty, and copies that name into `last`. `last` is set to an empty
+ * string if there is no such key. The record is not deleted. */
 MUST_USE enum err session_plan_clean_one(struct plan *plan, struct span id, const char *after,
                                          char last[CONSUL_NAME_MAX]);
 

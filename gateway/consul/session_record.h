@@ -1,7 +1,7 @@
 /* session_record.h - PURE: the settings of a session, and which tokens may use it.
  *
  * The record is the value of `_consul/session/ID`. It is a JSON object with Consul's fields and the
- * name of the token, and never changes. */
+ * name of the token that created the session, and never changes. */
 #ifndef GATEWAY_CONSUL_SESSION_RECORD_H
 #define GATEWAY_CONSUL_SESSION_RECORD_H
 
@@ -11,9 +11,9 @@
 enum { SESSION_WRONG_MAX = 256, SESSION_NAME_MAX = 4096 };
 
 /* Builds a session record from a request body, which may be empty, and appends it to `record`. The
- * session belongs to `node` unless the body names another. After an error, `wrong` has the text of
- * the reply: ERR_BAD_REQUEST for a malformed body, ERR_CONFIG for an invalid setting, ERR_LIMIT for
- * a long name, or ERR_UNSUPPORTED for a health check. */
+ * session belongs to `node` unless the body names another. On failure, writes the error message for
+ * the client into `wrong`, and returns ERR_BAD_REQUEST for a malformed body, ERR_CONFIG for an
+ * invalid setting, ERR_LIMIT for a long name, or ERR_UNSUPPORTED for a health check. */
 MUST_USE enum err session_record_encode(struct span body, const char *node,
                                         const struct rights *rights, struct bytes *record,
                                         char wrong[SESSION_WRONG_MAX]);
@@ -24,9 +24,10 @@ MUST_USE enum err session_record_encode(struct span body, const char *node,
 bool session_record_allows(struct span record, const struct rights *rights);
 
 struct session_terms {
-    uint64_t life_s;  /* how long the session lasts without a renewal; 0: it does not expire */
-    uint64_t delay_s; /* how long its keys cannot be locked after it has ended */
-    bool deletes;     /* its keys are deleted when it ends, not released */
+    uint64_t life_s; /* how long the session lasts without a renewal; 0: it does not expire */
+    /* How long the session's keys cannot be locked again after the session has ended. */
+    uint64_t delay_s;
+    bool deletes; /* when the session ends, its locked keys are deleted instead of unlocked */
 };
 
 struct session_terms session_record_terms(struct span record);

@@ -29,7 +29,8 @@ static bool read_text(struct span object, const char *name, struct bytes *texts,
     return is_valid;
 }
 
-/* Like Consul, this accepts the line breaks that the base64 command writes. */
+/* Decodes the Base64 field Value. Like Consul, this accepts the line breaks that the base64 command
+ * writes. */
 static bool read_value(struct span object, struct bytes *texts, struct span *value)
 {
     SCOPED(bytes) coded = {0};
@@ -62,7 +63,8 @@ static enum err read_op(struct span object, struct bytes *texts, struct kv_op *o
     return reason != NULL ? reject(wrong, reason) : ERR_NONE;
 }
 
-/* An item without any operation is skipped, and is not counted in OpIndex. */
+/* Parses one element of the request's array. An element that contains no operation is skipped, and
+ * does not count toward the OpIndex numbers in error replies. */
 static enum err read_item(struct txn_ops *ops, struct span item, char *wrong)
 {
     static const char *const other_kinds[] = {"Node", "Service", "Check", "Session"};

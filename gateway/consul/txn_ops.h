@@ -1,4 +1,5 @@
-/* txn_ops.h - PURE: a transaction: its JSON, its evaluation in a plan, and its reply. */
+/* txn_ops.h - PURE: parses a Consul transaction, evaluates its operations in a plan (plan.h), and
+ * writes the JSON reply. */
 #ifndef GATEWAY_CONSUL_TXN_OPS_H
 #define GATEWAY_CONSUL_TXN_OPS_H
 

@@ -1,4 +1,5 @@
-/* change_data.h - the data of a change as a reply: its bytes, content type and ETag. */
+/* change_data.h - replies with the raw data of a change, together with its content type and
+ * ETag. */
 #ifndef GATEWAY_HANDLERS_CHANGE_DATA_H
 #define GATEWAY_HANDLERS_CHANGE_DATA_H
 

@@ -11,10 +11,13 @@ struct encode_options {
     const struct rights *rights; /* NULL if the gateway does not use tokens */
     struct span expect;          /* the encoded conditions, as in struct change_terms */
     uint64_t ttl_s;              /* the TTL for all changes except deletions, or 0 to set no TTL */
-    /* The message of an edit, or NULL for other requests. It replaces the message header; an empty
-     * message removes that header. An edit also removes the headers that mark a rollback. */
+    /* For an edit through /value, the user's description of the edit; NULL for other requests. If
+     * set, it replaces the change's message header, or removes that header if it is empty. The
+     * headers that identify a change as a rollback are then removed too. */
     const struct span *message;
-    const char *mark; /* replaces the value of the header of private_mark.h, unless it is NULL */
+    /* The new value of the header that says whether a change is private (private_mark.h), or NULL
+     * to leave that header unchanged. */
+    const char *mark;
 };
 
 /* Appends the put body for `text`, which is a single change or {"changes":[…]}. The http-client

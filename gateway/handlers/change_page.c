@@ -11,7 +11,8 @@
 
 #include <assert.h>
 
-/* A long poll waits as a consumer of the ring, and takes its changes from there. */
+/* The state of a long poll. It waits for new changes in the ring, which is the gateway's shared
+ * buffer of recent changes (change_ring.h). */
 struct long_poll {
     struct ring_consumer consumer;
     uint64_t due_ms, first_id;

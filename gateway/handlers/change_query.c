@@ -77,7 +77,9 @@ struct change_query {
     struct ca_query query;
     const char *tags[3][TEXTS_MAX]; /* the tag filters: any of, all of, and none of */
     struct cursor cursor;
-    bool is_by_id; /* the node gets only the id of `cursor`, and cannot check its history */
+    /* True if only the change id of `cursor` is sent to the node. The node then cannot detect that
+     * the cursor is from before a restore. */
+    bool is_by_id;
 };
 
 static void fill(struct change_query *query, const struct http_request *request)
@@ -122,7 +124,7 @@ static void set_before(struct ca_query *query, uint64_t id)
     query->until_time = id > 1 ? query->until_time : 1;
 }
 
-/* Fails with E_HISTORY unless `cursor` has the same cluster and history as `text`, which is a
+/* Fails with E_HISTORY unless `cursor` has the same cluster id and history id as `text`, which is a
  * cursor that a node has returned. */
 static enum ca_code check_same_log(const struct cursor *cursor, const char *text,
                                    struct ca_error *error)
@@ -144,10 +146,12 @@ static enum ca_code check_head(const struct cursor *cursor, struct ca *ca, struc
     return error->code;
 }
 
-/* Rewrites the query to use only the id of its cursor if the cursor has no hash, as is the case for
- * tokens that may not read everything. Fails with E_HISTORY if the cursor belongs to another
- * cluster or history. If such a token sends a hash, the hash is ignored, because the reply would
- * let the client verify a guess about the changes that the hash covers. */
+/* Replaces the query's cursor with a plain change id if the hash in the cursor is zero or must be
+ * ignored. In that case, fails with E_HISTORY if the cursor has another cluster id or history id.
+ *
+ * A token that may not read everything receives cursors with a zero hash. Any hash that such a
+ * token sends is ignored, because the reply would otherwise let the client verify a guess about the
+ * changes that the hash covers. */
 static enum ca_code resolve(struct change_query *query, const struct rights *rights, struct ca *ca,
                             struct ca_error *error)
 {
@@ -203,8 +207,9 @@ static bool avoid_trimmed(struct ca_query *query, const struct params *params, u
         query->since = first_id - 1;
         return true;
     }
-    /* A node rejects a time before its oldest change even if nothing after the cursor was trimmed.
-     * Such a time excludes no retained change, so the cursor alone decides. */
+    /* Retry with the cursor alone. A node rejects a since_time that precedes its oldest change,
+     * even if nothing after the cursor was trimmed. Such a time excludes no retained change, so it
+     * can be dropped. */
     if (params_has(params, PARAM_CURSOR) && query->since_time != 0) {
         query->since_time = 0;
         return true;

@@ -16,7 +16,8 @@ struct change_query_size {
  * cover the request. Replies with 403 and returns false if the token lacks permission. */
 bool change_query_allow(struct http_request *request);
 
-/* Makes a consumer of the ring select by the parameter `key` or `prefix`, if there is one. */
+/* Sets the key filter of `consumer` from the request parameter `key` or `prefix`, if either is
+ * given. */
 void change_query_select_keys(const struct params *params, struct ring_consumer *consumer);
 
 /* Removes a relative `since-time` from the request of a client that resumes. Evaluating the time
@@ -29,8 +30,8 @@ bool change_query_check_start(struct http_request *request);
 /* Makes the request continue at a cursor, which is borrowed, instead of its original start. */
 void change_query_resume(struct params *params, struct span cursor);
 
-/* Reads the page that the parameters describe. The caller closes it. A checkpoint in `error` is
- * borrowed from the reader's handle. */
+/* Reads the page that the parameters describe. The caller closes it. After a failure,
+ * `error->checkpoint` may point to memory that the reader's client handle owns. */
 enum ca_code change_query_read(const struct http_request *request, struct reader *reader,
                                struct change_query_size size, struct ca_page **page,
                                struct ca_error *error);

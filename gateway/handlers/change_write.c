@@ -27,8 +27,8 @@ static bool has_cursor(const struct params *params)
 }
 
 /* Replaces the detail of E_UNSUPPORTED with upgrade advice, because an older node reports only that
- * the body has an unknown field. In a POST without a cursor, only a TTL or if-prefix can be the
- * cause. */
+ * the body has an unknown field. If no condition contains a cursor, a POST can fail this way only
+ * because of a TTL or if-prefix, so the advice names those two features. */
 static void explain_unsupported(const struct http_request *request, struct ca_error *error)
 {
     const struct params *params = &request->params;
@@ -203,8 +203,9 @@ const char *change_write_mark(const struct params *params, bool was_private)
     return was_private ? PRIVATE_VALUE : NULL;
 }
 
-/* Reads `ttl`, `private` and `if-prefix`. `of_key` may be NULL; otherwise it becomes the first
- * condition. The options borrow `expect`. */
+/* Fills `options` from the request parameters `ttl`, `private` and `if-prefix`. The put's
+ * conditions are encoded into `expect`, which must outlive `options`. If `of_key` is not NULL, it
+ * is encoded as the first condition. */
 static enum err read_options(const struct http_request *request, const struct condition *of_key,
                              struct bytes *expect, struct encode_options *options,
                              char wrong[ENCODE_WRONG_MAX])
@@ -318,8 +319,8 @@ static bool choose_expected(struct http_request *request, uint64_t *id)
         http_reply_error(&request->reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
                          "If-Match: no ETag of this gateway can satisfy the conditions; send the "
                          "ETag that GET returns");
-    /* If several ids satisfy the conditions, a repeated request could expect a different id, and
-     * the log would not recognize it as a duplicate. */
+    /* Reject an Idempotency-Key if several ids satisfy the conditions. A repeated request could
+     * expect a different id, and the log would not recognize it as a duplicate. */
     else if (count > 1 && is_conditional(&conditions) &&
              http_request_header(request, "Idempotency-Key") != NULL)
         http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,

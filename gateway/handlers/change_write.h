@@ -13,8 +13,9 @@ http_step key_write_start;     /* PUT and DELETE /keys/KEY */
 bool change_write_from_job(struct http_request *request, struct bytes *body, enum err err,
                            const char *wrong);
 
-/* Returns the value for `mark` in struct encode_options. The request parameter `private` takes
- * precedence over `was_private`. */
+/* Returns the value of the header that says whether a change is private, or NULL to leave that
+ * header unchanged. The request parameter `private` decides if it is given. Otherwise, the change
+ * is marked as private if `was_private` is set. */
 const char *change_write_mark(const struct params *params, bool was_private);
 
 /* Replies with 429 to a request whose put was never sent (`missed_turn` in struct put). */

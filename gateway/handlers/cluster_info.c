@@ -16,7 +16,8 @@ enum http_next health_start(struct http_request *request)
     return HTTP_REPLY;
 }
 
-/* A node that was removed, or has not joined a cluster yet, replies but serves no data. */
+/* Returns false for a node that was removed or has not joined a cluster yet. Such a node answers
+ * status requests, but serves no data. */
 static bool serves_data(const struct watched_node *node)
 {
     return node->state.cluster[0] != '\0' && strcmp(node->state.role, "removed") != 0;

@@ -6,8 +6,9 @@
 #include "delivery/machines/gone_machines.h"
 #include "delivery/rollout/consumer_states.h"
 
-/* A token with limited permissions sees only the watchers of prefixes that it may read. Log
- * followers are hidden from it, because the gateway does not know what they read. */
+/* A token with limited permissions sees only the watchers of prefixes that it may read. Consumers
+ * that follow the log instead of a prefix are hidden from such a token, because the gateway does
+ * not know what they read. */
 bool consumer_info_is_visible(const void *rights, const struct ca_consumer_info *info)
 {
     return rights_read_all(rights) ||
@@ -20,8 +21,9 @@ static bool is_wanted(const struct params *params, enum rollout_state state)
            span_is(params->text[PARAM_STATE], rollout_state_name(state));
 }
 
-/* Writes one consumer. A consumer that has the change gets a lag of 0 regardless of its position,
- * because the position of a watcher advances only with changes under its prefix. */
+/* Writes one consumer. A consumer that is up to date with `states->change` (ROLLOUT_HAS) gets a lag
+ * of 0 regardless of its position, because the position of a watcher advances only with changes
+ * under its prefix. */
 static void write_consumer(struct json_out *json, const struct consumer_states *states,
                            const struct ca_consumer_info *info, enum rollout_state state)
 {

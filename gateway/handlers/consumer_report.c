@@ -51,14 +51,15 @@ static enum ca_code count_names(struct ca *ca, struct span name, const char *suf
     snprintf(pattern, sizeof pattern, "%.*s%s", (int)name.size, name.data, suffix);
     enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
     for (uint32_t i = 0; i < list.all.count; i++)
-        /* Rejected consumers are not counted, because other clients cause those entries. */
+        /* Entries for reports that the cluster has rejected do not count against this token,
+         * because other clients cause those entries. */
         *count += !list.all.at[i].is_rejected;
     return code;
 }
 
-/* Counts the consumers that the token may report as. This requires listing all their names, so a
- * large count is cached. Until it expires, the cached count does not reflect removed names or names
- * added through other gateways. */
+/* Counts the consumers whose names the token is permitted to use. This requires listing all their
+ * names, so a large count is cached. Until it expires, the cached count does not reflect removed
+ * names or names added through other gateways. */
 static enum ca_code count_owned(struct rights *rights, struct ca *ca, uint64_t *count)
 {
     enum ca_code code = CA_OK;
@@ -79,8 +80,8 @@ static enum ca_code count_owned(struct rights *rights, struct ca *ca, uint64_t *
 }
 
 /* Sets `*has_room` if the consumer already exists or the token is below its consumer limit. The
- * gateway enforces this limit, because the nodes limit consumers only per client key, and all
- * tokens share the gateway's key. */
+ * gateway enforces this limit, because the nodes limit consumers only per client public key, and
+ * the gateway connects with the same public key for all tokens. */
 static enum ca_code check_room(const struct http_request *request, struct ca *ca, bool *has_room)
 {
     uint64_t known = 0, count = 0;
@@ -91,7 +92,8 @@ static enum ca_code check_room(const struct http_request *request, struct ca *ca
     return code;
 }
 
-/* Keeps the end of the body, where a program prints its error, as one line of UTF-8. */
+/* Converts the request body into a failure reason of one line of UTF-8. If the body is too long,
+ * only its end is kept, because programs print their error last. */
 static void read_reason(struct span body, struct bytes *reason)
 {
     while (body.size > 0 && strchr(" \t\r\n", body.data[body.size - 1]) != NULL)
@@ -128,7 +130,7 @@ static enum ca_code send_start(const struct params *params, struct ca *ca)
 }
 
 /* Sends the watcher's position or failure to the cluster. The position may go back, because a
- * watcher can restart with an older copy. */
+ * watcher can restart with an older copy of the data. */
 static enum ca_code send_report(const struct http_request *request, struct ca *ca,
                                 const struct cursor *cursor)
 {

@@ -12,8 +12,8 @@ bool cors_is_preflight(const struct http_request *request, const char *method);
 /* Adds the headers that the reply to this request needs, if any. */
 void cors_add_headers(const struct http_request *request, struct MHD_Response *response);
 
-/* Returns false, with an error as the reply, for a write that a browser sends on behalf of a page
- * whose origin is neither the gateway's nor an allowed one. */
+/* Rejects a write that a browser sends for a page whose origin is neither the gateway's own nor
+ * listed in `cors_origins`. In that case, sets an error reply and returns false. */
 bool cors_check_write(struct http_request *request);
 
 #endif

@@ -42,7 +42,8 @@ void event_stream_add_id(struct http_request *request, const char *cursor)
     event_stream_add(request->stream, "\n");
 }
 
-/* An event with nothing but an id moves the position at which the client resumes. */
+/* Adds an event that has only an id. It updates the position at which the client resumes after
+ * reconnecting. */
 static void add_position(struct http_request *request, const char *cursor)
 {
     event_stream_add_id(request, cursor);
@@ -124,7 +125,8 @@ static enum ca_code read_page(struct http_request *request, struct reader *reade
     return CA_OK;
 }
 
-/* Reads the next page from the cluster when the ring cannot serve the stream. */
+/* Reads the next page from the cluster when the ring, the shared buffer of recent changes, cannot
+ * serve the stream. */
 static bool catch_up(struct http_request *request, struct reader *reader)
 {
     struct event_stream *stream = request->stream;
@@ -184,7 +186,8 @@ static bool begin(struct http_request *request, struct reader *reader)
     if (code == CA_OK)
         code = read_page(request, reader, &error);
     request->stream->has_begun = code == CA_OK;
-    /* A time from Last-Event-ID only selects the first page. */
+    /* Restore the request's own since-time, because a time from Last-Event-ID applies only to the
+     * first page. */
     request->params.number[PARAM_SINCE_TIME] = request->stream->consumer.since_time;
     if (code != CA_OK)
         event_stream_fail_start(request, reader, &error);
@@ -217,8 +220,9 @@ static void resume_at(struct http_request *request, const char *id)
     add_position(request, id);
 }
 
-/* Determines where the stream starts. The end of the log and a relative time will both have moved
- * when the client reconnects, so the client first receives an event id for its start. */
+/* Determines where the stream starts. A start such as "the end of the log" or "two hours ago" would
+ * mean a later position when the client reconnects. The stream therefore begins with an event id
+ * that fixes the start position. */
 static void set_start(struct http_request *request)
 {
     const char *last = http_request_header(request, "Last-Event-ID");
@@ -350,7 +354,7 @@ static bool advance(struct http_request *request, size_t max)
         add_position(request, ring_position(ring, &stream->consumer).cursor);
         return false;
     }
-    if (state == RING_BEHIND || !stream->live) /* the ring may end before the log does */
+    if (state == RING_BEHIND || !stream->live) /* the ring may lack the newest changes */
         return read_cluster(request);
     return ring_wait(ring, &stream->consumer, stream->due_ms);
 }

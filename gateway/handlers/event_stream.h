@@ -1,6 +1,7 @@
 /* event_stream.h - streaming replies with server-sent events.
  *
- * A stream holds one position, and at most a page of changes that the client has not read yet. */
+ * A stream stores its position in the log, and buffers at most one page of changes that the client
+ * has not read yet. */
 #ifndef GATEWAY_HANDLERS_EVENT_STREAM_H
 #define GATEWAY_HANDLERS_EVENT_STREAM_H
 
@@ -11,8 +12,9 @@
 
 enum { EVENT_STREAM_PAGE_BYTES = 256 << 10 };
 
-/* Adds events to `out`, or ends the stream, or suspends the request and returns true. It is called
- * again while it has done none of these. `max` is the room in the connection's buffer. */
+/* A callback that produces a stream's output. It adds events to the stream's `out` buffer, ends the
+ * stream, or suspends the request, and is called repeatedly until it has done one of these. Returns
+ * true only if it has suspended the request. `max` is the free space in the connection's buffer. */
 typedef bool event_stream_advance(struct http_request *request, size_t max);
 
 struct event_stream {
@@ -50,8 +52,9 @@ void event_stream_close(struct http_request *request);
 void event_stream_open(struct http_request *request, struct event_stream *stream,
                        event_stream_advance *advance);
 
-/* Joins the ring and runs the first read, which sets `has_begun` or calls event_stream_fail_start.
- * A stream that has not begun ends with status 200, so that the client tries again. */
+/* Registers the stream with the shared buffer of recent changes (change_ring.h), and submits `job`
+ * to perform the first read. The job must set `has_begun` or call event_stream_fail_start. A stream
+ * that temporarily cannot begin is closed with status 200, so that the client reconnects. */
 enum http_next event_stream_begin(struct http_request *request, http_job *job);
 
 /* Replaces the stream by an error reply, unless the error is temporary. */
@@ -61,7 +64,7 @@ void event_stream_fail_start(struct http_request *request, struct reader *reader
 void event_stream_add(struct event_stream *stream, const char *text);
 void event_stream_add_id(struct http_request *request, const char *cursor);
 
-/* Adds the data of an event, which completes it. */
+/* Adds the `data:` line of an event, and the blank line that ends the event. */
 void event_stream_add_data(struct event_stream *stream, struct span json);
 
 /* Adds the event `end`, and ends the stream. */

@@ -1,4 +1,4 @@
-/* key_diff.h - GET /diff: a page of the keys that differ between two points. */
+/* key_diff.h - GET /diff: a page of the keys that differ between two points in the log. */
 #ifndef GATEWAY_HANDLERS_KEY_DIFF_H
 #define GATEWAY_HANDLERS_KEY_DIFF_H
 

@@ -21,12 +21,17 @@ enum { HUNKS_BYTES = 1 << 20, HUNKS_MS = 1000, PLAN_MS = 20000, KEY_SHOWN = 100 
 
 struct plan {
     struct http_request *request;
-    struct differences differences; /* between the state at `base` and the state to restore */
+    /* Compares the keys at the time of the preview (`base`) with the keys at the point to
+     * restore. */
+    struct differences differences;
     struct prefix_put put;
     struct split_check split;
-    bool has_split_failed; /* the split check failed; `split.error` has the cause */
-    uint64_t key_id;       /* for a single key: its change id at `base`, or 0 if it is absent */
-    uint64_t inside;       /* the point that was asked for, if it is inside a large publish */
+    /* check_split could not find out whether a validator covers a file; see `split.error`. */
+    bool has_split_failed;
+    uint64_t key_id; /* for a single key: its change id at `base`, or 0 if it is absent */
+    /* The change id that the client asked to restore, if it lies in the middle of a publish that
+     * spans several puts. Otherwise 0. */
+    uint64_t inside;
     uint64_t begin_ms;
     bool is_preview;
     bool had_keys;                 /* keys other than locks existed at the point to restore */
@@ -53,8 +58,9 @@ static bool is_unchanged(const struct difference *difference, struct span header
     return differences_compare(difference->from, &restored) == 0;
 }
 
-/* Fails the plan if it restores a large file, stored in parts, that a validator covers. Previews
- * skip this check, because it may perform a dry run of a put. */
+/* Fails the plan if it would restore a large file that is subject to a validator. Such a file is
+ * split across several keys, so the validator cannot check it. Previews skip this check, because it
+ * may perform a dry run of a put. */
 static void check_split(struct plan *plan, const struct difference *difference,
                         const struct change *change)
 {
@@ -115,8 +121,9 @@ static void check_size(struct plan *plan)
     plan->err = ERR_LIMIT;
 }
 
-/* Fails the plan if a large publish is incomplete in the current state or in the state to restore.
- * A rollback in one put can neither finish such a publish nor restore a partial one. */
+/* Fails the plan if a large publish (one that spans several puts) is incomplete in the current
+ * state or in the state to restore. A rollback in one put can neither finish such a publish nor
+ * restore a partial one. */
 static void check_marker(struct plan *plan, const struct difference *difference)
 {
     struct prefix_marker earlier = prefix_marker_decode(difference_data(difference->to));
@@ -197,9 +204,9 @@ static bool preview(struct plan *plan, struct reader *reader)
     return true;
 }
 
-/* Aborts the open release of the prefix, if there is one. As in `changeagent rollback`, the release
- * stays open if the token or the gateway may not abort it. On any other failure, sets an error
- * reply and returns false. */
+/* Aborts the staged release that is in progress for the prefix, if there is one. As in `changeagent
+ * rollback`, the release stays open if the token or the gateway may not abort it. On any other
+ * failure, sets an error reply and returns false. */
 static bool abort_release(struct plan *plan)
 {
     struct span selection = SPAN_TEXT(plan->differences.prefix);

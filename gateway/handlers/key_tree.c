@@ -19,9 +19,11 @@ struct listing {
     struct bytes last;     /* the last key or folder of this page */
     struct bytes folders_text, keys_text;
     struct json_out folders, keys; /* the items of the two arrays */
-    uint32_t room, rows;           /* entries that still fit; rows of the next scan */
-    uint64_t examined;             /* keys that were read for this page */
-    uint64_t examined_to_last;     /* keys read up to `last`, where a full page ends */
+    /* `room` is the number of entries that still fit on the page. `rows` is the row limit of the
+     * next scan. */
+    uint32_t room, rows;
+    uint64_t examined;         /* keys that were read for this page */
+    uint64_t examined_to_last; /* the value of `examined` when `last` was listed */
     bool at_end, is_full;
 };
 
@@ -151,9 +153,10 @@ static enum ca_code read_page(struct listing *listing, struct ca *ca)
     return CA_OK;
 }
 
-/* Returns true if the page is complete. A full page ends at its last entry. A page that runs out of
- * time must not end at the name of an unlisted folder, which a deleted or hidden key can have: the
- * next request would pass that name as `after`, and skip the folder as already listed. */
+/* Returns true if the page is complete. A full page ends at its last entry. A page also ends at the
+ * deadline, unless the scan position equals the name of a folder that has not been listed yet. This
+ * can happen if a deleted or unreadable key has a name such as "a/". The next request would pass
+ * that name as `after`, and would wrongly skip the whole folder. */
 static bool is_done(const struct listing *listing, uint64_t deadline_us)
 {
     struct span position = bytes_span(&listing->position);

@@ -1,7 +1,8 @@
-/* key_tree.h - GET /tree and GET /search: pages of the names of keys.
+/* key_tree.h - GET /tree and GET /search: list key names, one page at a time.
  *
- * The tree seeks past each folder, so its work does not depend on how many keys a folder has. A
- * search reads every key of its prefix, with a time limit for each page. */
+ * GET /tree lists one level and skips the contents of each folder, so its cost does not depend on
+ * how many keys a folder has. A search reads every key of its prefix, with a time limit for each
+ * page. */
 #ifndef GATEWAY_HANDLERS_KEY_TREE_H
 #define GATEWAY_HANDLERS_KEY_TREE_H
 
@@ -9,7 +10,8 @@
 
 http_step key_tree_start;
 
-/* Few rows are read after a seek, because the next key may begin another folder. */
+/* The number of rows to read after skipping a folder. It is small, because the next key may begin
+ * another folder that will be skipped too. */
 enum { KEY_TREE_ROWS_AFTER_SEEK = 4 };
 
 /* If the position of a scan is inside the folder, moves it past nearly all keys of that folder and

@@ -11,7 +11,8 @@
 
 #include <stdio.h>
 
-/* Returns CA_OK without a page if the key has no change with this id. */
+/* Reads the version `id` of a key. Returns CA_OK without a page if the key has no change with this
+ * id. */
 static enum ca_code find_version(struct ca *ca, const char *key, uint64_t id, struct ca_page **page)
 {
     const struct ca_history query = {.key = key, .before = id + 1, .limit = 1};
@@ -25,7 +26,7 @@ static enum ca_code find_version(struct ca *ca, const char *key, uint64_t id, st
     return code;
 }
 
-/* Returns CA_OK without a page if the key is absent. */
+/* Reads the current version of a key. Returns CA_OK without a page if the key is absent. */
 static enum ca_code find_current(struct ca *ca, const char *key, struct ca_page **page)
 {
     enum ca_code code = ca_get_key(ca, key, page);
@@ -148,8 +149,8 @@ static bool reject_outdated(struct http_request *request, uint64_t current)
 }
 
 /* Creates a key. A key that was private when it was deleted stays private. If the node rejects the
- * history query, because it is too old or the gateway lacks permission, the write proceeds without
- * that check. */
+ * history query, because the node runs an older version or the gateway lacks permission, the write
+ * proceeds without that check. */
 static bool create(struct http_request *request, struct reader *reader, struct ca *ca)
 {
     bool was_private = false;

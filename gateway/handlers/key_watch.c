@@ -15,16 +15,23 @@ enum { SYNCED_MS = 5000, STALE_PAUSE_MS = 1000 };
 #define NO_CURSOR "-"
 
 struct key_watch {
-    /* stream.consumer.position has no cursor while the watch must continue from `step.resume`. */
+    /* If a node's last reply did not bring the watch up to date, the watch's position is in
+     * `step.resume`, and the cursor in `stream.consumer.position` is empty. */
     struct event_stream stream;
     struct watch_step step;
-    uint64_t sent_id;      /* no synced event may have a lower id */
-    uint64_t synced_ms;    /* when the next synced event is due; 0: as soon as possible */
-    bool has_cursor;       /* the client would send a cursor if it reconnected */
-    bool was_stale;        /* the last confirmation, sent to the client or not, was stale */
-    bool has_ring_changes; /* changes from the ring were sent since the last synced event */
+    /* The id of the last `synced` event, or of a change that was sent from the ring (the shared
+     * buffer of recent changes) after that event. A later `synced` event must not have a lower
+     * id. */
+    uint64_t sent_id;
+    uint64_t synced_ms; /* when the next synced event is due; 0: as soon as possible */
+    bool has_cursor;    /* the client would send a cursor if it reconnected */
+    /* True if the node that last confirmed the position was stale (it had no leader), whether or
+     * not the client was told. */
+    bool was_stale;
+    /* True if changes from the ring were sent since the last `synced` event. */
+    bool has_ring_changes;
     char synced_cursor[CURSOR_TEXT_MAX]; /* the cursor of the last synced event */
-    bool retries; /* the next step must wait, after a failure or a stale reply */
+    bool retries; /* pause before asking a node again, as after a failure or a stale reply */
 };
 
 static struct key_watch *watch_of(const struct http_request *request)
@@ -93,9 +100,11 @@ static bool take_change(void *owner, const struct ring_item *item)
     return watch->stream.out.size < EVENT_STREAM_PAGE_BYTES;
 }
 
-/* Adds the changes that the ring has, and a synced event if one is due and a node has confirmed a
- * position that fits. The ring has every change that a stale node applies, including those that the
- * node holds back from watches, so it is not used while the node is stale. */
+/* Adds the matching changes from the ring to the stream. Also adds a `synced` event if one is due
+ * and a node has confirmed a position between `sent_id` and the watch's position.
+ *
+ * The ring is not used while the node is stale. A stale node withholds some changes from watches,
+ * but the ring contains every change that the node applies. */
 static enum ring_state read_ring(struct http_request *request)
 {
     struct key_watch *watch = watch_of(request);
@@ -127,7 +136,8 @@ static void add_changes(struct http_request *request, const struct ca_page *page
     }
 }
 
-/* Returns true if a stale node would deliver changes to a watch that has not read from the ring. */
+/* Asks the node what follows the last `synced` event, as if the watch had not read from the ring
+ * since then. Returns true if the node is stale and delivers changes anyway. */
 static bool delivers_stale_changes(const struct key_watch *watch, struct ca *ca)
 {
     struct watch_step probe = {.prefix = watch->step.prefix, .limit = 1};

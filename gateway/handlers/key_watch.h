@@ -1,9 +1,13 @@
-/* key_watch.h - GET /watch: the state of a prefix and then its changes, as server-sent events.
+/* key_watch.h - GET /watch: streams the current keys under a prefix, and then their changes, as
+ * server-sent events.
  *
- * The nodes decide on scans and resets (storage/reads/). Once a watch is synced, it waits in the
- * ring and takes its changes from there. A synced event needs an id that a node has confirmed as
- * the end of a put; the watches share these confirmations through the ring, so most watches need
- * not query a node. */
+ * The nodes decide when a watch must scan the keys or start over (storage/reads/). Once a watch has
+ * caught up, it takes further changes from the gateway's shared buffer of recent changes
+ * (change_ring.h).
+ *
+ * A `synced` event tells the client that it has all changes up to a given id. A node must first
+ * confirm that this id is the end of a put. Watches share these confirmations through the same
+ * buffer, so most watches need not query a node. */
 #ifndef GATEWAY_HANDLERS_KEY_WATCH_H
 #define GATEWAY_HANDLERS_KEY_WATCH_H
 

@@ -1,6 +1,6 @@
-/* metrics.c - a reply is written in two steps. The metrics of the nodes and of the gateway come
- * from memory. The cluster-wide metrics are added by a dedicated thread, so that a scrape does not
- * wait for the reads of other clients. */
+/* metrics.c - builds the reply to GET /metrics in two steps. The metrics of the nodes and of the
+ * gateway come from memory. The cluster-wide metrics are added by a dedicated thread, so that a
+ * scrape does not wait for the reads of other clients. */
 #include "gateway/handlers/metrics.h"
 
 #include "gateway/cluster/read_job.h"
@@ -35,8 +35,8 @@ static bool are_known_and_differ(const char *a, const char *b)
     return a[0] != '\0' && b[0] != '\0' && strcmp(a, b) != 0;
 }
 
-/* Returns true if two nodes differ in their cluster id, their history, or their hash for the same
- * change. A node without data has no cluster id yet, and never conflicts. */
+/* Returns true if two nodes differ in their cluster id, their history id, or their hash for the
+ * same change. A node without data has no cluster id yet, and never conflicts. */
 static bool is_in_conflict(const struct ca_status *a, const struct ca_status *b)
 {
     if (a->cluster[0] == '\0' || b->cluster[0] == '\0')
@@ -191,7 +191,8 @@ static void add_latencies(const struct metrics_text *text, const struct source *
     }
 }
 
-/* Returns false unless the counter is called validator.NAME.SUFFIX. NAME may contain dots. */
+/* Extracts NAME, which may contain dots, from a counter name of the form validator.NAME.SUFFIX.
+ * Returns false for any other counter. */
 static bool validator_of(struct span counter_name, const char *suffix, struct span *name)
 {
     static const char prefix[] = "validator.";
@@ -292,8 +293,8 @@ static bool is_duplicate(const struct watched_node *node, const struct source *o
     return false;
 }
 
-/* Appends the queried nodes that replied or, if `replied` is false, that did not reply. Returns the
- * new count. */
+/* Appends to `nodes` each node that was queried and whose `replied` flag equals the argument
+ * `replied`. Returns the new count. */
 static uint32_t list_nodes(const struct node_watch *watch, bool replied, struct source *nodes,
                            uint32_t count)
 {

@@ -10,7 +10,8 @@
 
 enum presence { OPTIONAL, REQUIRED };
 
-/* A row without a type begins a schema, and its fields follow. */
+/* The contents of schemas.def. A row whose `type` is NULL begins a schema, and the rows after it
+ * are the fields of that schema. */
 static const struct row {
     const char *name, *type;
     enum presence presence;
@@ -58,7 +59,7 @@ static void write_simple_type(struct json_out *json, struct span type)
         json_out_string(json, "format", "int64");
 }
 
-/* Writes the keywords of a type into the current JSON object. */
+/* Writes the JSON Schema keywords that describe `type` into the current JSON object. */
 static void write_type(struct json_out *json, const char *type)
 {
     size_t size = strcspn(type, "[{");

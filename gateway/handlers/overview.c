@@ -13,8 +13,8 @@ struct examination {
 
 /* ---- findings -------------------------------------------------------------------------------- */
 
-/* Copies the hash from the status of each node that is at the same change as the reference node.
- * These nodes must all have the same hash. */
+/* Sets the log hash of each node whose last change id equals that of the reference node (see
+ * doctor_reference), so that the checks can verify that these hashes agree. */
 static void set_hashes(struct doctor_node *nodes, uint32_t count)
 {
     uint32_t reference = doctor_reference(nodes, count);

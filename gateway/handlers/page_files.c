@@ -40,7 +40,7 @@ enum http_next root_start(struct http_request *request)
     const char *last_segment = strrchr(request->gateway->prefix, '/');
     if (request->path.size > 0 || last_segment == NULL)
         return send_file(request, "text/html", page_html, page_html_end);
-    /* The relative links of the page need the slash after the prefix. */
+    /* Redirect /PREFIX to /PREFIX/, because the page's relative links need the trailing slash. */
     request->reply.status = HTTP_REDIRECT;
     bytes_append(&request->reply.location, ".", 1);
     bytes_append_span(&request->reply.location, SPAN_TEXT(last_segment));

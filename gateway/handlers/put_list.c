@@ -14,15 +14,15 @@ enum {
     /* With more consumers than this, the latest rollouts are cached for at least KEEP_MS. */
     CHEAP_CONSUMERS = 1000,
     KEEP_MS = 10000,
-    /* The cache also lasts at least this many times as long as it took to compute. */
+    /* A cached result is also kept for at least KEEP_FACTOR times its computation time. */
     KEEP_FACTOR = 3,
     /* After a timeout, requests fail immediately for this long, so that queued requests do not time
      * out one by one. */
     RETRY_MS = 1000,
 };
 
-/* Writes `previousId`, the id of the state just before the time `ts`. That state can be known even
- * if the put that produced it has been trimmed. */
+/* Writes `previousId`: the change id at which the keys can be read as they were just before the
+ * time `ts`. Such a read can be possible even if the preceding put has been trimmed. */
 static enum ca_code write_point_before(struct json_out *json, const struct put_history *history,
                                        uint64_t ts)
 {
@@ -69,8 +69,8 @@ static bool read_puts(struct http_request *request, struct reader *reader)
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "puts", '[');
-    /* Exceed the page limit if necessary to include the puts that other clients made during a large
-     * publish on this page. */
+    /* A publish that spans several puts is listed as one item. Puts that other clients made in the
+     * middle of it must be on the same page, even if that exceeds the page limit. */
     for (uint32_t room = params_limit(params); put.count > 0 && (room > 0 || put.last_id > next);) {
         next = next == 0 ? put.first_id : min_u64(next, put.first_id);
         json_out_begin(&json, NULL, '{');

@@ -1,5 +1,5 @@
-/* put_list.h - GET /puts: the puts under a prefix. GET /rollouts: the latest puts that watchers
- * follow, with their progress. */
+/* put_list.h - GET /puts lists the puts that changed keys under a prefix. GET /rollouts lists the
+ * latest puts to watched prefixes, and how many watchers have received each put. */
 #ifndef GATEWAY_HANDLERS_PUT_LIST_H
 #define GATEWAY_HANDLERS_PUT_LIST_H
 

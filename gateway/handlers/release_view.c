@@ -128,8 +128,8 @@ static const char *const conditions[] = {
 
 struct row {
     const char *name;
-    /* NULL if the machine's consumer was removed after the release asked which machines are
-     * ready. */
+    /* NULL if the release plan lists the machine, but the machine's consumer entry has since been
+     * removed. */
     const struct release_report *report;
     uint32_t condition, stage;
 };
@@ -327,7 +327,7 @@ struct diff_page {
     const struct params *params;
     struct version_names names;
     struct json_out json;
-    uint64_t matched, next; /* `next` is the offset after the last change that was taken */
+    uint64_t matched, next; /* `next` is the offset after the last difference on this page */
     uint32_t room;
 };
 
@@ -414,7 +414,8 @@ static bool abort_release(struct http_request *request, struct reader *reader)
 /* ---- requests -------------------------------------------------------------------------------- */
 
 /* Checks the parameters and the token; on failure, sets an error reply and returns false. The token
- * must be able to read both the release's keys and the prefix, because a diff shows both. */
+ * must be able to read the keys under both PREFIX and .release/PREFIX, because a diff shows values
+ * from both. */
 static bool allow(struct http_request *request)
 {
     struct span prefix = request->params.text[PARAM_PREFIX];

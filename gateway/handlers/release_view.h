@@ -1,5 +1,5 @@
-/* release_view.h - handlers that show the staged releases of a prefix, and abort the open
- * release. */
+/* release_view.h - handlers that show the staged releases of a prefix, and abort the release that
+ * is in progress. */
 #ifndef GATEWAY_HANDLERS_RELEASE_VIEW_H
 #define GATEWAY_HANDLERS_RELEASE_VIEW_H
 

@@ -27,7 +27,7 @@ void version_json_fields(struct json_out *json, const struct ca_row *row,
 {
     struct change change;
     cluster_access_change(row, &change);
-    if (row->id == 0) { /* a version that a release proposes has no id or time yet */
+    if (row->id == 0) { /* a value staged by a release has no change id or time yet */
         json_out_number(json, "_id", 0);
         json_out_number(json, "_ts", 0);
     }

@@ -10,8 +10,8 @@
 #include "delivery/diff/writer.h"
 #include "gateway/http/tokens.h"
 
-/* Finds the names of writers. Set `cache.ca` and `rights`, and zero the rest. Only a token that may
- * read everything learns names. */
+/* The context for looking up the name of the client that wrote a change. Set `cache.ca` and
+ * `rights`, and zero the rest. Names are shown only to a token that may read everything. */
 struct version_names {
     struct writer_cache cache;
     const struct rights *rights;

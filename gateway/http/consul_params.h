@@ -1,8 +1,8 @@
 /* consul_params.h - PURE: reads the path and query of a request under /v1/ as Consul does.
  *
- * Unlike in route.h, a flag is set whenever it is present, regardless of its value, unknown and
- * malformed parameters are ignored, and only the first occurrence of a repeated parameter is
- * used. */
+ * The rules differ from those of route.h in three ways. A flag is set whenever it is present,
+ * regardless of its value. Unknown and malformed parameters are ignored. Only the first occurrence
+ * of a repeated parameter is used. */
 #ifndef GATEWAY_HTTP_CONSUL_PARAMS_H
 #define GATEWAY_HTTP_CONSUL_PARAMS_H
 

@@ -1,8 +1,9 @@
-/* http_clients.h - PURE: the open connections, by client, and what each client uses.
+/* http_clients.h - PURE: tracks the open connections and the resource usage of each client.
  *
- * A client is a token, a client certificate or a source address; client_id.h gives it a number. It
- * exists for as long as it has a connection. A connection is busy while it has an admitted request,
- * and idle otherwise, even if it is sending headers. Limits are applied in admission.h. */
+ * A client is a token, a client certificate or a source address; client_id.h gives it a number. A
+ * client is tracked for as long as it has a connection. A connection is busy while it has an
+ * admitted request, and idle otherwise, even if it is sending headers. Limits are applied in
+ * admission.h. */
 #ifndef GATEWAY_HTTP_HTTP_CLIENTS_H
 #define GATEWAY_HTTP_HTTP_CLIENTS_H
 

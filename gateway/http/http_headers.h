@@ -11,8 +11,9 @@ struct http_headers {
     struct bytes values[HTTP_HEADERS_KNOWN]; /* NUL-terminated, or empty if the header is absent */
 };
 
-/* Adds one header line, without the whitespace around its value. Several lines of a list are joined
- * with commas. Returns NULL, or the reason why the request must be rejected. */
+/* Adds one header line, without the whitespace around its value. If a list-valued header such as
+ * Accept is repeated, its values are joined with commas. Returns NULL, or the reason why the
+ * request must be rejected. */
 const char *http_headers_add(struct http_headers *headers, const char *name, const char *value);
 
 /* Returns a borrowed value, or NULL if the header is absent. The name must be in the table of
@@ -21,12 +22,14 @@ const char *http_headers_get(const struct http_headers *headers, const char *nam
 
 void http_headers_close(struct http_headers *headers);
 
-/* Returns true if an Accept header, which may be NULL, names `type` and does not give `usual` a
- * higher weight. Wildcards select the usual type. */
+/* Returns true if the Accept header, which may be NULL, explicitly lists the media type `type` with
+ * at least the weight of the default type `usual`. Wildcards are ignored, so they select the
+ * default type. */
 bool http_headers_prefer(const char *accept, const char *type, const char *usual);
 
-/* Returns true if a Content-Type, which may be NULL, is application/json. Other sites can make a
- * browser send a form or text without a preflight, but not this type. */
+/* Returns true if a Content-Type, which may be NULL, is application/json. Requiring this type
+ * guards against cross-site requests: a browser sends forms and plain text to another origin
+ * without a CORS preflight, but not JSON. */
 bool http_headers_is_json(const char *type);
 
 #endif

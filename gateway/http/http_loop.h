@@ -20,8 +20,9 @@ struct http_loop {
     struct lingering lingering;
     struct keep_alive keep_alive;
     struct queue resumed;         /* requests that other threads have given back */
-    struct http_request *delayed; /* suspended until their due_us, the earliest first */
-    /* Requests that are resumed in a later pass, because their token has many at once. */
+    struct http_request *delayed; /* requests suspended until their due_us, the earliest first */
+    /* Requests that are postponed to a later pass of the loop, because too many requests with the
+     * same token became ready at the same time. */
     struct http_request *deferred, *last_deferred;
     struct cpu_activity activity; /* tracks which tokens recently had requests resumed */
     uint64_t passes;
@@ -39,11 +40,12 @@ void http_loop_close(struct http_loop *loop);
 /* Resumes a suspended request. Any thread may call this. */
 void http_loop_resume(struct http_loop *loop, struct http_request *request);
 
-/* Suspends a request for this long. Only the loop's thread may call this. */
+/* Suspends a request for `delay_us` microseconds. Only the loop's thread may call this. */
 void http_loop_delay(struct http_loop *loop, struct http_request *request, uint64_t delay_us);
 
-/* Until http_loop_unwatch, calls request->on_hangup when the client closes its side of the
- * connection, and again when the connection is reset. Only the loop's thread may call these. */
+/* These functions start and stop watching a request's socket. While the socket is watched, the loop
+ * calls request->on_hangup when the client closes its side of the connection, and again when the
+ * connection is reset. Only the loop's thread may call these. */
 void http_loop_watch(struct http_loop *loop, struct http_request *request);
 void http_loop_unwatch(struct http_loop *loop, struct http_request *request);
 

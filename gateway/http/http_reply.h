@@ -37,7 +37,7 @@ enum http_status {
     HTTP_TIMEOUT = 504,
 };
 
-/* The headers of a read under /v1/. */
+/* The values of the X-Consul-* headers in the reply to a read of the Consul API. */
 struct consul_headers {
     bool is_read, knows_leader;
     bool is_filtered; /* the listed prefix may include keys that the token may not read */

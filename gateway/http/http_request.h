@@ -44,7 +44,7 @@ struct http_request {
     bool has_reply;  /* the reply is ready, but sending it was delayed */
     bool is_large_write, is_write_counted; /* see token_cpu_begin_write */
     uint64_t due_us;                       /* when a delayed reply is to be sent */
-    struct http_connection *socket;        /* only for the thread of libmicrohttpd */
+    struct http_connection *socket;        /* used only by the thread of libmicrohttpd */
     /* The id of the client. admission.h sets this field and the next three. */
     uint64_t client;
     struct http_limits limits;
@@ -75,10 +75,11 @@ struct http_request {
 const char *http_request_header(const struct http_request *request, const char *name);
 
 /* Replies with an error of the client library. If the error names a checkpoint, the checkpoint is
- * included only if the token may read its scope. */
+ * included only if the token may read all changes that the checkpoint covers. */
 void http_request_fail(struct http_request *request, const struct ca_error *error, bool is_write);
 
-/* Called in the thread of libmicrohttpd before the request is handed over. */
+/* Suspends the request. Call this in the thread of libmicrohttpd before handing the request to
+ * another thread. */
 void http_request_suspend(struct http_request *request);
 
 /* Gives the request back to the thread of libmicrohttpd. */

@@ -1,10 +1,10 @@
 /* keep_alive.h - PURE: decides when to restart the timeout of an idle connection.
  *
  * libmicrohttpd uses the same timeout for stalled requests and for idle connections, and each pass
- * of its loop scans all connections that have a custom timeout. An idle connection therefore keeps
- * the short default timeout, which is restarted several times so that it finally expires
- * KEEP_ALIVE_MS after the last reply. HTTP clients drop idle connections sooner than that, so they
- * do not send a write on a connection that the gateway is closing. */
+ * of its loop scans all connections that have a custom timeout. To avoid that cost, an idle
+ * connection keeps the short default timeout, which is restarted several times so that it finally
+ * expires KEEP_ALIVE_MS after the last reply. HTTP clients drop idle connections sooner than that,
+ * so they do not send a write on a connection that the gateway is closing. */
 #ifndef GATEWAY_HTTP_KEEP_ALIVE_H
 #define GATEWAY_HTTP_KEEP_ALIVE_H
 

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-/* The maximum number of entity tags in one header. Evaluating If-Match together with If-None-Match
- * takes quadratic time. */
+/* The maximum number of entity tags in one header. The number is limited because evaluating
+ * If-Match together with If-None-Match takes quadratic time. */
 enum { TAGS_MAX = 64 };
 
 static bool is_any(const char *list)

@@ -215,8 +215,8 @@ static enum err take_path(struct params *params, const struct route *route, stru
 enum err params_read(struct params *params, const struct route *route, struct span path,
                      struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX])
 {
-    /* Twice the input size is enough: each pair needs two NULs, but also takes up a separator in
-     * the input. */
+    /* Reserve room for all decoded strings, so that they never move. Twice the input size is
+     * enough: each name=value pair gains two NULs, but loses its separator. */
     bytes_reserve(&params->texts, 2 * (path.size + query.size) + 8);
     TRY(take_path(params, route, path, wrong));
     while (query.size > 0) {

@@ -58,7 +58,7 @@ struct params {
     struct span text[PARAM_COUNT];
     struct texts lists[3]; /* the values of TAG, ALL_TAG and NO_TAG, in this order */
     uint64_t id;           /* the change id in the path */
-    struct span key;       /* the rest of the path */
+    struct span key;       /* the part of the path that matches * in the route */
     struct bytes texts;
 };
 
@@ -86,8 +86,9 @@ const struct route *route_find(const char *method, struct span path, char allow[
 MUST_USE enum err params_read(struct params *params, const struct route *route, struct span path,
                               struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX]);
 
-/* Appends the text without its percent-encoding, and a NUL; in a query, + stands for a space.
- * `text` is borrowed from `out`. Returns false if an escape is malformed. */
+/* Percent-decodes `encoded`, and appends the result and a NUL to `out`. With `in_query`, + is
+ * decoded as a space. `*text` is set to the result inside `out`. Returns false if an escape is
+ * malformed. */
 bool params_decode(struct span encoded, bool in_query, struct bytes *out, struct span *text);
 
 /* True if a TIME parameter depends on when it is read, as `-2h` and `now` do. */

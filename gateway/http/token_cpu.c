@@ -1,7 +1,8 @@
 #include "gateway/http/token_cpu.h"
 
-/* Estimated CPU costs of sending an error reply, of only receiving a body, and of also parsing the
- * body and sending it to the cluster. */
+/* Estimated CPU costs. ERROR_US is the cost of sending an error reply. RECEIVED_BYTES_PER_US is the
+ * rate at which a body is received. WRITTEN_BYTES_PER_US is the rate if the body is also parsed and
+ * sent to the cluster. */
 enum { ERROR_US = 2000, RECEIVED_BYTES_PER_US = 256, WRITTEN_BYTES_PER_US = 100 };
 
 enum { ERROR_DELAY_MAX_US = 5000000, READ_PAUSE_MAX_US = 50000, REJECTED_MS = 60000 };

@@ -1,8 +1,8 @@
 /* token_cpu.h - PURE: applies the limit cpu_percent (cpu_budget.h) to one token.
  *
- * All tokens share the gateway's key, so the nodes cannot tell them apart, and the gateway tracks
- * their usage itself. Call these functions only while another token is active, and with the
- * gateway's tokens_lock held. */
+ * The gateway connects to the cluster with the same credentials for all tokens, so the nodes cannot
+ * tell tokens apart. The gateway therefore tracks their usage itself. Call these functions only
+ * while another token is active, and with the gateway's tokens_lock held. */
 #ifndef GATEWAY_HTTP_TOKEN_CPU_H
 #define GATEWAY_HTTP_TOKEN_CPU_H
 
@@ -34,10 +34,11 @@ uint64_t token_cpu_count_read(struct token_cpu *cpu, uint64_t cost_us, uint64_t 
 uint64_t token_cpu_count_error(struct token_cpu *cpu, uint64_t bytes, uint64_t percent,
                                uint64_t now_us);
 
-/* These functions limit rejected large writes, which delay other clients without any result. For a
- * while after a rejection, each large write of the token is charged in advance, and refunded if it
- * succeeds. token_cpu_begin_write returns 0 if the write may begin, or else the milliseconds to
- * wait before a retry. Pass the resulting `*is_counted` to token_cpu_end_write. */
+/* These functions throttle a token whose large writes are being rejected, because such writes delay
+ * other clients and achieve nothing. For a while after a rejection, each large write of the token
+ * is charged to its CPU budget in advance, and refunded if it succeeds. token_cpu_begin_write
+ * returns 0 if the write may begin, or else the milliseconds to wait before a retry. Pass the
+ * resulting `*is_counted` to token_cpu_end_write. */
 uint64_t token_cpu_begin_write(struct token_cpu *cpu, uint64_t bytes, uint64_t now_us,
                                bool *is_counted);
 void token_cpu_end_write(struct token_cpu *cpu, uint64_t bytes, bool is_counted, bool is_done,

@@ -173,7 +173,8 @@ static const char *read_rights(struct rights *rights, struct span line)
         return reason;
     bytes_reserve(&rights->text, 2 * line.size);
     bytes_append_span(&rights->text, line);
-    /* The second copy stays unmodified, so that tokens_have can compare it. */
+    /* Store the line twice. The first copy is split into strings below. The second copy stays
+     * unmodified, so that tokens_have can compare it. */
     bytes_append_span(&rights->text, line);
     line = SPAN(rights->text.data, line.size);
     for (size_t i = 0; i < COUNT_OF(words); i++)

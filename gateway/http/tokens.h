@@ -4,11 +4,12 @@
  *
  *   billing acme/star,common acme/billing/star 5f0c…
  *
- * where the two lists are terms (protocol/log/terms.h) with commas between them, or - for none, and
- * HASH is the BLAKE2b-256 of the token. Limits such as streams=100 may follow (http_limits.def).
- * The line may also have key permissions (read_keys=flags/ or write_keys=flags/, each with one
- * percent-encoded prefix), consumer names (report_as=web), or the word monitor. A gateway that does
- * not know these options rejects the file. Empty lines and lines that begin with # are skipped. */
+ * READ and WRITE are comma-separated lists of tags or tag patterns (protocol/log/terms.h), or - for
+ * none. In the example, "star" stands for an asterisk. HASH is the BLAKE2b-256 of the token. Limits
+ * such as streams=100 may follow (http_limits.def). The line may also have key permissions
+ * (read_keys=flags/ or write_keys=flags/, each with one percent-encoded prefix), consumer names
+ * (report_as=web), or the word monitor. A gateway that does not know these options rejects the
+ * file. Empty lines and lines that begin with # are skipped. */
 #ifndef GATEWAY_HTTP_TOKENS_H
 #define GATEWAY_HTTP_TOKENS_H
 
@@ -60,13 +61,14 @@ static inline bool rights_read_keys(const struct rights *rights, struct span key
     return rights_read_all(rights) || key_prefixes_cover(&rights->read_keys, key_or_prefix);
 }
 
-/* True if the token may read all changes of the scope of a checkpoint. */
+/* True if the token may read all changes that match `scope`, the tag pattern of a checkpoint. */
 static inline bool rights_read_scope(const struct rights *rights, const char *scope)
 {
     return rights_read_all(rights) || terms_cover(&rights->read, SPAN_TEXT(scope));
 }
 
-/* True if the token may read this change of a key, by the key or by the tags. */
+/* True if the token may read this change, because its permissions cover either the change's key or
+ * the change's tags. */
 static inline bool rights_read_version(const struct rights *rights, const struct change *change)
 {
     return rights_read_keys(rights, change->key) || terms_let_read(&rights->read, &change->tags);
@@ -75,7 +77,7 @@ static inline bool rights_read_version(const struct rights *rights, const struct
 /* True if the token may make a write depend on the keys under this prefix. */
 bool rights_expect_prefix(const struct rights *rights, struct span prefix);
 
-/* True if the token may report as this consumer, and remove it. */
+/* True if the token may send reports for the consumer `name`, and may remove that consumer. */
 bool rights_report_as(const struct rights *rights, struct span name);
 
 /* Replaces the hash in a cursor with zeros unless the token may read everything, because the hash

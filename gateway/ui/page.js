@@ -21,10 +21,11 @@ import { showRollback } from "./console/views/rollback.js";
 import { signInForm } from "./console/views/sign_in.js";
 import { showValidators } from "./console/views/validators.js";
 
-// show(root, params, signal) fills `root`, and stops its requests when `signal` aborts. It may return a function that
-// takes the next parameters of the same view; otherwise the view is built again. A view with a `parent` has no tab. A
-// view with `hasItems` gets its tab when hasItems(reply) returns true, where `reply` comes from the gateway route with
-// the view's name.
+// The views, by name. show(root, params, signal) fills `root`, and stops its requests when `signal` aborts. If show()
+// returns a function, that function is called when only the view's parameters change; otherwise the view is rebuilt.
+//
+// A view with a `parent` has no tab of its own. For a view with `hasItems`, the console polls the gateway route of the
+// same name, and offers the tab when hasItems(reply) returns true.
 const VIEWS = new Map(Object.entries({
   overview: { title: "Overview", show: showOverview, isAllowed: readsAll },
   machines: { title: "Machines", show: showMachines, isAllowed: readsAnyHistory },

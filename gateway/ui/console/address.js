@@ -1,5 +1,5 @@
-// The address of a view, such as #/keys?key=flags/dark. The fragment is never sent to the gateway, so it works
-// unchanged behind a proxy with a path prefix.
+// Builds and parses the address of a view, which is a URL fragment such as #/keys?key=flags/dark. The fragment is never
+// sent to the gateway, so it works unchanged behind a proxy with a path prefix.
 
 // Builds a query string. Omits empty values, and repeats a parameter for each element of an array.
 export function query(params) {

@@ -85,7 +85,8 @@ export async function call(method, path, params, options) {
 
 export const get = (path, params, signal) => call("GET", path, params, { signal });
 
-// Resolves after the delay, but not while the tab is hidden. Resolves immediately when `signal` aborts.
+// Resolves once `ms` milliseconds have passed and the browser tab is visible. Resolves immediately when `signal`
+// aborts.
 export function pause(ms, signal) {
   return new Promise(resolve => {
     let isDue = false;

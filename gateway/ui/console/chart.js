@@ -1,4 +1,4 @@
-// A small line chart of one figure over time.
+// A small line chart of one metric over time.
 
 import { h, svg } from "./dom.js";
 import { duration } from "./format.js";

@@ -1,4 +1,5 @@
-// Shows how one key differs between two points, as GET /diff, GET /rollback and GET /release/diff describe it.
+// Shows how one key differs between two points in the log, as GET /diff, GET /rollback and GET /release/diff describe
+// it.
 
 import { get } from "./api.js";
 import { h, replace } from "./dom.js";
@@ -74,8 +75,8 @@ function partsOf(list, file) {
   return list.lastElementChild;
 }
 
-// Appends a card for each difference to `list`. `reveal(key)` resolves to a page with the private diff of that key.
-// Returns the number of entries that were added.
+// Appends a card for each difference to `list`. `reveal(key)` is called when the user asks to see the diff of a private
+// value, and resolves to a gateway reply that includes that diff. Returns the number of entries that were added.
 export function appendDifferences(list, differences, reveal, signal) {
   const before = list.children.length;
   for (const difference of differences) {

@@ -16,7 +16,7 @@ export function jsonError(text) {
   }
 }
 
-// Changes only the whitespace of valid JSON. Returns at most `limit` characters.
+// Pretty-prints valid JSON, changing only its whitespace. Returns at most `limit` characters.
 export function formatJson(text, limit = Infinity) {
   let depth = 0, previous = "", result = "";
   for (const [token] of text.matchAll(TOKENS)) {

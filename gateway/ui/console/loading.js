@@ -4,7 +4,8 @@ import { pause } from "./api.js";
 import { h, replace, update } from "./dom.js";
 import { actionButton, empty, errorNotice } from "./widgets.js";
 
-// A view that is slow to read, such as that of a large fleet, is read less often.
+// poll() extends its pause to PAUSE_FACTOR times the duration of the last refresh, up to PAUSE_MAX_MS, so that a view
+// that loads slowly, as with a large fleet, is refreshed less often.
 const PAUSE_FACTOR = 3, PAUSE_MAX_MS = 10000;
 
 // Shows what `render` resolves to, or its error.
@@ -38,9 +39,10 @@ export async function poll(parent, signal, intervalMs, render) {
   }
 }
 
-// Loads a list in steps, and returns an element to place after the list, which has the button for the next step.
-// `loadPage` shows one more page and resolves to {count, atEnd, progress}. The gateway limits the time that it spends
-// on a page, so a step continues until it has `wanted` items. Meanwhile, the optional `progress` replaces `busyText`.
+// Loads a list incrementally. Returns an element with a "show more" button, to be placed after the list. `loadPage`
+// fetches and shows one more page, and resolves to {count, atEnd, progress}. A page can be short, because the gateway
+// limits the time that it spends on it, so each step loads pages until `wanted` items were added. While loading, the
+// element shows the last page's `progress` text, if any, or else `busyText`.
 export function pager({ signal, loadPage, wanted, moreLabel, emptyText = "", busyText = "Loading…" }) {
   const status = h("div"), more = actionButton("button.small", moreLabel, step);
   const element = h("div", { tabindex: -1 }, status, more);

@@ -1,4 +1,5 @@
-// Asks the user to confirm a write that would bypass the default release stages of a prefix.
+// A prefix can have a policy that releases its changes to machines in stages. This module asks the user to confirm a
+// direct write, which would bypass those stages.
 
 import { get } from "./api.js";
 import { h } from "./dom.js";
@@ -45,7 +46,8 @@ function ask(policies, action, signal) {
   });
 }
 
-// Returns false if a policy covers the key, and the user does not want to skip it. `action` is "Save" or "Delete".
+// Resolves to true if the write may proceed: either no policy covers the key, or the user agrees to skip the stages.
+// `action` is "Save" or "Delete".
 export async function confirmWithoutStages(key, action, signal) {
   const prefixes = [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index + 1));
   const policies = (await Promise.all(prefixes.map(prefix => readPolicy(prefix, signal)))).filter(Boolean);

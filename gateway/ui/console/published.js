@@ -1,4 +1,5 @@
-// Recognizes the keys that `publish` writes besides plain files: indexes and parts of large files, markers, and releases.
+// Recognizes the internal keys of `changeagent publish`: the parts into which a large file is split, the index that
+// lists those parts, the marker of an unfinished publish, and the keys of a staged release.
 
 import { h } from "./dom.js";
 import { count, shownName, size } from "./format.js";

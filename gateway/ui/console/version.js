@@ -10,7 +10,7 @@ const OWN_HEADERS = {
 };
 const PEM_PRIVATE_KEY = /-----BEGIN [^-]{0,53}PRIVATE KEY/;
 
-// The key or the prefix that the parameters of a view name.
+// Returns {key} if the view's parameters have a key, and otherwise {prefix}.
 export const scopeOf = params => params.key ? { key: params.key } : { prefix: params.prefix };
 
 export const keyLink = key => h("span.mono", link("keys", { key }, shownName(key)));
@@ -60,7 +60,7 @@ export function metadata(change) {
   });
 }
 
-// The exact bytes in a reply of GET /value.
+// Returns the exact bytes of the value in a reply of GET /value.
 export function bytesOf(version) {
   if (version.data_base64 === undefined) return new TextEncoder().encode(version.data_text ?? "");
   return Uint8Array.from(atob(version.data_base64), character => character.charCodeAt(0));

@@ -4,7 +4,8 @@ import { address } from "./address.js";
 import { h, svg } from "./dom.js";
 import { capitalized, duration, number, utc } from "./format.js";
 
-// A tone is good, warn, bad, accent or plain. The level "ok" of a finding counts as good.
+// Returns the tone for the level of a health finding. A tone is a CSS class that sets a color: good, warn, bad, accent
+// or plain.
 export const toneOf = level => level === "ok" ? "good" : level;
 
 export const badge = (tone, text) => h(`span.badge.${toneOf(tone)}`, text);
@@ -26,7 +27,7 @@ export function select(name, value, options) {
     Object.entries(options).map(([each, label]) => h("option", { value: each, selected: each === value }, label)));
 }
 
-// Calls `submit` with the values of the named controls.
+// Creates a form that, when submitted, calls `submit` with the values of its named controls.
 export function form(selector, submit, ...children) {
   const onsubmit = event => {
     event.preventDefault();
@@ -77,8 +78,8 @@ export function meter(parts, total, look = "") {
     rects.map(rect => svg("rect", rect)));
 }
 
-// A column is {title, cell(item, index), look, isLabeled}. `look` has the classes of its cells. On a narrow screen
-// the table has no head, and a labeled column shows its title in each row.
+// A column is {title, cell(item, index), look, isLabeled}. `look` holds the CSS classes of the column's cells. On a
+// narrow screen the header row is hidden, and a column with `isLabeled` shows its title in each row.
 export function tableRow(columns, item, index) {
   return h("tr", columns.map(({ title, cell, look, isLabeled }) =>
     h("td", { class: look, "data-label": isLabeled && title }, cell(item, index))));

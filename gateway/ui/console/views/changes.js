@@ -1,4 +1,4 @@
-// The log: live with the newest change first, or from a chosen time onward.
+// Shows the changes in the log, either live with the newest first, or starting at a chosen time.
 
 import { go } from "../address.js";
 import { get, pause } from "../api.js";
@@ -46,8 +46,9 @@ async function readBackward(filter, before, signal) {
   return result;
 }
 
-// Keeps the last changes in `rows`. A long poll waits for the next change, and the end of the log is then read again,
-// so that the view does not fall behind however fast the log grows. `shown` gets each result or error.
+// Keeps the table body `rows` filled with the newest changes. A long poll waits for the next change, and the end of the
+// log is then read again, so that the view does not fall behind however fast the log grows. The callback `shown` is
+// called with each result or error.
 async function followLog(filter, rows, signal, shown) {
   while (!signal.aborted) {
     try {

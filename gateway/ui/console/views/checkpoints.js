@@ -16,7 +16,7 @@ function stateOf({ usable, problem }) {
   return !usable ? badge("bad", "unusable") : badge(problem ? "warn" : "good", "usable");
 }
 
-// The URL is not a link, because the console never leads to another host.
+// A checkpoint's URL is shown as plain text, because the console never links to another host.
 const checkpointColumns = now => [
   SCOPE,
   { title: "State", cell: stateOf },

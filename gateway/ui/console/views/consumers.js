@@ -1,4 +1,5 @@
-// The named consumers, compared with the end of the log or, in a rollout, with one change.
+// Lists the named consumers. The Consumers view shows whether each has reached the end of the log, and the Rollout view
+// shows whether each has received a given change.
 
 import { go } from "../address.js";
 import { get } from "../api.js";

@@ -1,4 +1,4 @@
-// What differs in a key or a prefix between two points.
+// Shows how a key, or the keys under a prefix, differ between two points in the log.
 
 import { go } from "../address.js";
 import { get } from "../api.js";

@@ -1,4 +1,4 @@
-// The versions of a key or the puts under a prefix, from which a diff or a rollback starts.
+// Lists the versions of a key or the puts under a prefix, with links to compare them or to roll back.
 
 import { go } from "../address.js";
 import { get } from "../api.js";
@@ -20,7 +20,8 @@ function scopeForm({ key, prefix }) {
     h("button", "Show"));
 }
 
-// A row is a put under a prefix, or a version of a key. Both have `lastId`, and `previousId` if that is known.
+// Returns the table columns. A row is a put under a prefix, or a version of a key. In both cases, `lastId` is the row's
+// last change id, and `previousId`, if known, is the change id at which the row's diff starts.
 function columns(scope, chosen) {
   const radio = (name, { lastId }) => h("input", {
     type: "radio", name, value: lastId, checked: chosen[name] === lastId, "aria-label": `Compare ${name} change ${lastId}`,

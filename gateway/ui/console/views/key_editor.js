@@ -10,8 +10,9 @@ import { bytesOf, messageOf, writerOf } from "../version.js";
 import { actionButton, field, form, input, link, notice, select, whileBusy, writeErrorNotice } from "../widgets.js";
 import { writeKey } from "../writing.js";
 
-// Converts bytes for editing in a text area, which turns every line break into LF. Returns the text with LF and the
-// original line break, or null if the bytes could not be restored from these two.
+// Converts bytes for editing in a text area, which turns every line break into LF. Returns {plain, lineBreak}, where
+// `plain` uses LF and `lineBreak` is the original line ending. Returns null if the conversion could not be reversed, as
+// with binary data or mixed line endings.
 function editableText(bytes) {
   const text = toText(bytes);
   if (text === null) return null;

@@ -45,7 +45,7 @@ function level(prefix, tree) {
 }
 
 // Renders the keys that contain the search text. A search reads all names in order, which takes a while. The keys that
-// begin with the text come from an index, so they are listed first.
+// begin with the text can be found quickly in an index, so they are listed first.
 function searchResults(readable, tree) {
   const list = h("ul"), shown = new Set();
   const prefixes = readable.some(prefix => tree.search.startsWith(prefix)) ? [tree.search, ...readable] : readable;
@@ -75,7 +75,7 @@ export function keyTree(tree) {
   return h("ul", prefixes.map(prefix => folderItem(prefix, prefix, tree)));
 }
 
-// Marks a key in the tree that is shown, and opens the folders that lead to it.
+// Highlights a key in the displayed tree, and opens the folders that lead to it.
 export function revealKey(parent, key, opened) {
   for (const prefix of readablePrefixes()) if (key.startsWith(prefix)) opened.add(prefix);
   for (const { index } of key.matchAll(/\//g)) opened.add(key.slice(0, index + 1));

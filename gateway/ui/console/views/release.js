@@ -171,7 +171,8 @@ function confirmAbort(parent, { prefix, id }, signal) {
 }
 
 // Returns a function that reads the release `wantedId`, or else the latest one, and resolves to null if there is none.
-// Only the stored plan can change, so the record in the log is read again only when the plan's id or state changes.
+// Each call reads the status of the prefix's current release. Earlier releases cannot change, so the release's record
+// from the log is cached until the current release has a different id or state.
 function releaseReader(prefix, wantedId, signal) {
   let record, version;
   return async () => {

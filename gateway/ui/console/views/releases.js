@@ -1,4 +1,4 @@
-// What is being delivered: the open and the failed releases, the latest rollouts, and the prefixes that machines watch.
+// Shows the releases that are in progress or have failed, the latest rollouts, and the prefixes that machines watch.
 
 import { get, pause } from "../api.js";
 import { h, update } from "../dom.js";
@@ -57,7 +57,8 @@ const FAILED_COLUMNS = [
 export const failedReleases = (releases = []) => releases.length > 0 &&
   card("Failed releases", table("Failed releases", FAILED_COLUMNS, releases.map(release => ({ ...release, _ts: release.written }))));
 
-// Marks the newest put of each prefix. Machine conditions describe the current state, so only that put shows them.
+// Marks the newest put of each prefix. Only that put's row shows how many machines are silent, unhealthy and so on,
+// because those counts describe the present.
 const markNewest = puts => puts.map(put => ({ ...put, isNewest: put === puts.find(({ prefix }) => prefix === put.prefix) }));
 
 function rolloutsNote({ complete, ageMs }) {
