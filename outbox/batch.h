@@ -1,9 +1,9 @@
 /* batch.h - chooses the outbox rows for the next put.
  *
- * A batch consists of whole transactions, ordered by the id of their last outbox row: a transaction
- * that updates an application row after another transaction also inserts into the outbox after it.
- * A transaction is split only if it is too large for one put. This module does not access the
- * database; the caller supplies the rows. */
+ * A batch consists of whole transactions, ordered by the id of their last outbox row. This
+ * preserves the order of updates: if transaction B updates an application row after transaction A,
+ * then B also inserts into the outbox after A. A transaction is split only if it is too large for
+ * one put. This module does not access the database; the caller supplies the rows. */
 #ifndef OUTBOX_BATCH_H
 #define OUTBOX_BATCH_H
 

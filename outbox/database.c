@@ -157,9 +157,9 @@ static enum err run_where(struct database *database, enum statement statement)
     return run(database, statement, 2, (const char *const[]){from, seen});
 }
 
-/* Advances the scan position to the start of `rows`, which are the first visible rows. A pending
- * row with a lower id is not visible yet, so it was not visible in the snapshot from the start of
- * the transaction either, which is saved as `seen`. */
+/* Advances the scan position to the start of `rows`, which are the first visible rows. Also saves
+ * the snapshot from the start of this transaction as `seen`. A row with a lower id may still be
+ * committed, but it is invisible in `seen`, so later queries use that snapshot to find it. */
 static void advance(struct database *database, const struct batch_row *rows, uint32_t count)
 {
     database->from = count > 0 ? rows[0].id : database->newest + 1;
@@ -198,7 +198,8 @@ static enum err recheck_passed_rows(struct database *database)
 /* ---- transactions -------------------------------------------------------------------------- */
 
 /* Begins a transaction and takes the relay's advisory locks, or returns ERR_LOCKED. The locks are
- * requested in every transaction, because a restore changes the key of one lock. */
+ * requested in every transaction, because one lock is identified by a table oid, which changes when
+ * the database is restored. */
 static enum err begin(struct database *database)
 {
     enum { LOCKED, RELAY_OID, FILENODE, SERVER_START, SNAPSHOT };
@@ -317,8 +318,9 @@ static enum err choose(struct database *database, bool only_one, struct batch *b
     TRY(run_where(database, STATEMENT_FIRST_ROWS));
     uint32_t count = copy_rows(database, rows);
     advance(database, rows, count);
-    /* A transaction that continues past these rows may have waited for transactions that begin
-     * after these rows. It is therefore sent only when no other transaction ends before it. */
+    /* batch_choose returns an xid if no transaction ends within the rows that fit into a put. That
+     * transaction may have waited for other transactions whose rows were not fetched yet. So first
+     * send any transactions that end before it, and send it alone only if there are none. */
     for (uint64_t alone; (alone = batch_choose(rows, count, only_one, batch)) != 0;) {
         TRY(run_with(database, STATEMENT_ROWS_ENDING_BEFORE, alone));
         count = copy_rows(database, rows);
@@ -364,8 +366,8 @@ enum err database_next(struct database *database, const struct ca_write *write, 
         next.write = *write;
         TRY(choose(database, only_one, &next.batch));
     }
-    /* Write the note even if it came from another relay, because that relay's commit may not have
-     * reached the standby. */
+    /* Record the put in changeagent.relay even if another relay has already recorded it, because
+     * that relay's commit may not have reached the standby. */
     TRY(write_note(database, &next));
     TRY(read_rows(database, &next));
     TRY(run_text(database, "COMMIT"));

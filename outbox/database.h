@@ -17,15 +17,16 @@ struct database {
     PGconn *connection;
     PGresult *result; /* the result of the last statement */
     PGresult *rows;   /* the rows of the put that database_next returned, for outbox_changes.h */
-    /* Behind a connection pooler, each transaction may get another session, which the application
-     * uses too. Settings and locks then last for one transaction, and nothing is prepared. */
+    /* Behind a connection pooler, each transaction may get a different session, and sessions are
+     * shared with the application. Settings and locks then last for one transaction, and prepared
+     * statements are not used. */
     bool is_pooled;
-    /* The oid that changeagent.relay had when the relay began to wait for the lock, or 0 if the
-     * relay is not waiting. */
+    /* The oid that the table changeagent.relay had when this relay began to wait for another
+     * relay's advisory lock, or 0 if the relay is not waiting. */
     uint64_t awaited_oid;
     /* Every pending row has an id of at least `from`, or was not visible in the snapshot `seen`.
-     * Queries rely on this to avoid rescanning rows that are deleted but not yet vacuumed. It holds
-     * only while the table's filenode and the server's start time stay the same. */
+     * Queries rely on this to avoid rescanning rows that are deleted but not yet vacuumed. This
+     * invariant holds only while the table's filenode and the server's start time stay the same. */
     uint64_t from, newest;
     struct bytes seen; /* empty if there is no earlier snapshot */
     uint64_t filenode, server_start;
@@ -50,9 +51,9 @@ struct noted_put {
 MUST_USE enum err database_open(struct database *database, const char *postgres);
 bool database_is_open(const struct database *database);
 
-/* The next two functions return ERR_LOCKED if another relay has the lock, and ERR_CLOSED if the
- * database failed. A relay with a direct connection keeps the lock until its session ends. Relays
- * behind a pooler share the lock, and take turns. */
+/* The next two functions return ERR_LOCKED if another relay holds the advisory lock on the outbox,
+ * and ERR_CLOSED if the database failed. A relay with a direct connection keeps the lock until its
+ * session ends. Relays behind a pooler share the lock, and take turns. */
 MUST_USE enum err database_has_rows(struct database *database, bool *has);
 
 /* Replaces `put`, whose outcome must be known, with the next put, and reads the new put's rows into

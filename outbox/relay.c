@@ -21,8 +21,8 @@ struct relay {
     struct ca *ca;
     struct noted_put put; /* the most recent put; empty if there were no rows */
     struct outbox_changes changes;
-    /* The number of rows that remain of a rejected put. While it is above 0, each put contains a
-     * single transaction. */
+    /* After the log rejects a put with several transactions, they are retried one transaction per
+     * put. This is the number of rows that remain to be retried in that way. */
     uint32_t one_by_one;
     char waits_for[64]; /* the event that note_wait logged last */
     uint64_t stuck_id;  /* the first row of the transaction that the log rejects, or 0 */
@@ -121,7 +121,8 @@ static void new_write(struct relay *relay, struct ca_write *write)
 }
 
 /* Returns true if the relay has a backlog and should continue without a pause. Otherwise the relay
- * lets rows accumulate, because many small puts would take CPU and disk time from the writers. */
+ * lets rows accumulate, because many small puts would take CPU and disk time from the applications
+ * that write to the database. */
 static bool is_behind(const struct relay *relay)
 {
     const struct batch *batch = &relay->put.batch;

@@ -31,8 +31,8 @@
 
 /* The rows below id $1 that were not visible in snapshot $2. A snapshot lists only the open
  * transactions below its xmax; all transactions from xmax on are invisible too. Rows that were
- * restored from another server can have an xid from the future, which the upper bound leaves out.
- * `id + 0` keeps the planner from using the primary key. */
+ * restored from another server can have an xid that this server has not reached yet; the comparison
+ * with CURRENT_XMAX excludes them. `id + 0` keeps the planner from using the primary key. */
 #define LATE_ROWS(columns)                                                                  \
     "SELECT " columns "FROM changeagent.outbox WHERE id + 0 < $1::bigint "                  \
     "AND xid = ANY (ARRAY(SELECT pg_snapshot_xip($2::pg_snapshot))) UNION ALL "             \
@@ -42,10 +42,13 @@
 /* The first key of the relay's advisory locks: "chag" in ASCII. */
 #define LOCK_CLASS "1667785063"
 
-/* Takes the relay's own lock, and then the lock that older relay versions take. The key of the
- * second lock is the oid of changeagent.relay, which a restore changes, so an older relay may still
- * work under the previous oid, $1. Also returns the current oid, the filenode and server start time
- * that identify the table's contents, and the snapshot. */
+/* Tries to take the relay's advisory lock, and then the lock that older relay versions use. The
+ * older lock is identified by the oid of the table changeagent.relay. A restore changes that oid
+ * while an older relay may still be running, so both the previous oid ($1, unless it is 0) and the
+ * current oid are locked.
+ *
+ * Returns whether all locks were taken, the current oid, the outbox table's filenode, the server's
+ * start time, and the snapshot. The filenode and start time identify the table's contents. */
 #define TRY_LOCKS(try_lock)                                                                 \
     "SELECT CASE WHEN NOT " try_lock "(" LOCK_CLASS ", 1) THEN false "                      \
     "WHEN NOT " try_lock "(coalesce(nullif($1::oid, 0), relay)::int, 0) THEN false "        \
@@ -119,8 +122,9 @@ enum statement {
     "('client_encoding', CASE WHEN pg_catalog.getdatabaseencoding() = 'SQL_ASCII' "         \
     "THEN 'SQL_ASCII' ELSE 'UTF8' END)"
 
-/* The session holds the lock, so the server must close the session when the relay has vanished or
- * hangs. A healthy relay is idle for at most 10 s, the upper limit of poll_ms. */
+/* The settings for a direct connection. Its session holds the relay's advisory lock, so the server
+ * must close the session when the relay has vanished or hangs. A healthy relay is idle for at most
+ * 10 s, the upper limit of poll_ms, so it does not reach the idle timeout. */
 #define SESSION_SETTINGS                                                                    \
     SET_CONFIG("false", SETTINGS ", ('tcp_keepalives_idle', '4'), "                         \
     "('tcp_keepalives_interval', '2'), ('tcp_keepalives_count', '3'), "                     \
