@@ -1,8 +1,8 @@
-/* latency.h - a histogram of durations, as a process reports it among the counters of its status.
+/* latency.h - a histogram of durations, which a process reports as counters in its status.
  *
- * A histogram NAME has the counters NAME.le_BOUND, the number of durations of at most BOUND
- * microseconds, and NAME.count and NAME.sum. One thread may call latency_add while other threads
- * call latency_pack. */
+ * A histogram NAME is reported as NAME.count, NAME.sum, and one counter NAME.le_BOUND per bucket,
+ * which counts the durations of at most BOUND microseconds. One thread may call latency_add while
+ * other threads call latency_pack. */
 #ifndef PROTOCOL_LATENCY_H
 #define PROTOCOL_LATENCY_H
 

@@ -294,7 +294,8 @@ static enum err take_headers(struct reader *reader, struct span value)
         return refuse(reader, ERR_BAD_REQUEST, "a header appears twice, or there are too many");
     size_t from = texts->size;
     bytes_append_span(texts, bytes_span(&map));
-    /* Lines of a file keep an empty header map, because the map is part of the change's hash. */
+    /* In a dump or import file, an empty header map is preserved, because the map is part of the
+     * change's hash. */
     bool is_kept = count > 0 || reader->dialect != HTTP;
     reader->json->change.headers = SPAN(texts->data + from, is_kept ? map.size : 0);
     return ERR_NONE;
@@ -310,7 +311,8 @@ static enum err take_ctype(struct reader *reader, struct span value)
     return take_text(reader, "ctype", value, &reader->json->change.ctype);
 }
 
-/* The data of a line is copied, because the caller reuses the line's memory. */
+/* Reads the field `data`. When a line of a file is parsed, the data is copied, because the caller
+ * reuses the line's memory. */
 static enum err take_data(struct reader *reader, struct span value)
 {
     struct change_json *json = reader->json;
@@ -342,7 +344,9 @@ static enum err take_data_base64(struct reader *reader, struct span value)
 /* clang-format off */
 static const struct {
     const char *name;
-    enum dialect known, used; /* a field that is known but not used is ignored */
+    /* `known` has the formats that accept the field, and `used` has the formats that read its
+     * value. A format that is only in `known` ignores the field. */
+    enum dialect known, used;
     enum err (*take)(struct reader *reader, struct span value);
     const char *rule; /* the error message if the field is invalid in a line of a file */
 } fields[FIELD_COUNT] = {

@@ -6,8 +6,8 @@
  * Empty fields are omitted, except for the data. JSON data is written to `data` unchanged, except
  * that line breaks become spaces. Other UTF-8 is written to `data_text`, and anything else to
  * `data_base64`. `data` is never used if the change has a content type other than JSON. Numbers are
- * never converted. Lines for dumps, from which a change can be restored with its hash, are in
- * dump_json.h. */
+ * never converted. Dump files use a different format (dump_json.h), from which a change can be
+ * restored with its hash. */
 #ifndef PROTOCOL_EXPORT_CHANGE_JSON_H
 #define PROTOCOL_EXPORT_CHANGE_JSON_H
 
@@ -47,12 +47,13 @@ struct change_json {
 MUST_USE enum err change_json_read(struct change_json *json, struct span value,
                                    char wrong[CHANGE_JSON_WRONG_MAX]);
 
-/* Reads an object that json_check accepted, without whitespace around it, from a line of a file.
- * The change does not point into the line, and its key, ctype and tags are followed by a NUL.
+/* Parses one line of a dump or import file. `object` must be a JSON object that json_check
+ * accepted, without surrounding whitespace. The change does not point into the line, and its key,
+ * ctype and tags are followed by a NUL.
  *
  * A line of a dump (dump_json.h) must have everything that the hash covers: id, time or ts, hash,
- * type, tags and data. `time` takes precedence over `ts`, which other programs round. Unknown names
- * are ignored.
+ * type, tags and data. `time` takes precedence over `ts`, because other programs may round the
+ * large number in `ts`. Unknown names are ignored.
  *
  * Any other line is a change to be imported. Fields that the log assigns are ignored, and
  * everything else may be missing or null. If `data` is not a string, its JSON text is the data; in

@@ -1,4 +1,4 @@
-/* dump_mode.h - makes a dump with a private value readable only by its owner. */
+/* dump_mode.h - restricts a dump file to its owner if the dump contains a private value. */
 #ifndef PROTOCOL_EXPORT_DUMP_MODE_H
 #define PROTOCOL_EXPORT_DUMP_MODE_H
 

@@ -1,12 +1,12 @@
-/* certificate.h - PURE: certificates, in which the authority of a cluster states the owner, the
- * permissions and the expiry of a CURVE key.
+/* certificate.h - PURE: signs and parses certificates. A certificate is signed by the cluster's
+ * certificate authority, and binds a CURVE public key to a name, permissions and an expiry time.
  *
  * A certificate is a 64-byte Ed25519 signature followed by the body, a msgpack map {key, role,
  * name, until, read, write, changes_s, bytes_s, limits, read_keys, write_keys}. Its text form is
- * base64url. Permissions are terms and key prefixes (terms.h). The last three fields are left out
- * unless they are set, because older servers reject them. There is no start time, so that a server
- * with a slow clock does not reject a new certificate. This module does not check for
- * revocation. */
+ * base64url. Permissions are given as tag patterns, called terms, and as key prefixes (terms.h).
+ * The last three fields are left out unless they are set, because older servers reject them. There
+ * is no start time, so that a server with a slow clock does not reject a new certificate. This
+ * module does not check for revocation. */
 #ifndef PROTOCOL_LOG_CERTIFICATE_H
 #define PROTOCOL_LOG_CERTIFICATE_H
 
@@ -35,7 +35,7 @@ struct certificate {
     struct span name;
     uint64_t until; /* seconds since 1970 */
     struct terms read, write;
-    uint64_t changes_s, bytes_s; /* rates on each node; 0: no limit */
+    uint64_t changes_s, bytes_s; /* rate limits per second, on each node; 0: no limit */
     struct client_limits limits;
     struct key_prefixes read_keys, write_keys;
 };
@@ -49,15 +49,16 @@ struct authorities {
 const char *certificate_role_name(enum certificate_role role);
 bool certificate_role_parse(struct span text, enum certificate_role *role);
 
-/* Return true if a client may read, or write, anything at all: by tag or by key. */
+/* These functions return true if the certificate grants any read permission or any write
+ * permission, respectively, whether by tag or by key prefix. */
 bool certificate_may_read(const struct certificate *certificate);
 bool certificate_may_write(const struct certificate *certificate);
 
 extern const char certificate_name_rule[];
 bool certificate_name_is_valid(struct span name, enum certificate_role role);
 
-/* Returns true for a name that releases below feature level 9 reject: a name of more than 32
- * characters, or a client name that contains a dot. */
+/* Returns true for a name that is rejected by versions older than feature level 9: a name of more
+ * than 32 characters, or a client name that contains a dot. */
 bool certificate_name_is_extended(struct span name, enum certificate_role role);
 
 /* Signs a certificate and appends its text form to `text`. Returns ERR_LIMIT if the text is longer

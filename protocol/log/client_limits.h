@@ -1,6 +1,7 @@
-/* client_limits.h - PURE: the limits of client_limits.def, and a set of values for them.
+/* client_limits.h - PURE: parses and encodes the per-client limits that client_limits.def defines.
  *
- * A certificate and the configuration of a node each have such a set. Usage is counted in api/. */
+ * Limits can be set both in a certificate and in the configuration of a node. Usage is counted in
+ * api/. */
 #ifndef PROTOCOL_LOG_CLIENT_LIMITS_H
 #define PROTOCOL_LOG_CLIENT_LIMITS_H
 

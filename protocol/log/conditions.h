@@ -1,11 +1,13 @@
 /* conditions.h - the preconditions of a put, each of which refers to the newest change of a key,
  * tag or prefix.
  *
- * In the body of a put, `expect` is an array of maps {"key" or "tag": text, "id": integer}. The id
- * is that of the newest change; 0, the default, means that there is none. From feature level 4 on
- * there is also {"prefix": text, "id": integer}: no key under the prefix has changed after that id.
- * From CONDITIONS_LEVEL_CURSORS on, each condition can have the "history" in which its id was read,
- * as 16 hex digits. The conditions are evaluated when the entry is applied
+ * In the body of a put, `expect` is an array of maps {"key" or "tag": text, "id": integer}. Such a
+ * condition holds if the newest change with that key or tag has this id; 0, the default, requires
+ * that there is no such change. From feature level 4 on there is also {"prefix": text, "id":
+ * integer}, which holds if no key under the prefix has changed after that id. From
+ * CONDITIONS_LEVEL_CURSORS on, each condition can also have a field "history" with 16 hex digits.
+ * This is the history id that the log had when the client read the change id; a restore gives the
+ * log a new history id. The conditions are evaluated when the entry is applied
  * (storage/apply/apply_conditions.h). */
 #ifndef PROTOCOL_LOG_CONDITIONS_H
 #define PROTOCOL_LOG_CONDITIONS_H
@@ -18,7 +20,8 @@ enum {
     CONDITIONS_MAX = 1024,
     /* The limit for prefix conditions, each of which costs much more than a key condition. */
     CONDITIONS_PREFIXES_MAX = 128,
-    /* The limit for all conditions below the feature level CONDITIONS_LEVEL_CURSORS. */
+    /* The maximum number of conditions while the cluster's feature level is lower than
+     * CONDITIONS_LEVEL_CURSORS. */
     CONDITIONS_ANY_LEVEL_MAX = 64,
     /* Below feature level 6, the prefixes in the conditions of one put may cover at most this many
      * keys, including deleted keys. */
@@ -30,7 +33,7 @@ struct condition {
     struct span name; /* borrowed from the body of the put */
     uint64_t id;
     bool is_prefix;   /* `name` is a key prefix */
-    uint64_t history; /* the history in which `id` was read, as in struct cursor; 0 matches any */
+    uint64_t history; /* the log's history id (cursor.h) when `id` was read; 0 matches any */
 };
 
 /* Validates `expect`, which must be well-formed msgpack, and counts its conditions. Returns
@@ -39,8 +42,8 @@ struct condition {
 MUST_USE enum err conditions_check(struct span expect, uint64_t feature_level, uint32_t *count,
                                    const char **detail);
 
-/* Sets `id`, and also `history` if the text is a cursor. Returns false if it is neither a cursor
- * nor a decimal id. */
+/* Parses a decimal change id or a cursor into `condition->id`. A cursor also sets
+ * `condition->history`. Returns false if the text is neither. */
 bool condition_parse_position(struct span text, struct condition *condition);
 
 /* To encode `expect`, call conditions_encode_begin, and then conditions_encode for each

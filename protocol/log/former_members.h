@@ -1,9 +1,10 @@
 /* former_members.h - the members that force-new-cluster has removed, which must be notified of
  * their removal.
  *
- * The list is stored in the file identity/former-members on the node where the command ran. It
- * applies only while that node has the history that the file names, so a restore into the same
- * directory does not retire any member. */
+ * The list is stored in the file identity/former-members on the node where the command ran. The
+ * file also records the node's history id, which changes with each restore or forced start. The
+ * list applies only while the node still has that id, so after a restore into the same directory,
+ * no member is told that it was removed. */
 #ifndef PROTOCOL_LOG_FORMER_MEMBERS_H
 #define PROTOCOL_LOG_FORMER_MEMBERS_H
 
@@ -12,16 +13,18 @@
 enum { FORMER_MEMBERS_MAX = 2 * MEMBERS_ACTIVE_MAX };
 
 struct former_member {
-    /* The removed member's history, and the history that replaced it. */
+    /* The history id that the removed member has, and the history id that replaced it. */
     uint64_t history, successor;
-    uint64_t incarnation; /* the incarnation that the local node had in `history` */
+    /* The incarnation of the local node while its history id was `history`. An incarnation
+     * identifies one lifetime of a data directory. */
+    uint64_t incarnation;
     uint8_t key[MEMBERS_KEY_SIZE];
     char endpoint[MEMBERS_ENDPOINT_MAX];
 };
 
 /* A zeroed struct is empty. */
 struct former_members {
-    uint64_t history; /* the history of the node where force-new-cluster ran */
+    uint64_t history; /* the history id of the node where force-new-cluster ran */
     uint32_t count;
     struct former_member at[FORMER_MEMBERS_MAX]; /* oldest first */
 };

@@ -1,15 +1,18 @@
-/* inheritance.h - PURE: the mark of a put whose deletions inherit their tags.
+/* inheritance.h - PURE: the inheritance mark, a field in a put that records which of its deletions
+ * have inherited their tags from the deleted keys.
  *
  * From feature level 3 on, a deletion that a client sends without tags gets the tags of the newest
- * change of its key. The api writes them into the body (api/write/deletions.c) and adds this mark,
- * and apply verifies them (storage/apply/apply_inheritance.h). The api rejects a body in which a
- * client has set the mark.
+ * change of its key. The api process writes these tags into the put body and adds the inheritance
+ * mark (api/write/deletions.c). The tags are verified when the entry is applied
+ * (storage/apply/apply_inheritance.h). The api rejects a body in which a client has set the mark.
  *
- * From feature level 9 on, the private mark (private_mark.h) is inherited in the same way: by such
- * a deletion, and by every change of an entry with ENTRY_KEEPS_MARKS. Few keys are private, so the
- * api may first propose that entry as the client sent it.
+ * From feature level 9 on, the header that makes a value private (private_mark.h) is inherited in
+ * the same way. This applies to deletions without tags, and to every change in an entry with the
+ * flag ENTRY_KEEPS_MARKS. Few keys are private, so the api may first propose an entry with that
+ * flag unmodified, on the assumption that there is nothing to inherit.
  *
- * The mark is the field `inherit` of the body, a bin with little-endian numbers:
+ * The inheritance mark is the field `inherit` of the body, a msgpack bin value with little-endian
+ * numbers:
  *
  *  at size                                at size
  *   0  8  hash of the client's body       20  1  1: `after` is set
@@ -24,14 +27,16 @@
 struct inheritance {
     uint64_t body_hash; /* change_body_hash() of the body that the client sent */
     uint32_t body_size; /* the size of that body */
-    uint64_t ticket;    /* lets the api recognize its own copies of the put */
+    uint64_t ticket;    /* lets the api process recognize the entries it proposed for this put */
     bool has_after;
-    uint8_t after[TXID_SIZE]; /* a write that must have an outcome before this one takes effect */
+    /* The transaction id of another write, whose outcome must be decided before this put can take
+     * effect. */
+    uint8_t after[TXID_SIZE];
     uint8_t heirs[CHANGES_MAX / 8];
 };
 
-/* Returns true for a deletion without tags. An empty key is not in the collection, so there is
- * nothing to inherit from it. */
+/* Returns true for a deletion without tags. The empty key is excluded: storage does not track its
+ * newest change, so there are no tags to inherit. */
 static inline bool inheritance_is_needed_by(const struct change *change)
 {
     return change->removes && change->tags.count == 0 && change->key.size > 0;

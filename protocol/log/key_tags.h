@@ -1,7 +1,9 @@
-/* key_tags.h - PURE: the tags of some keys, as a table and as a list in a message.
+/* key_tags.h - PURE: an in-memory table that maps keys to their tags, and its encoding as a list
+ * for use in messages.
  *
- * A list is a series of msgpack values: a key, the array of its tags, the next key, and so on.
- * From feature level 9 on, `true` precedes a key that has the private mark. */
+ * A list is a series of msgpack values: a key, the array of its tags, the next key, and so on. From
+ * feature level 9 on, a key whose value is private (private_mark.h) is preceded by the msgpack
+ * value `true`. */
 #ifndef PROTOCOL_LOG_KEY_TAGS_H
 #define PROTOCOL_LOG_KEY_TAGS_H
 
