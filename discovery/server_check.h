@@ -14,7 +14,7 @@
 
 struct server_check {
     struct service_base *base;
-    /* When the key pair is being replaced, the credentials for the new one. */
+    /* While the key pair is being replaced, these credentials belong to the new pair. */
     struct credentials credentials;
     struct keys keys;
     struct zmtp_socket_handlers handlers;

@@ -19,8 +19,8 @@ struct split_check {
     struct ca_error error;
 };
 
-/* Returns true if the difference creates the index key of a split file. `name` is then the key of
- * that file, which is borrowed from the difference. */
+/* Returns true if the difference creates the index key of a split file. It then sets `*name` to the
+ * file's own key. That span is borrowed from the difference. */
 bool split_check_begins_file(const struct difference *difference, struct span *name);
 
 /* Sets `*is_covered` if a validator applies to the key and the tags in `file`. Returns false, with

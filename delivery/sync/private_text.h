@@ -7,7 +7,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The set of all runs (sequences of six bytes) that occur in private files. Zeroed is closed. */
+/* The set of all runs (sequences of six bytes) that occur in private files. A zeroed struct is in
+ * the closed state. */
 struct private_text {
     mode_t readers; /* a file without these permissions is private */
     uint64_t *runs; /* sorted; NULL before private_text_open */

@@ -37,7 +37,7 @@ struct state_feed {
     } stored;                                   /* the last synced event stored in the copy */
     /* The earliest time at which an advanced cursor is saved even though no key has changed. */
     uint64_t save_ms;
-    uint64_t held_id; /* change id of the last synced event of a stale node */
+    uint64_t held_id; /* change id of the state that is held back, if held_ms is not 0 */
     /* The time at which the node reached `held_id`, or 0 if no state is being held back. */
     uint64_t held_ms;
     uint64_t hold_began_ms;

@@ -26,7 +26,7 @@ struct consumer_report {
     uint64_t position, hold_s; /* CONSUMER_UNCHANGED: left out */
     bool move;                 /* the position may also go back */
     struct span prefix;        /* left out if `prefix.data` is NULL */
-    struct span failure;       /* empty: left out, together with `failed_at` */
+    struct span failure;       /* if empty, the body omits it and `failed_at` */
     uint64_t failed_at;
     uint64_t live, expire_s, until_s; /* as in struct consumer_row; 0: left out */
     bool starting;                    /* sent instead of a history, a position and a failure */

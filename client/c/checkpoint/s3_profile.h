@@ -7,8 +7,8 @@
 
 #include "client/c/checkpoint/s3_access.h"
 
-/* Each buffer holds one character more than its limit, so that a truncated value is still too long
- * to be accepted. */
+/* Each buffer has room for the longest valid value, one more character and the NUL. A value that is
+ * too long therefore still fails the length check after it is truncated. */
 struct s3_profile {
     char key_id[S3_TOKEN_MAX + 2], secret[S3_TOKEN_MAX + 2], token[S3_TOKEN_MAX + 2];
     char command[S3_COMMAND_MAX + 2];

@@ -5,7 +5,7 @@
  * result that was requested through then() counts as received only when one of its properties has been read. A race that
  * accepts the result reads its property `then`, as the language requires; a race that is already settled does not. */
 
-/** The result of one next() call. It is returned again by later calls until the application has read it. */
+/** The result of one next() call. If it was requested with then() but not read, the next call returns it again. */
 export class Handover<T> {
   /** True from a call of then() until the result is read. */
   isUnread = false;

@@ -86,8 +86,8 @@ static struct span name_of_writer(struct caller *caller, struct ca_bytes writer)
     return writer_names_find(&caller->names, writer, SPAN_TEXT(caller->key_id));
 }
 
-/* Stores the client's name in `caller`. Returns false for an operator, and for a client without a
- * key pair, which has the permissions of an operator. */
+/* Stores the client's name in `caller`. Returns false for an operator. A client without a key pair
+ * counts as an operator. */
 static bool identify(const struct args *args, struct ca *ca, struct caller *caller)
 {
     const char *key_file = args->key_file != NULL ? args->key_file : getenv("CHANGEAGENT_KEY_FILE");
@@ -177,7 +177,7 @@ static bool may_continue(const struct publication *target, const struct put_summ
 
 /* Rejects the undo if `put` could be the second or a subsequent put of a publish with --in-parts.
  * The log does not record which puts belong to one run, so the user has to choose the point. `put`
- * must be the last result of `history`. */
+ * must be the last result of put_history_next. */
 static int check_parts(const struct publication *target, struct put_history *history,
                        const struct put_summary *put)
 {
