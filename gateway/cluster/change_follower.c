@@ -132,6 +132,8 @@ static void log_waits(void *owner, const char *line)
 {
     if (string_starts_with(line, "waits: ") || string_starts_with(line, "stale "))
         log_warn("follower_waits", kv_text("reason", line));
+    else
+        cluster_access_log(owner, line);
 }
 
 enum err change_follower_open(struct change_follower *follower, struct ring *ring,

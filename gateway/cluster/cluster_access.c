@@ -3,7 +3,7 @@
 #include "common/log.h"
 #include "protocol/log/certificate.h"
 
-static void log_line(void *owner, const char *line)
+void cluster_access_log(void *owner, const char *line)
 {
     log_info("client", kv_text("line", line));
 }
@@ -12,7 +12,8 @@ enum ca_code cluster_access_open(const struct cluster_access *access, const stru
                                  int only, const char *endpoint, struct ca **ca)
 {
     struct ca_options options = *base;
-    options.log = log_line;
+    if (options.log == NULL)
+        options.log = cluster_access_log;
     if (endpoint != NULL)
         return client_config_open_endpoint(&access->config, endpoint, &options, ca);
     return only >= 0 ? client_config_open_one(&access->config, (uint32_t)only, &options, ca)

@@ -15,6 +15,10 @@ struct cluster_access {
     uint32_t count;
 };
 
+/* Writes a message of the client library to the gateway's log. A handle uses this function unless
+ * its options name another. */
+void cluster_access_log(void *owner, const char *line);
+
 /* Opens a client handle with the options `base` and the gateway's credentials. It connects to the
  * configured endpoint with index `only`, or to all of them if `only` is negative. If `endpoint` is
  * not NULL, it connects to that endpoint instead. */

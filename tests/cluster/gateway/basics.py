@@ -402,6 +402,19 @@ def test_gateway_metrics_are_accepted_by_the_parsers_of_prometheus(sandbox):
     check(len(list(parser.text_string_to_metric_families(older))) == len(families), "the older format")
 
 
+def test_gateway_warns_while_its_streams_wait_for_the_cluster(sandbox):
+    cluster, leader = cluster_and_leader(sandbox)
+    gateway = Gateway(sandbox, cluster.nodes)
+    stream = Stream([gateway], "/changes?since=0")
+    for count in 1, 2:  # the first may come from a page, and not from the gateway's follower
+        gateway.write({"data": count})
+        wait_for("the change", lambda count=count: len(stream.ids) == count)
+    for node in cluster.nodes:
+        if node is not leader:
+            node.kill()
+    wait_for("the warning", lambda: "follower_waits" in gateway.said())
+
+
 def test_gateway_writes_once_while_the_leader_dies(sandbox):
     cluster = sandbox.cluster(3)
     gateways = [Gateway(sandbox, cluster.nodes, name="g%d" % turn) for turn in range(2)]
