@@ -9,17 +9,13 @@ enum { WORD_MAX = 32 };
 
 /* Maps command names of etcdctl, kubectl, nats, rpk, redis-cli and file tools to ours. */
 static const char *const other_words[][2] = {
-    {"add", "put"},        {"cat", "get --raw"},
-    {"consume", "follow"}, {"del", "delete"},
-    {"export", "dump"},    {"info", "status"},
-    {"ls", "list"},        {"members", "member"},
-    {"produce", "put"},    {"pub", "put"},
-    {"publish", "put"},    {"read", "list"},
-    {"remove", "delete"},  {"rm", "delete"},
-    {"set", "put"},        {"snapshot", "node backup"},
-    {"sub", "follow"},     {"subscribe", "follow"},
-    {"tail", "follow"},    {"unset", "delete"},
-    {"init", "node init"}, {"config", "cluster config"},
+    {"add", "put"},      {"cat", "get --raw"},    {"consume", "follow"},
+    {"del", "delete"},   {"export", "dump"},      {"info", "status"},
+    {"ls", "list"},      {"members", "member"},   {"produce", "put"},
+    {"pub", "put"},      {"read", "list"},        {"remove", "delete"},
+    {"rm", "delete"},    {"set", "put"},          {"snapshot", "node backup"},
+    {"sub", "follow"},   {"subscribe", "follow"}, {"tail", "follow"},
+    {"unset", "delete"}, {"init", "node init"},   {"config", "cluster config"},
 };
 
 /* Returns the Levenshtein distance of two words, or UINT32_MAX if either is too long. */

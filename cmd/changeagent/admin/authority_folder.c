@@ -74,7 +74,7 @@ static bool read_signing_key(struct authority *authority, const char *path)
 static bool write_signing_key(struct authority *authority, const char *path)
 {
     static const char note[] =
-        "\n# secret: whoever has it decides who may do what; keep it off the servers\n";
+        "\n# secret: anyone who has this key can grant any access; keep it off the servers\n";
     SCOPED(bytes) text = {0};
     signing_keys_new(&authority->keys);
     base64url_encode(SPAN(authority->keys.secret, SIGNING_KEY_SIZE), &text);
