@@ -84,7 +84,7 @@ const char *sent_files_expired(const struct sent_files *files, const char *prefi
     return NULL;
 }
 
-void sent_files_save(struct sent_files *files, struct bytes *out)
+void sent_files_save(const struct sent_files *files, struct bytes *out)
 {
     char line[CHECKPOINT_PATH_MAX + 32];
     for (uint32_t i = 0; i < files->count; i++) {
@@ -92,7 +92,6 @@ void sent_files_save(struct sent_files *files, struct bytes *out)
                             files->at[i].path);
         bytes_append(out, line, (size_t)size);
     }
-    files->changed = false;
 }
 
 /* Parses one line, without its newline. Returns false if it is invalid, or if its path could lead

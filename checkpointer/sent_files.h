@@ -43,7 +43,7 @@ void sent_files_update(struct sent_files *files, const char *prefix, const char 
 const char *sent_files_expired(const struct sent_files *files, const char *prefix, uint64_t now,
                                uint64_t takeover_s);
 
-void sent_files_save(struct sent_files *files, struct bytes *out);
+void sent_files_save(const struct sent_files *files, struct bytes *out);
 /* Loads a saved table. Returns ERR_CORRUPT at the first invalid line; the lines before it stay
  * loaded. */
 MUST_USE enum err sent_files_load(struct sent_files *files, struct span text);

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static char directory[64];
@@ -64,6 +65,21 @@ TEST(the_next_process_knows_the_sent_files_and_removes_what_is_unfinished)
     checkpointer_context_close(&context);
     write_file("sent", "7 c1/all/a\nnonsense");
     CHECK(checkpointer_context_open(&context, &options) == ERR_NONE && context.sent.count == 1);
+    checkpointer_context_close(&context);
+}
+
+TEST(a_save_that_has_failed_is_repeated)
+{
+    struct checkpointer_context context;
+    char path[LOCAL_PATH_MAX];
+    CHECK(checkpointer_context_open(&context, &options) == ERR_NONE);
+    checkpointer_context_path(&context, "sent", path);
+    CHECK(!exists("sent") || unlink(path) == 0);
+    CHECK(mkdir(path, 0700) == 0); /* a file cannot replace a directory */
+    CHECK(sent_files_add(&context.sent, "c1/all/b", 7) == ERR_NONE);
+    CHECK(checkpointer_context_save(&context) != ERR_NONE);
+    CHECK(rmdir(path) == 0);
+    CHECK(checkpointer_context_save(&context) == ERR_NONE && exists("sent"));
     checkpointer_context_close(&context);
 }
 

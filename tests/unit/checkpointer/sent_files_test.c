@@ -57,7 +57,6 @@ TEST(the_table_survives_as_text_and_damage_ends_it)
     CHECK(sent_files_add(&files, "c1/all/a", 7) == ERR_NONE);
     CHECK(sent_files_add(&files, "c1/tag-x.2f/b", 0) == ERR_NONE);
     sent_files_save(&files, &text);
-    CHECK(!files.changed);
     CHECK(span_is(bytes_span(&text), "7 c1/all/a\n0 c1/tag-x.2f/b\n"));
     CHECK(sent_files_load(&again, bytes_span(&text)) == ERR_NONE && again.count == 2);
     CHECK(again.at[0].unlisted_since == 7 && strcmp(again.at[1].path, "c1/tag-x.2f/b") == 0);
