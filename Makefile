@@ -36,8 +36,8 @@ FORTIFY     := $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORT
 FLAGS_plain := -O3 -g $(FORTIFY) -fstack-protector-strong -fPIE
 FLAGS_long  := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 FLAGS_san   := $(FLAGS_long) -DSEGMENT_MIB=8
-FLAGS_tsan  := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
-FLAGS_fuzz  := -O1 -g -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
+FLAGS_tsan  := -O1 -g1 -fsanitize=thread -fno-omit-frame-pointer
+FLAGS_fuzz  := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
 FLAGS_cov   := -O0 --coverage
 FLAGS_rig   := $(FLAGS_plain) -DSEGMENT_ENTRIES=200 -DFLUSH_CACHE_KIB=32
 FLAGS_pic   := $(filter-out -fPIE,$(FLAGS_plain)) -fPIC
@@ -161,7 +161,7 @@ quick-programs: cluster-programs $(OUT)/libcommands.a $(OUT)/protocol-inner $(OU
 
 # These unit tests never wait for a clock, so scripts/test runs them in idle time: UNITS=untimed, and UNITS=timed for the rest.
 UNITS_untimed := $(filter-out %/journal_crash_test %/ballot_stale_test %/restore_crash_test %/salvage_test, \
-	$(filter tests/unit/consensus/raft/% tests/unit/storage/log/% tests/unit/storage/offline/%,$(UNIT_TESTS)))
+	$(filter tests/unit/consensus/raft/% tests/unit/storage/log/% tests/unit/storage/offline/% %/release_model_test,$(UNIT_TESTS)))
 UNITS_timed := $(filter-out $(UNITS_untimed),$(UNIT_TESTS))
 
 # A build for the tests uses the whole machine, unless the caller has chosen a number of jobs.
