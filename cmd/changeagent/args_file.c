@@ -208,8 +208,8 @@ static bool read_lines(struct reader *reader, struct span text)
     return true;
 }
 
-/* Appends the `directory` setting as the argument DIR. DIR follows PREFIX, so exactly one argument
- * must precede it. */
+/* Appends the `directory` setting to the positional arguments, as the DIR of `sync PREFIX DIR`.
+ * Fails unless exactly one argument, the prefix, has been given so far. */
 static bool add_directory(struct reader *reader)
 {
     struct args *args = reader->args;
@@ -258,9 +258,9 @@ static bool read_config(struct args *args)
 
 /* ---- the unit -------------------------------------------------------------------------------- */
 
-/* Reports mistakes in the unit's environment file, and returns false if one is an error. An
- * unreadable file only causes a warning: systemd reads it as root, but a service with User= may
- * lack the permission. */
+/* Reports mistakes in the environment file of the systemd unit, and returns false if it finds an
+ * error rather than just a warning. An unreadable file only causes a warning: systemd reads it as
+ * root, but a service with User= may lack the permission. */
 static bool check_environment_file(const char *path)
 {
     SCOPED(bytes) text = {0};

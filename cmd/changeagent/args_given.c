@@ -9,9 +9,9 @@ static bool is_comma_list(const struct verb_row *flag)
             strcmp(flag->value, "A,B") == 0);
 }
 
-/* Appends a command to the script. If the command fails, the script prints its number and exits.
- * Without that message, a command that fails silently would leave only the output of the preceding
- * commands, which would be misleading. */
+/* Appends a command to the script. If the command fails, the script prints a message with `number`,
+ * the position of the command, and exits. Without that message, a command that fails silently would
+ * leave only the output of the preceding commands, which would be misleading. */
 static void append_command(struct bytes *script, const char *command, size_t number)
 {
     char end[100];

@@ -1,8 +1,8 @@
 /* args_given.h - records the flags of a command in the order in which they were given, and combines
  * repeated flags.
  *
- * A list flag keeps all its values separately. Any other flag has its values joined into one string
- * if the placeholder for its value in verbs.def is "COMMAND", "LIST", "PATTERN" or "A,B". For all
+ * A flag that is stored as an array keeps each value separately. A flag that is stored as a string
+ * has its values joined if verbs.def calls its value "COMMAND", "LIST", "PATTERN" or "A,B". For all
  * remaining flags, the last value wins. */
 #ifndef CMD_CHANGEAGENT_ARGS_GIVEN_H
 #define CMD_CHANGEAGENT_ARGS_GIVEN_H
@@ -12,7 +12,7 @@
 
 struct given_flag {
     const struct verb_row *flag;
-    const char *value; /* NULL for a switch */
+    const char *value; /* NULL for a command-line flag that takes no value */
     unsigned line;     /* the line in the configuration file, or 0 for a command-line flag */
 };
 
@@ -33,7 +33,7 @@ void args_given_add(struct args_given *given, struct given_flag flag);
 const struct given_flag *args_given_find(const struct args_given *given, size_t from,
                                          const struct verb_row *flag);
 
-/* Returns a copy that is valid until args_given_close. */
+/* Returns a NUL-terminated copy of `text`, which is valid until args_given_close. */
 const char *args_given_copy(struct args_given *given, struct span text);
 
 /* Returns the effective value of `flag`: its joined values if it is a flag that is joined (see

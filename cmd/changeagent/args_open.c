@@ -31,8 +31,9 @@ static bool is_about_waiting(const char *line)
 }
 
 /* Prints the library's log lines that are warnings, for example about a checkpoint that cannot be
- * loaded, a shared consumer name, or data that is stale, corrupt or from another history. If stderr
- * is a terminal, also prints why the client is waiting and when it resumes. */
+ * loaded, a shared consumer name, or data that is stale, corrupt or from a log that has diverged,
+ * as after a restore. If stderr is a terminal, also prints why the client is waiting and when it
+ * resumes. */
 static void print_troubles(void *owner, const char *line)
 {
     bool is_warning = strncmp(line, "patch ", 6) == 0 || strncmp(line, "checkpoint ", 11) == 0 ||
@@ -69,9 +70,10 @@ static const char *find_lookup_failure(const char *endpoint, uint64_t end_ms)
     return reason;
 }
 
-/* Reports a usage error if no endpoint resolves, unless `awaits_hosts` is set. The client library
- * would keep retrying an unknown host, in case it is about to start. But an unknown name that the
- * user wrote without tcp:// is more often a mistake, so the command fails immediately. */
+/* Reports a usage error if none of the endpoints' host names resolves. The client library would
+ * keep retrying, in case the host is about to start, but an unknown name is more often a mistake.
+ * The check is skipped if `awaits_hosts` is set, for example because the user wrote tcp:// before a
+ * name. */
 static bool check_hosts(const struct args *args)
 {
     bool is_short = args->timeout_ms > 0 && args->timeout_ms < LOOKUP_MS;
@@ -151,8 +153,8 @@ static void read_config(const struct args *args, struct bytes *list, struct clie
     config->server_key = or_from_environment(args->server_key, "CHANGEAGENT_SERVER_KEY");
 }
 
-/* Validates the client configuration. An error message starts with the name of an option, which is
- * converted to the corresponding flag before it is printed. */
+/* Validates the client configuration. The messages of client_config_check start with an option name
+ * such as key_file, so this prints the name as a flag (--key-file). */
 static bool check_config(const struct args *args, struct client_config *config)
 {
     char errmsg[ERRMSG_MAX];

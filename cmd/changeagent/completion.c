@@ -76,7 +76,8 @@ static void read_typed(const struct args *args, struct typed *typed)
     }
 }
 
-/* Prints the flags of a command or action as candidates. Does nothing if `section` is NULL. */
+/* Prints the flags of a command or action (subcommand) as candidates. Does nothing if `section` is
+ * NULL. */
 static void offer_flags(const struct verb_row *section)
 {
     for (const struct verb_row *row = section; row != NULL && verb_row_belongs(row + 1); row++)

@@ -7,8 +7,8 @@
 
 #include <stdio.h>
 
-/* Returns EXIT_USAGE, after reporting it, if confirmation is needed and stdin is not a terminal.
- * Warns if the prefix does not end in a slash. */
+/* Reports an error and returns EXIT_USAGE if the prefix is empty, or if confirmation is needed and
+ * stdin is not a terminal. Warns if the prefix does not end in a slash. */
 int confirm_check_prefix(const struct args *args, const struct confirm_args *flags,
                          const char *prefix);
 
@@ -16,8 +16,8 @@ int confirm_check_prefix(const struct args *args, const struct confirm_args *fla
  * needed and stdout is redirected, so that the user sees what to confirm. */
 FILE *confirm_plan_file(const struct confirm_args *flags);
 
-/* Asks the question on stderr if confirmation is needed. Returns false, after reporting it, unless
- * the answer is yes. */
+/* Asks the question on stderr if confirmation is needed. Returns true if the answer is yes or no
+ * confirmation is needed. Otherwise, prints that the command is canceled and returns false. */
 bool confirm(const struct args *args, const struct confirm_args *flags, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

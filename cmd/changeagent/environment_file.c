@@ -11,7 +11,8 @@ struct parser {
     size_t at;
     char *(*lookup)(const char *name);
     struct environment_finding found;
-    struct environment_finding in_arguments; /* the finding in the last SYNC_ARGUMENTS assignment */
+    /* The problem found in the last SYNC_ARGUMENTS assignment, if any. */
+    struct environment_finding in_arguments;
     bool has_arguments;
 };
 
@@ -63,8 +64,8 @@ static bool outranks(bool is_error, const struct environment_finding *found)
     return found->text == NULL || (is_error && !found->is_error);
 }
 
-/* Records a finding at file offset `at`, unless `found` already has one that is at least as
- * severe. */
+/* Records a problem at file offset `at` in `found`, unless `found` already describes a problem that
+ * is at least as severe. */
 static void note(const struct parser *parser, struct environment_finding *found, size_t at,
                  bool is_error, const char *text)
 {
@@ -238,7 +239,7 @@ static void read_assignment(struct parser *parser, struct span name, size_t star
     bytes_close(&value.text);
 }
 
-/* Returns true if the line is a comment that ends in a backslash. */
+/* Parses and checks one line. Returns true if the line is a comment that ends in a backslash. */
 static bool read_line(struct parser *parser, bool follows_comment)
 {
     size_t start = parser->at;

@@ -16,8 +16,8 @@ struct environment_finding {
 };
 
 /* Returns the first error, or else the first warning. `lookup` returns the value that systemd has
- * given a variable, or NULL. It is consulted in cases that versions of systemd handle
- * differently. */
+ * given a variable, or NULL. Where versions of systemd parse a line differently, the check uses
+ * `lookup` to see what the installed version did. */
 struct environment_finding environment_file_check(struct span text,
                                                   char *(*lookup)(const char *name));
 

@@ -2,9 +2,9 @@
 #ifndef CMD_CHANGEAGENT_FIRST_PROCESS_H
 #define CMD_CHANGEAGENT_FIRST_PROCESS_H
 
-/* If this is process 1, makes SIGTERM, SIGINT and SIGHUP exit with 128 plus the signal number,
- * until a command installs its own handlers. The kernel would otherwise discard these signals,
- * because process 1 has no handler for them. */
+/* If this is process 1, installs handlers for SIGTERM, SIGINT and SIGHUP that exit with 128 plus
+ * the signal number. The kernel discards these signals if process 1 has no handler for them. A
+ * command may later replace the handlers with its own. */
 void first_process_catch_signals(void);
 
 /* Reaps the orphans that process 1 inherits. It reaps every child that has exited, so do not call

@@ -84,8 +84,8 @@ static bool set_key_of_put(struct args *args, char *wrong)
 }
 
 /* Turns the positional argument into --key, or into --prefix if it ends in a slash. Rejects an
- * argument that looks like an id, a count or a relative time, which is more often a mistake than a
- * key. */
+ * argument that looks like an id, a count or a relative time, because such an argument is more
+ * often a mistake than a key. */
 static bool set_filter(struct args *args, bool may_have_command, char *wrong)
 {
     if ((may_have_command ? args->plain_words : args->word_count) == 0)

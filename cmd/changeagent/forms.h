@@ -11,8 +11,8 @@ enum { FORMS_WRONG_MAX = 400 };
 
 /* Handles a flag that may be given instead of a positional argument (kind ARGUMENT in verbs.def),
  * by inserting its values into `args->words` at that argument's position. The first `used` words
- * are the name of the action. Call it before checking the number of words. Returns false with the
- * reason in `wrong`. */
+ * are the name of the subcommand. Call it before checking the number of words. Returns false with
+ * the reason in `wrong`. */
 bool forms_insert_words(struct args *args, uint32_t used, char wrong[FORMS_WRONG_MAX]);
 
 /* Moves a positional key or prefix from `args->words` to `args->key` or `args->prefix`. Also parses

@@ -1,7 +1,8 @@
 /* grid.h - prints a table with columns that are as wide as their widest cell.
  *
- * Rows are collected until grid_flush. A table may be flushed repeatedly; its columns then only
- * grow. Text is cleaned as in print_text.h, and measured in the columns of a terminal. */
+ * Rows are collected until grid_flush. A table may be flushed repeatedly; its columns may widen
+ * between flushes, but never shrink. Text is sanitized for display (see print_text.h), and its
+ * width is measured in terminal cells. */
 #ifndef CMD_CHANGEAGENT_GRID_H
 #define CMD_CHANGEAGENT_GRID_H
 
@@ -13,8 +14,9 @@ enum { GRID_COLUMNS_MAX = 10 };
 
 /* A zeroed struct is an empty table that prints to stdout. The first row may be a heading. */
 struct grid {
-    FILE *file;                      /* NULL: stdout */
-    const char *alignment;           /* 'l' or 'r' for each column; missing ones are 'l' */
+    FILE *file; /* the output stream, or NULL for stdout */
+    /* One letter per column: 'l' aligns left, 'r' right. Columns without a letter align left. */
+    const char *alignment;
     size_t widths[GRID_COLUMNS_MAX]; /* may be preset to minimum widths */
     struct bytes pending;
     size_t column; /* the column of the next cell */

@@ -80,8 +80,8 @@ const char help_exit_codes[] =
     "The codes of lock, publish, release, rollout and sync are explained in cli.md in the "
     "manual.\n";
 
-/* Returns the width at which to wrap text. A terminal narrower than NARROWEST gets the default
- * width, and has to wrap the lines itself. */
+/* Returns the width at which to wrap text. If the terminal is narrower than NARROWEST, returns
+ * WIDEST and leaves further wrapping to the terminal. */
 static size_t columns(void)
 {
     struct winsize size;
@@ -129,8 +129,8 @@ static void print_flag(const struct verb_row *flag)
         print_client_limits();
 }
 
-/* Prints the flags of a command or action. `title` is printed only if there is at least one
- * flag. */
+/* Prints the flags of a command or action (subcommand). `title` is printed only if there is at
+ * least one flag. */
 static void print_flags(const struct verb_row *row, const char *title)
 {
     for (row++; verb_row_belongs(row); row++)

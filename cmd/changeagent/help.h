@@ -4,9 +4,9 @@
 
 #include "cmd/changeagent/verb_table.h"
 
-/* Prints the help for the command `verb`, with its examples and flags, or only for `action` if that
- * is not NULL. If `verb` is NULL, lists all commands and the global flags. Returns the exit
- * code. */
+/* Prints the help for the command `verb`, with its examples and flags. If `action` is not NULL,
+ * prints only the help for that subcommand. If `verb` is NULL, lists all commands and the global
+ * flags. Returns the exit code. */
 int help_print(const struct verb_row *verb, const struct verb_row *action);
 
 /* Prints the most commonly used commands, on one screen of 80 columns. */

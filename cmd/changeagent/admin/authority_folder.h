@@ -1,4 +1,4 @@
-/* authority_folder.h - the folder of an authority, which the operator keeps.
+/* authority_folder.h - the directory in which the operator keeps a certificate authority.
  *
  *   authority.key   the secret key that signs certificates; no server ever reads it
  *   cluster.key     the secret key with which all servers authenticate themselves to clients
@@ -20,17 +20,19 @@ struct authority {
     struct signing_keys keys;
     uint8_t cluster_public[KEY_SIZE], cluster_secret[KEY_SIZE];
     struct issued issued;
-    int lock; /* the descriptor of the locked directory plus 1, so that 0 means none */
+    /* The descriptor of the locked directory plus 1, so that 0 means that no lock is held. */
+    int lock;
 };
 
-/* Reads the directory of an authority. A certificate of this authority that is in a NAME.cred but
- * missing from `issued` is added to the list in memory. A caller that modifies the directory must
- * set `locks`, which waits for an exclusive lock and holds it until authority_close. */
+/* Reads the directory of an authority. If a NAME.cred contains a certificate of this authority that
+ * the file `issued` lacks, the certificate is added to `authority->issued` in memory. If `locks` is
+ * true, waits for an exclusive lock and holds it until authority_close. A caller that modifies the
+ * directory must take this lock. */
 bool authority_open(struct authority *authority, const char *dir, bool locks);
 
 /* Creates and locks the directory of a new authority. To reuse an existing cluster key, set
- * `cluster_key` to the path of a key file or of a server's credentials. If it is NULL, a new
- * cluster key is generated. */
+ * `cluster_key` to the path of a key file or of a server's credentials. If `cluster_key` is NULL, a
+ * new cluster key is generated. */
 bool authority_make(struct authority *authority, const char *dir, const char *cluster_key);
 
 void authority_close(struct authority *authority);
@@ -40,8 +42,9 @@ void authority_close(struct authority *authority);
  * would rebuild them from the remaining file. */
 void authority_forget(struct authority *authority, struct span name);
 
-/* Returns the lifetime in seconds of the certificate in `line`, which is the newest line of its
- * name, or 0 if the lifetime is not known. `until` is the expiry time of the certificate. */
+/* Returns the lifetime in seconds of the certificate in `line`, or 0 if the lifetime is not known.
+ * `line` is the newest line for its name in `issued`, and `until` is the expiry time of the
+ * certificate. */
 uint64_t authority_lifetime_s(const struct authority *authority, const struct issued_line *line,
                               uint64_t until);
 

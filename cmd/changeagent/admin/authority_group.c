@@ -21,7 +21,8 @@ enum {
     TICKET_BYTES_S = 16384,
 };
 
-/* The authority while it is locked. Without --also, `also` is empty. */
+/* The authority's directory, open and locked for one operation. `own` is the authority that signs.
+ * `also` is the second authority given with --also, and is zeroed without that flag. */
 struct folder {
     const struct authority_group *group;
     struct authority own, also;
@@ -61,7 +62,8 @@ static void folder_close(struct folder *folder)
 
 /* ---- facts ----------------------------------------------------------------------------------- */
 
-/* `newest` is the newest line of a name, or NULL. */
+/* Returns what the authority has recorded about a name. `newest` is the name's newest line in the
+ * file `issued`. If `newest` is NULL, the result is zeroed, which means unknown. */
 static struct signer_holder holder_of(const struct folder *folder, const struct issued_line *newest)
 {
     SCOPED(bytes) body = {0};
@@ -89,7 +91,8 @@ static struct signer_holder find_in(const struct folder *folder, const struct is
     return holder_of(folder, line != NULL ? issued_find(issued, line->name) : NULL);
 }
 
-/* While the authority is replaced, a key may be enrolled or revoked in only one of the folders. */
+/* Looks up a public key in both authorities, and merges their records. While one authority is
+ * replacing the other, a key may have been enrolled or revoked in only one of them. */
 static struct signer_holder find_holder(const struct folder *folder, const uint8_t key[KEY_SIZE])
 {
     const struct issued *own = &folder->own.issued, *also = &folder->also.issued;
@@ -101,7 +104,8 @@ static struct signer_holder find_holder(const struct folder *folder, const uint8
     return holder;
 }
 
-/* A name that was copied from the other authority is not new. */
+/* Counts the machines of the group that got their first certificate in the last 24 hours. A name
+ * that the --also authority knows is not counted, because it was copied from that authority. */
 static uint64_t count_new_today(const struct folder *folder)
 {
     const struct issued *issued = &folder->own.issued;
@@ -118,7 +122,9 @@ static uint64_t count_new_today(const struct folder *folder)
 
 /* ---- signing --------------------------------------------------------------------------------- */
 
-/* This cannot fail, because authority_group_open has tried the largest certificate. */
+/* Signs a certificate for `holder` with the group's permissions, and fills in `credentials`.
+ * Signing cannot fail, because authority_group_open has checked that the largest possible
+ * certificate can be signed. */
 static struct certificate certify(const struct folder *folder, const struct signer_holder *holder,
                                   struct credentials *credentials)
 {
@@ -131,8 +137,9 @@ static struct certificate certify(const struct folder *folder, const struct sign
     return certificate;
 }
 
-/* Signatures are deterministic, so the file is up to date if signing again would reproduce it.
- * `expected` gets that text. */
+/* Returns true if the stored credentials file of `holder` is up to date. Signatures are
+ * deterministic, so this signs again with the same expiry time, writes the resulting credentials to
+ * `expected`, and compares them with the file. */
 static bool is_up_to_date(const struct folder *folder, const struct signer_holder *holder,
                           struct bytes *expected)
 {
@@ -340,7 +347,9 @@ bool authority_group_answer(const struct authority_group *group, struct group_re
     SCOPED(folder) folder = {0};
     if (!folder_open(&folder, group))
         return false;
-    /* No renewal could shorten a certificate that was signed while the local clock was ahead. */
+    /* Limit the current time to the newest request's timestamp plus its TTL. If the local clock
+     * were ahead, the certificates would expire too late, and a renewal could not correct that,
+     * because it never shortens a certificate. */
     folder.now_s = min_u64(folder.now_s, log_time_s + ENROLL_TTL_S);
     folder.new_today = count_new_today(&folder);
     for (struct group_request *request = requests; request < requests + count; request++)

@@ -32,10 +32,11 @@ static struct span find_other_holder(const struct signing *signing, struct span 
     return authority_batch_find_key(signing->batch, key);
 }
 
-/* Rejects a line if its key belongs to another name or, without --new-key, if its name already has
- * another key. Machines supply these lines themselves: a machine that used the name of an existing
- * client would get that client's permissions, and clones that share a key could only be revoked
- * together. */
+/* Rejects a line of the input file if its public key belongs to another name. Unless --new-key is
+ * given, also rejects the line if its name already has a different key. These checks are needed
+ * because the machines supply the lines themselves. A machine that used the name of an existing
+ * client would get that client's permissions, and cloned machines that share a key could only be
+ * revoked together. */
 static bool check_line(const struct signing *signing, enum certificate_role role, struct span name,
                        struct span key)
 {
@@ -56,8 +57,8 @@ static bool check_line(const struct signing *signing, enum certificate_role role
                        (int)name.size, (const char *)name.data);
 }
 
-/* Signs one line. A name without a key is an error, because a script produces such a line when it
- * fails to fetch the key. */
+/* Signs a certificate for one line of the input file. A name without a key is an error, because a
+ * script produces such a line when it fails to fetch the key. */
 static int sign_line(const struct signing *signing, enum certificate_role role, struct span line)
 {
     struct span name = take_word(&line), key = take_word(&line);

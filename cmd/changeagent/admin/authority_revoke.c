@@ -34,7 +34,7 @@ static uint64_t *end_at(const struct revoked_keys *revoked, uint32_t number)
     return (uint64_t *)(void *)revoked->ends.data + number;
 }
 
-/* A line whose certificate cannot be read is skipped. */
+/* Adds the public key of `line` to the keys to revoke, unless its certificate cannot be read. */
 static void add_line(struct revoked_keys *revoked, const struct issued_line *line)
 {
     SCOPED(bytes) body = {0};
@@ -129,8 +129,8 @@ static void warn_of_revoked_consumers(struct ca *ca)
     }
 }
 
-/* Revokes the names in order, and stops at the first failure. `issued` is saved even then, because
- * the preceding names are already revoked. */
+/* Revokes the names in order, and stops at the first failure. `issued` is saved even after a
+ * failure, because the preceding names are already revoked. */
 static int revoke_names(struct ca *ca, const struct args *args, struct authority *authority)
 {
     int code = EXIT_OK;

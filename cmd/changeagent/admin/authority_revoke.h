@@ -8,7 +8,8 @@
  * directory, unless the user gave other credentials. */
 bool authority_connect(const struct args *args, const struct ca_options *base, struct ca **ca);
 
-/* Runs `authority revoke`, or `authority resend`, and returns the exit code. */
+/* Runs `authority resend` if `resends` is true, and otherwise `authority revoke`. Returns the exit
+ * code. */
 int authority_revoke(const struct args *args, bool resends);
 
 #endif

@@ -15,7 +15,9 @@ enum {
     CHECK_MS = 10000,
     RETRY_MS = 5000,
     POLL_MS = 500,
-    WARNING_REVIEW_S = 60, /* so that a warning ends soon after the renewal */
+    /* How often an expiry warning is rechecked, so that it clears soon after the certificate is
+     * renewed. */
+    WARNING_REVIEW_S = 60,
 };
 
 struct batch {
@@ -23,7 +25,7 @@ struct batch {
     struct enroll_keys keys[BATCH_MAX];
     bool is_sent[BATCH_MAX];
     size_t count, sent_count;
-    uint64_t newest_s; /* the log time of the newest request */
+    uint64_t newest_s; /* the timestamp of the newest request in the log */
 };
 
 struct signer {
@@ -58,7 +60,8 @@ static bool fail_in_folder(struct signer *signer)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* A key without a valid id is ignored, because there is no key for its reply. */
+/* Adds the enrollment request in `row` to the batch. The row is ignored unless its key ends in a
+ * valid request id, because the key of the reply is derived from that id. */
 static void add_request(const struct signer *signer, struct batch *batch, const struct ca_row *row)
 {
     struct span key = SPAN_OF(row->key);
@@ -74,7 +77,8 @@ static void add_request(const struct signer *signer, struct batch *batch, const 
         memcpy(request->writer, row->writer.data, min_u64(row->writer.size, KEY_SIZE));
 }
 
-/* Reads events until the batch is full, the watch is synced, or none arrives for a moment. */
+/* Reads requests from the watch until the batch is full, the watch has caught up with the log, or
+ * no event arrives for POLL_MS. */
 static bool receive(struct signer *signer, struct batch *batch, bool *is_synced)
 {
     while (batch->count < BATCH_MAX && !*is_synced) {
@@ -89,7 +93,8 @@ static bool receive(struct signer *signer, struct batch *batch, bool *is_synced)
     return true;
 }
 
-/* Runs some of the checks that are wanted, side by side. The folder is not locked meanwhile. */
+/* Runs the --check command concurrently for up to CHECKS_AT_ONCE requests that are waiting for a
+ * check. The authority's directory is not locked while the commands run. */
 static void run_checks(const struct signer *signer, struct batch *batch)
 {
     struct enroll_hook hooks[CHECKS_AT_ONCE];
@@ -116,7 +121,8 @@ static void run_checks(const struct signer *signer, struct batch *batch)
     }
 }
 
-/* A request is deleted in the same put as its reply, so a crash leaves it for the next run. */
+/* Writes the replies that have not been sent yet. The same put deletes their requests, so after a
+ * crash the next run still finds the unanswered requests. */
 static bool send_replies(struct signer *signer, struct batch *batch)
 {
     const struct ca_key_options options = {.ttl_s = ENROLL_TTL_S};
@@ -159,7 +165,8 @@ static bool maintain(struct signer *signer)
     struct ca_head head;
     if (now_s - signer->maintained_s < (had_warning ? WARNING_REVIEW_S : SIGNER_DAY_S))
         return true;
-    seen_forget(signer->ca); /* the cluster may have been restored */
+    /* Do not wait for changes that we saw earlier, because a restore may have removed them. */
+    seen_forget(signer->ca);
     if (ca_head(signer->ca, &head) != CA_OK)
         return fail_in_cluster(signer);
     if (!authority_group_maintain(&signer->group, head.ts / 1000000000))
@@ -187,7 +194,9 @@ static bool take_step(struct signer *signer)
     return true;
 }
 
-/* A watch can report only after a synced event, so the events are read and dropped. */
+/* Reports the failure on stderr and to the cluster, and waits for RETRY_MS. Meanwhile, events are
+ * read and discarded, because a watch can report a failure only after it has delivered
+ * CA_WATCH_SYNCED. */
 static void report_and_pause(struct signer *signer)
 {
     const struct ca_watch_event *event;
@@ -200,7 +209,8 @@ static void report_and_pause(struct signer *signer)
     }
 }
 
-/* After a failure, a new watch delivers all requests that are still waiting. */
+/* Answers requests until a stop signal arrives. After a failure, the watch is reopened, so that it
+ * delivers all unanswered requests again. */
 static int serve(struct signer *signer)
 {
     char name[CERTIFICATE_NAME_MAX + 1];

@@ -1,4 +1,5 @@
-/* authority_serve.h - the signer, which answers the requests of `changeagent enroll`. */
+/* authority_serve.h - the `authority serve` command, which answers the certificate requests that
+ * machines send with `changeagent enroll`. */
 #ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_SERVE_H
 #define CMD_CHANGEAGENT_ADMIN_AUTHORITY_SERVE_H
 

@@ -105,9 +105,10 @@ static bool read_former(const struct authority *authority, const struct credenti
            memcmp(former->public_key, next->public_key, KEY_SIZE) == 0;
 }
 
-/* Updates the batch's counts of files that add or drop a trusted authority or cluster key. While
- * one authority is replacing another, a client may hold the file of either. An addition is
- * therefore counted only if the new file trusts more than each of the two previous files. */
+/* Updates the batch's counts of credentials files that add or drop a trusted authority or cluster
+ * key. While one authority is replacing another, a client's current file may come from either of
+ * them. The new file `next` therefore counts as an addition only if it trusts more than the
+ * client's previous file from each authority. */
 static void compare_trust(const struct signing *signing, const struct credentials *next)
 {
     SCOPED(credentials) own = {0}, other = {0};
@@ -137,7 +138,7 @@ static uint64_t lifetime_of(const struct signing *signing, enum certificate_role
 
 /* Sets the expiry time. Servers order the certificates of a key by expiry time, so two certificates
  * that are signed in the same second must get different times. --all does not extend an expired
- * client or operator certificate; it must be renewed by name. */
+ * client or operator certificate; such a certificate must be renewed by name. */
 static void set_end(const struct signing *signing, uint64_t lifetime_s,
                     struct certificate *certificate)
 {
@@ -151,8 +152,8 @@ static void set_end(const struct signing *signing, uint64_t lifetime_s,
             former >= end && former < end + AUTHORITY_SAME_END_S ? former + 1 : end;
 }
 
-/* Signs a certificate and adds it to the batch. `former` is the name's newest line in `issued`,
- * which supplies its previous permissions, or NULL for a new name. `key` is NULL unless the key was
+/* Signs a certificate and adds it to the batch. `former` supplies the previous permissions: it is
+ * the name's newest line in `issued`, or NULL for a new name. `key` is NULL unless the key was
  * generated elsewhere. */
 static int sign(const struct signing *signing, enum certificate_role role, struct span name,
                 const struct span *key, const struct issued_line *former)

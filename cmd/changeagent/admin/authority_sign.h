@@ -1,7 +1,8 @@
 /* authority_sign.h - signs certificates, and decides which public key and which expiry time each
  * certificate gets.
  *
- * Nothing is written here; the results are added to a batch. Functions return an exit code. */
+ * This module writes no files; it collects the new credentials in a batch (authority_batch.h).
+ * Unless stated otherwise, functions return an exit code. */
 #ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_SIGN_H
 #define CMD_CHANGEAGENT_ADMIN_AUTHORITY_SIGN_H
 
@@ -21,7 +22,8 @@ struct signing {
     const struct authority *also; /* a second authority that the new credentials trust, or NULL */
     /* The source of the existing keys and permissions; often the same as `authority`. */
     const struct authority *from;
-    /* The lifetime; 0 selects the role's default or, with `is_all`, the previous lifetime. */
+    /* The lifetime of the new certificates. 0 selects the role's default or, with `is_all`, the
+     * lifetime of each name's previous certificate. */
     uint64_t for_s;
     bool is_all; /* every name is signed again */
     struct authority_batch *batch;

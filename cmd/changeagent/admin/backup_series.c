@@ -18,7 +18,8 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Names sort by time, and have no colons, which some file systems reject. */
+/* Backups are named so that they sort by time. The names have no colons, because some file systems
+ * reject colons. */
 #define NAME_FORMAT  "%Y%m%dT%H%M%SZ"
 #define NAME_PATTERN "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]T[0-9][0-9][0-9][0-9][0-9][0-9]Z"
 
@@ -83,9 +84,10 @@ static bool ends_later(const struct origin *one, const struct origin *other)
            parse_u64(SPAN_TEXT(other->index), &other_index) && index > other_index;
 }
 
-/* Returns true if the entry is a backup of the same cluster that is not ahead of the new backup.
- * The name alone is not enough: other programs also use timestamps as names, clusters may share a
- * volume, and a new backup of a lagging node may contain less than an earlier backup. */
+/* Returns true if the directory entry `name` is a backup of the same cluster, and is not ahead of
+ * the new backup in the log. The name alone is not enough: other programs also use timestamps as
+ * names, clusters may share a volume, and a new backup of a lagging node may contain less than an
+ * earlier backup. */
 static bool is_replaceable(struct series *series, const char *name)
 {
     struct stat info;

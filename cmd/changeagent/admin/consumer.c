@@ -149,8 +149,8 @@ static int set_consumer(struct ca *ca, const struct args *args)
 }
 
 /* Removes the consumer NAME.release for each NAME that matches the pattern. A machine takes part in
- * staged releases under that name, so if it remained, releases would still expect the machine to
- * answer. Returns CA_NOT_FOUND if none was removed. */
+ * staged releases as NAME.release. If that consumer remained, releases would still expect the
+ * machine to answer. Returns CA_NOT_FOUND if no consumer was removed. */
 static enum ca_code remove_release_names(struct ca *ca, const char *pattern)
 {
     SCOPED(consumer_list) list = {0};

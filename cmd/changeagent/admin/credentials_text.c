@@ -16,7 +16,8 @@ bool credentials_text_is_path(const char *path)
            (stat(path, &info) == 0 && S_ISDIR(info.st_mode));
 }
 
-/* Prints a line with the label `name` and the permitted terms, or "everything" or "nothing". */
+/* Prints a line with the label `name` and the permitted tags or key prefixes in `terms`, or
+ * "everything" or "nothing". */
 static void print_terms(const char *name, const struct terms *terms)
 {
     printf("%-12s", name);

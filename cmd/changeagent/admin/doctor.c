@@ -13,8 +13,8 @@
 
 enum { TIMEOUT_MS = 3000, APPLY_WAIT_MS = 2000, POLL_MS = 50 };
 
-/* The state of one run of doctor. Each endpoint has its own handle, because a shared handle would
- * not use an endpoint that belongs to a different cluster. */
+/* The state of one run of doctor. Each endpoint has its own client handle, because the endpoints
+ * may belong to different clusters, and one handle only talks to one cluster. */
 struct visit {
     struct ca *handles[ARGS_LIST_MAX];
     struct doctor_node nodes[ARGS_LIST_MAX];
@@ -100,7 +100,7 @@ int verb_doctor(const struct args *args)
     int exit = EXIT_USAGE;
     visit->facts.nodes = visit->nodes;
     visit->facts.count = args->endpoints.count;
-    /* If the user gave no endpoints, do not report members as missing from the list. */
+    /* If the user gave no endpoints, do not report members as missing from the endpoint list. */
     visit->facts.finds_endpoints = args->has_default_endpoint;
     if (open_handles(args, visit)) {
         ask_all(visit);

@@ -86,7 +86,9 @@ static bool wait_for_readers(struct ca *ca, struct readers *readers)
     }
 }
 
-/* Returns their number. Checkpoints always hold the log, so they do not count. */
+/* Prints the registered holders, consumers and retention rules that keep the log from being
+ * trimmed, and returns how many it printed. Checkpoints are not counted, because they always hold
+ * back trimming. */
 static uint32_t print_holds(const struct readers *readers, const struct ca_rules *rules)
 {
     const struct ca_consumer_page *all = &readers->consumers.all;
@@ -155,7 +157,9 @@ static void print_unfinished(const struct ca_members *members, uint64_t ts)
     }
 }
 
-/* The leader may change meanwhile, so `members` keeps the last list that could be read. */
+/* Waits up to `wait_ms` for all members to finish the erasure with the timestamp `ts`, and returns
+ * true if they do. Reading the member list may fail while the leader changes, so `members` keeps
+ * the last list that was read successfully. */
 static bool wait_for_members(struct ca *ca, uint64_t ts, uint64_t wait_ms,
                              struct ca_members *members)
 {

@@ -4,7 +4,8 @@
 
 #include "cmd/changeagent/args.h"
 
-/* Returns EXIT_OK only when every member has reported that it has finished. */
+/* Runs the command. Returns EXIT_OK only after every member has reported that it has erased its
+ * history. */
 int erase_history(struct ca *ca, const struct args *args);
 
 #endif

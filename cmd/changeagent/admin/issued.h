@@ -1,8 +1,9 @@
 /* issued.h - the file in which an authority records its certificates, indexed by name and key.
  *
- * A line is STATE ROLE NAME PUBLICKEY END CERTIFICATE LIFETIME. The lifetime is in seconds, and may
- * be missing. Keys are compared by their first 16 bytes, because a revocation covers all keys that
- * begin with these bytes. A function that fails has reported the reason on stderr. */
+ * A line is STATE ROLE NAME PUBLICKEY END CERTIFICATE LIFETIME. END is the expiry time. LIFETIME is
+ * in seconds, and may be missing. Keys are compared by their first 16 bytes, because a revocation
+ * covers all keys that begin with these bytes. A function that fails has reported the reason on
+ * stderr. */
 #ifndef CMD_CHANGEAGENT_ADMIN_ISSUED_H
 #define CMD_CHANGEAGENT_ADMIN_ISSUED_H
 
@@ -15,7 +16,7 @@ enum { ISSUED_END_SIZE = 21 };
 struct issued_line {
     bool revoked, is_removed;
     struct span role, name, key, certificate, lifetime;
-    const struct issued_line *older; /* the previous line of this name, or NULL */
+    const struct issued_line *older; /* the previous line with the same name, or NULL */
 };
 
 /* A zeroed struct is empty. */
@@ -62,7 +63,7 @@ void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[
 /* Marks one of the lines as revoked. */
 void issued_revoke(struct issued *issued, const struct issued_line *line);
 
-/* Marks all lines of a name, so that issued_save leaves them out. */
+/* Marks all lines with this name as removed, so that issued_save omits them. */
 void issued_remove(struct issued *issued, struct span name);
 
 /* Replaces DIR/issued atomically and durably. The new file reflects all additions, revocations and

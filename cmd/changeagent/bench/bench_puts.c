@@ -25,7 +25,8 @@ static uint64_t tag_count_of(const struct args *args)
     return args->tag_per_put < capacity ? args->tag_per_put : capacity;
 }
 
-/* Returns how many bodies to generate, so that each distinct tag appears in at least one body. */
+/* Returns how many different put bodies to generate, so that each distinct tag appears in at least
+ * one body. */
 static uint32_t body_count_of(const struct args *args)
 {
     uint64_t tags = tag_count_of(args), distinct = value_or(args->distinct_tags, DISTINCT),

@@ -31,8 +31,8 @@ struct bench_puts {
 /* Returns false if --size and --distinct-tags would need too much memory. */
 bool bench_puts_fit(const struct args *args);
 
-/* Returns EXIT_OK, or the exit code of an error that it has reported. `args` is borrowed until
- * bench_puts_close. */
+/* Prepares the puts from the flags. Returns EXIT_OK, or the exit code of an error that it has
+ * reported. `args` is borrowed until bench_puts_close. */
 int bench_puts_open(struct bench_puts *puts, struct ca *ca, const struct args *args);
 void bench_puts_close(struct bench_puts *puts);
 

@@ -27,7 +27,9 @@ struct launch {
     int input;
     const struct change_command *command;
     pid_t parent;
-    char *mark; /* the buffer for ORPHAN_VARIABLE, which only the child process can fill in */
+    /* The buffer for the environment entry ORPHAN_VARIABLE (see orphan.h). Only the child can fill
+     * it in, because the entry contains the child's pid. */
+    char *mark;
 };
 
 static bool prepare(const void *owner)
@@ -117,7 +119,7 @@ static bool pause_for(struct ca *ca, uint64_t pause_ms)
     return !stop_signal_received();
 }
 
-/* Waits until the commands that an earlier run of this consumer left behind have exited. If such a
+/* Waits for any command that is still running from an earlier run of this consumer. If such a
  * command finished after ours, it would overwrite the effect of newer changes. Returns false if a
  * signal has arrived. */
 static bool wait_for_orphans(const char *consumer, struct ca *ca)

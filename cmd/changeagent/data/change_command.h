@@ -1,8 +1,9 @@
 /* change_command.h - runs a user's command for each change in turn, and retries it on failure.
  *
- * The command is executed without a shell. It reads the data on stdin, and gets the other fields in
- * its environment: CHANGEAGENT_ID, _TIME, _TYPE, _KEY, _TAGS (one per line), _CTYPE, _DELETE (1 if
- * the key is deleted), _CURSOR. A variable is omitted if its value contains a NUL. */
+ * The command is executed without a shell. It reads the data of the change on stdin, and gets the
+ * other fields in its environment: CHANGEAGENT_ID, _TIME, _TYPE, _KEY, _TAGS (one per line),
+ * _CTYPE, _DELETE (1 if the key is deleted), _CURSOR. A variable is omitted if its value contains a
+ * NUL. */
 #ifndef CMD_CHANGEAGENT_DATA_CHANGE_COMMAND_H
 #define CMD_CHANGEAGENT_DATA_CHANGE_COMMAND_H
 
@@ -32,9 +33,9 @@ bool change_command_open(struct change_command *command);
 
 /* Runs the command for one change, with `input` as its stdin, and keeps the connections of `ca`
  * alive meanwhile. A failure is retried after 1 s, and the delay doubles up to a minute. The first
- * stop signal lets a running command finish; a second one sends it SIGTERM. The first call waits
- * for the exit of any command that an earlier, killed run of the same consumer left running (see
- * orphan.h). */
+ * stop signal lets a running command finish; a second one sends it SIGTERM. If an earlier run of
+ * the same consumer was killed and left its command running, the first call waits for that command
+ * to exit (see orphan.h). */
 enum change_command_result change_command_run(struct change_command *command, struct ca *ca,
                                               const struct ca_row *row, const char *cursor,
                                               struct ca_bytes input);

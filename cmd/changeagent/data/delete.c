@@ -73,9 +73,9 @@ static int write_puts(struct deletion *deletion)
         if (exit != EXIT_OK)
             return exit;
         print_put(&result, output);
-        /* Keep the next put from conflicting with the put just written: advance the prefix
-         * condition past it, and drop the other conditions, because it may have deleted a key named
-         * by --if-key. */
+        /* Keep the next put from conflicting with this put. The prefix must now be unchanged since
+         * this put's last change. The other conditions are dropped, because this put may have
+         * deleted a key named by --if-key. */
         deletion->terms.prefixes[0].id = result.last_id;
         deletion->terms.options.expect_count = 0;
     }

@@ -163,9 +163,9 @@ static int save(const struct import *import)
     return EXIT_SYSTEM;
 }
 
-/* Returns true if the error means that this attempt was rejected. The error's name is checked
- * rather than its code: for a put with an explicit write id, the library reports even a rejection
- * as an unknown outcome, because an earlier call may have sent the same put. */
+/* Returns true if the error means that this attempt was rejected. This checks the error's name, not
+ * its code. A put with an explicit write id may already have been sent by an earlier call, so the
+ * library sets the code to "outcome unknown" even for a rejection. */
 static bool is_rejection(const struct ca_error *error)
 {
     enum err err = err_by_name(error->name, strlen(error->name));
@@ -290,8 +290,9 @@ static int run(struct import *import)
     code = import_resume_open(&resume, import->ca, &import->state);
     if (code != EXIT_OK || import->state.done)
         return code;
-    /* Validation was skipped above because a state file exists. Do it now, since that file may be
-     * from an import of different contents into another cluster. */
+    /* Validation was skipped above because a state file exists. If the import turns out to be new
+     * for this cluster, validate now: the state file may be from an import of different contents
+     * into another cluster. */
     if (resume.is_new && was_checked)
         code = rewind_file(import) ? check_file(import, true, digest) : EXIT_SYSTEM;
     if (code == EXIT_OK && !rewind_file(import))

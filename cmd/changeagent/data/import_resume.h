@@ -14,9 +14,9 @@ struct import_resume {
     bool is_new;        /* set by import_resume_open if no import into this cluster has begun */
 };
 
-/* Asks the cluster for its identity, and loads the progress of any earlier import into that cluster
- * into `state`, which must be zeroed. If `state->done` is true afterwards, the user has been
- * informed that there is nothing to write. */
+/* Asks the cluster for its identity, and fills the zeroed `state` with the progress of any earlier
+ * import into that cluster. If `state->done` is true afterwards, the user has been informed that
+ * there is nothing to write. */
 int import_resume_open(struct import_resume *resume, struct ca *ca, struct import_state *state);
 
 /* Creates the state file of a new import. */

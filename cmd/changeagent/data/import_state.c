@@ -55,7 +55,8 @@ static bool parse(struct import_state *state, const char *text)
                 take_number(&text, "line", &state->line) &&
                 take_number(&text, "under-way-to", &state->to) &&
                 take(&text, "write", name, sizeof name) &&
-                /* The write id is not used while `to` is 0, so it need not be valid. */
+                /* The write id is not used while no put is in flight (`to` is 0), so an invalid id
+                 * is accepted in that case. */
                 (write_name_parse(name, &state->write) || state->to == 0) &&
                 take(&text, "done", done, sizeof done);
     state->done = fine && strcmp(done, "yes") == 0;
@@ -64,8 +65,8 @@ static bool parse(struct import_state *state, const char *text)
     return fine;
 }
 
-/* Returns true if the state file belongs to a different cluster. Reads it without the lock, which
- * an import into that cluster may hold. */
+/* Returns true if the state file belongs to a different cluster. The file is read without locking
+ * it, because an import into the other cluster may hold the lock. */
 static bool is_of_other_cluster(const char *path, const char *cluster)
 {
     char text[RECORD_SIZE + 1] = "";

@@ -1,8 +1,8 @@
 /* import_state.h - the progress of an import into one cluster, stored in a file.
  *
  * The write id of each put is stored before the put is sent, so an import that is killed at any
- * moment resumes with that put, and no line is written twice. The record has the size of a disk
- * sector, so a power failure cannot leave it partly written. */
+ * moment resumes with that put, and no line is written twice. The file contains a single record
+ * with the size of a disk sector, so a power failure cannot leave it partly written. */
 #ifndef CMD_CHANGEAGENT_DATA_IMPORT_STATE_H
 #define CMD_CHANGEAGENT_DATA_IMPORT_STATE_H
 
@@ -21,7 +21,8 @@ struct import_state {
     uint64_t line, to;
     struct ca_write write; /* the write id of the put in flight */
     bool done;             /* all lines are written */
-    /* The identity of the target log, in hex; empty in a file from an older version. */
+    /* The cluster id and the history id (which changes with a restore) of the target log, in hex.
+     * Both are empty if an older version wrote the file. */
     char cluster[33], history[17];
 };
 

@@ -23,15 +23,15 @@ struct line_reader {
     uint64_t number; /* the number of the last line returned, starting at 1 */
     uint64_t size;   /* the length of the last line returned */
     struct bytes buffer;
-    size_t from;      /* where the next line begins */
-    size_t searched;  /* no newline was found up to here */
+    size_t from;      /* the offset in `buffer` at which the next line begins */
+    size_t searched;  /* the offset in `buffer` at which the search for a newline resumes */
     uint64_t dropped; /* bytes discarded so far from a line that is too long */
     bool has_ended;
 };
 
 void line_reader_close(struct line_reader *reader);
 
-/* Sets `line` to the next line, without its LF or CR LF. It is valid until the next call. A
+/* Sets `line` to the next line, without its LF or CR LF. The line is valid until the next call. A
  * byte-order mark is removed from the first line. */
 enum line_reader_result line_reader_next(struct line_reader *reader, struct span *line);
 

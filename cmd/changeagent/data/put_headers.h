@@ -18,8 +18,8 @@ bool put_headers_check_message(const struct args *args, const char *message);
 int put_headers_read(const struct args *args, struct put_headers *headers,
                      struct ca_change *change);
 
-/* Adds one more header after put_headers_read, unless the user has given it. `name` and `value` are
- * borrowed. */
+/* Adds one more header after put_headers_read, unless the user has given a header with that name.
+ * `name` and `value` are borrowed. */
 void put_headers_add(struct put_headers *headers, struct ca_change *change, const char *name,
                      const char *value);
 void put_headers_close(struct put_headers *headers);

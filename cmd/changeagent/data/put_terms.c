@@ -82,7 +82,7 @@ static int read_ack(const struct args *args, enum ca_ack *ack)
         const char *name;
         enum ca_ack ack;
     } levels[] = {{"quorum", CA_ACK_QUORUM},
-                  /* "leader" is an alias for "quorum", which is no slower. */
+                  /* "leader" is treated as "quorum", because waiting for a quorum is no slower. */
                   {"leader", CA_ACK_QUORUM},
                   {"sent", CA_ACK_SENT},
                   {"all", CA_ACK_ALL}};
@@ -146,8 +146,8 @@ void put_terms_close(struct put_terms *terms)
     *terms = (struct put_terms){0};
 }
 
-/* Storage for the `cursors` argument of ca_put_cursors, which uses only the history and the id of
- * each cursor. */
+/* Storage for the `cursors` argument of ca_put_cursors, which reads only two fields of each cursor:
+ * the change id, and the history id that changes with a restore. */
 struct cursor_list {
     const char *at[1 + 3 * ARGS_LIST_MAX];
     char texts[1 + 3 * ARGS_LIST_MAX][CURSOR_TEXT_MAX];

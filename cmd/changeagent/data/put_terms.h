@@ -18,8 +18,8 @@ struct put_terms {
     uint64_t prefix_histories[ARGS_LIST_MAX], expect_histories[1 + 2 * ARGS_LIST_MAX];
     char *texts[3 * ARGS_LIST_MAX]; /* copies of the flag values, truncated at the last '=' */
     uint32_t text_count;
-    /* Decides which lock keys count for a prefix condition; changes to other locks are ignored (see
-     * prefix_check.h). If NULL, every change under the prefix is a conflict. */
+    /* Selects the lock keys whose changes make a prefix condition fail; changes to other lock keys
+     * are ignored (see prefix_check.h). If NULL, every change under the prefix is a conflict. */
     const struct prefix_needs *needs;
 };
 

@@ -18,12 +18,14 @@
 
 enum { DEFAULT_WAIT_MS = 300000, RESEND_MS = ENROLL_TTL_S * 1000 / 2 };
 
-/* The ticket, or the machine's own certificate. */
+/* Credentials with which this machine can send its request: either its own certificate or the
+ * ticket. A ticket is a credentials file that a group of machines shares for enrollment. */
 struct identity {
     char path[PATH_MAX];
     struct credentials credentials;
-    char group[CERTIFICATE_NAME_MAX + 1]; /* empty if the file cannot be used */
-    char fault[CREDENTIALS_WRONG_MAX];    /* why it cannot */
+    /* The group of machines that the certificate belongs to; empty if the file cannot be used. */
+    char group[CERTIFICATE_NAME_MAX + 1];
+    char fault[CREDENTIALS_WRONG_MAX]; /* the reason why the file cannot be used */
 };
 
 struct enrollment {
@@ -54,7 +56,8 @@ static bool complain(const char *path)
     return false;
 }
 
-/* The key is renamed into place, because a crash must not leave an incomplete file. */
+/* Creates the key file unless it exists. The file is written under a temporary name and then
+ * renamed, so that a crash cannot leave an incomplete key file. */
 static bool create_key(const char *path)
 {
     SCOPED(keys) keys = {0};
@@ -87,7 +90,9 @@ static int load_key(const char *path, uint8_t public_key[KEY_SIZE])
     return EXIT_OK;
 }
 
-/* Returns false unless the certificate is of a group, and has the name and role of its file. */
+/* Stores the name of the certificate's group in `group`. Returns false if the certificate belongs
+ * to no group, if its name differs from the name in the credentials file, or if the file's role is
+ * not "client". */
 static bool find_group(const struct credentials *credentials, char group[CERTIFICATE_NAME_MAX + 1])
 {
     SCOPED(bytes) body = {0};
@@ -113,7 +118,8 @@ static void read_identity(struct identity *identity, const char *path, bool is_t
                  identity->path);
 }
 
-/* Clients lock the key file in the same way while they write this file. */
+/* Writes the credentials to KEYFILE.cred while holding a lock on the key file. Running clients take
+ * the same lock when they write KEYFILE.cred. */
 static bool save(const struct enrollment *enrollment, const struct credentials *credentials)
 {
     const char *path = enrollment->own.path;
@@ -128,8 +134,10 @@ static bool save(const struct enrollment *enrollment, const struct credentials *
 
 /* ---- the reply ------------------------------------------------------------------------------- */
 
-/* Any client that may write all keys can forge a reply, so it is checked like a published renewal.
- * Only the ticket can introduce an authority or a cluster key. */
+/* Returns why the credentials `next` from a reply must be rejected, or NULL if they are acceptable.
+ * Any client that may write all keys can forge a reply, so `next` gets the same checks as a renewed
+ * certificate that is published in the log. `next` may add a trusted authority or cluster key only
+ * if the ticket trusts that authority or key. */
 static const char *find_objection(const struct enrollment *enrollment,
                                   const struct credentials *next)
 {
@@ -172,8 +180,8 @@ static int accept_reply(const struct enrollment *enrollment, struct span reply)
 
 /* ---- the request ----------------------------------------------------------------------------- */
 
-/* Sends one request. Returns CA_AGAIN if it has had no reply for half of its TTL, or by the end of
- * --wait. */
+/* Sends one request, and waits for the reply. Returns CA_AGAIN if no reply arrives before half of
+ * the request's TTL has passed or --wait expires. */
 static enum ca_code exchange(const struct enrollment *enrollment, struct ca *ca, const char *group,
                              struct bytes *reply)
 {
@@ -232,7 +240,8 @@ static bool collect_evidence(struct enrollment *enrollment, struct ca *ca)
     return failure == NULL;
 }
 
-/* Writing the request may take `put_ms`. */
+/* Connects as `identity`, requests a certificate, and returns the exit code. `put_ms` is the
+ * timeout for writing the request. */
 static int ask(struct enrollment *enrollment, const struct identity *identity, uint64_t put_ms)
 {
     struct args args = *enrollment->args;
@@ -248,8 +257,10 @@ static int ask(struct enrollment *enrollment, const struct identity *identity, u
     return args_finish(ca, request_certificate(enrollment, identity, ca));
 }
 
-/* A machine that has missed a change of the cluster key cannot even connect with its own
- * certificate, so half of the time is left for the ticket. */
+/* Requests a certificate with the machine's own certificate first, and falls back to the ticket. If
+ * there is a ticket, the first attempt gets only half of the remaining time to write its request,
+ * because a machine that has missed a change of the cluster key cannot even connect with its own
+ * certificate. */
 static int enroll(struct enrollment *enrollment)
 {
     struct identity *own = &enrollment->own, *ticket = &enrollment->ticket;

@@ -23,7 +23,8 @@ static bool prepare_shell(const void *owner)
            setenv("CHANGEAGENT_PUBLIC_KEY", key, 1) == 0;
 }
 
-/* Reads all that the command has printed so far. Returns false if that is too much. */
+/* Reads everything that the command has printed so far into `hook->output`, if that buffer is set.
+ * Returns false if the output exceeds ENROLL_EVIDENCE_MAX. */
 static bool read_output(const struct enroll_hook *hook)
 {
     if (hook->output == NULL)
@@ -56,7 +57,7 @@ static const char *wait_for_exit(const struct enroll_hook *hook, struct ca *ca)
 void enroll_hook_start(struct enroll_hook *hook, const char *command)
 {
     const char *const argv[] = {"/bin/sh", "-c", command, NULL};
-    (void)signal(SIGCHLD, SIG_DFL); /* if it is ignored, the exit code is lost */
+    (void)signal(SIGCHLD, SIG_DFL); /* if SIGCHLD were ignored, the exit code would be lost */
     hook->output_fd = hook->output != NULL ? exec_memory_file(SPAN("", 0)) : STDERR_FILENO;
     hook->start_error =
         hook->output_fd < 0 ? errno : exec_child(argv, NULL, prepare_shell, hook, &hook->pid);

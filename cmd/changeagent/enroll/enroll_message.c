@@ -8,7 +8,8 @@
 
 enum { REQUEST_BYTES_MAX = 2 * ENROLL_EVIDENCE_MAX };
 
-/* Appends the string that a member of the object has. A missing member counts as empty. */
+/* Appends the value of the member `quoted_name` of a JSON object to `text`. A missing member counts
+ * as an empty string. Returns false if the value is not a valid string. */
 static bool read_member(struct span object, const char *quoted_name, struct bytes *text)
 {
     for (struct span name, value; json_next_member(&object, &name, &value);)
@@ -29,7 +30,9 @@ struct enroll_keys enroll_keys_of(struct span group, const uint8_t *id)
     return keys;
 }
 
-/* The name alone is not enough, because the operator may have signed a similar one by hand. */
+/* The certificate must also have permission to write the group's requests. Its name alone does not
+ * prove membership, because the operator may have signed a certificate with a similar name by
+ * hand. */
 struct span enroll_group_of(const struct certificate *certificate)
 {
     struct span rest = certificate->name, group = span_take_until(&rest, '.');

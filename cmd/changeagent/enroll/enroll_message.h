@@ -3,8 +3,10 @@
  *   .enroll/GROUP/requests/ID   {"host": "web1", "key": "<Z85>", "evidence": "<Base64>"}
  *   .enroll/GROUP/replies/ID    a credentials file without a secret, or "refused: REASON"
  *
- * The machine draws ID. Tickets and machines may only write requests and read replies, so they
- * cannot find or replace a request that is still waiting. */
+ * The machine chooses ID at random. It authenticates with its own certificate or with a ticket, a
+ * credentials file that its group shares for enrollment. Both allow writing requests and reading
+ * replies, but not reading requests, so a machine cannot find or replace the pending request of
+ * another machine. */
 #ifndef CMD_CHANGEAGENT_ENROLL_ENROLL_MESSAGE_H
 #define CMD_CHANGEAGENT_ENROLL_ENROLL_MESSAGE_H
 
@@ -14,7 +16,7 @@
 #define ENROLL_TICKET_SUFFIX "-ticket"
 
 enum {
-    ENROLL_ID_SIZE = 16, /* in bytes; a key has them in hex */
+    ENROLL_ID_SIZE = 16, /* the size of ID in bytes; ID is hex-encoded in the keys */
     ENROLL_HOST_MAX = 64,
     ENROLL_EVIDENCE_MAX = 8192,
     ENROLL_KEY_SIZE = CERTIFICATE_NAME_MAX + 64,
@@ -31,14 +33,15 @@ struct enroll_keys {
     char request[ENROLL_KEY_SIZE], reply[ENROLL_KEY_SIZE];
 };
 
-/* Returns the keys for an id, or their prefixes if `id` is NULL. */
+/* Returns the request key and the reply key for `id`, or their prefixes if `id` is NULL. */
 struct enroll_keys enroll_keys_of(struct span group, const uint8_t *id);
 
-/* Returns the group of a ticket or an enrolled machine, which is borrowed from its name. For any
- * other certificate, it returns an empty span. */
+/* Returns the group name if the certificate belongs to a ticket or an enrolled machine, and
+ * otherwise an empty span. The result points into `certificate->name`. */
 struct span enroll_group_of(const struct certificate *certificate);
 
-/* Returns true if the text can be the group or the host in a name. */
+/* Returns true if `label` is valid as the GROUP or HOST part of a machine's certificate name,
+ * GROUP.HOST.RANDOM. */
 bool enroll_label_is_valid(struct span label);
 #define ENROLL_LABEL_RULE "1 to 64 characters from a-z A-Z 0-9 _ -, and not begin with -"
 

@@ -14,7 +14,9 @@ static struct span host_of(struct span name)
     return hex_decode_lowercase(name, suffix, sizeof suffix) ? host : SPAN("", 0);
 }
 
-/* Only the writer is trusted, because the node has made it prove that it has its secret key. */
+/* Returns why the client that wrote the request may not ask for this certificate, or NULL if it
+ * may. Only the identity of that client can be trusted, not the content of the request, because the
+ * client has proved to the node that it has its secret key. */
 static const char *check_writer(const struct signer_facts *facts)
 {
     const struct signer_holder *writer = &facts->writer;
@@ -82,8 +84,8 @@ enum signer_kind signer_rules_kind(struct span group, const struct certificate *
     return host_of(name).size > 0 ? SIGNER_KIND_MACHINE : SIGNER_KIND_OTHER;
 }
 
-/* Clients and nodes prefer the certificate that expires last, so a renewal always expires later,
- * even if --for has become shorter. */
+/* A renewed certificate always expires later than the previous certificate, even if --for has been
+ * reduced, because clients and nodes prefer the certificate that expires last. */
 struct signer_decision signer_rules_decide(const struct signer_facts *facts)
 {
     const char *reason = find_refusal(facts);
@@ -94,7 +96,8 @@ struct signer_decision signer_rules_decide(const struct signer_facts *facts)
         .until_s = max_u64(facts->now_s + facts->for_s, facts->holder.until_s + 1)};
 }
 
-/* A revoked machine that is still running would enroll again as soon as its key was forgotten. */
+/* The records of a revoked machine are never removed. Without them, its key would look new, and the
+ * machine would enroll again if it were still running. */
 bool signer_rules_forgets(const struct signer_holder *holder, uint64_t now_s)
 {
     return holder->kind == SIGNER_KIND_MACHINE && !holder->is_revoked &&

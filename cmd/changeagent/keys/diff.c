@@ -1,4 +1,5 @@
-/* diff.c - the `diff` command: shows how the keys under a prefix differ between two points. */
+/* diff.c - the `diff` command: shows how the keys under a prefix differ between two points in the
+ * log. */
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/keys/print_difference.h"
 #include "cmd/changeagent/keys/version_note.h"

@@ -53,7 +53,7 @@ static void follow_deadlines(timer_t timer, struct lease_deadlines deadlines)
 }
 
 /* The main function of the guard process. The exit code is an errno. Exiting is always safe,
- * because the kernel then kills the command. */
+ * because the kernel kills the command when the guard exits (see guard.h). */
 static _Noreturn void run_guard(int socket, const struct launch *launch,
                                 struct lease_deadlines deadlines)
 {

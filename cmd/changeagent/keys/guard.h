@@ -1,10 +1,11 @@
 /* guard.h - runs a command in its own process group, which cannot outlive a deadline.
  *
- * A helper process, the guard, holds two descriptors (see tripwire.h). Closing the first makes the
- * kernel send SIGTERM to the group, and closing the second sends SIGKILL. The guard closes the
- * first at the SIGTERM deadline. The second is closed when the guard dies, and the kernel kills the
- * guard at the SIGKILL deadline or when its parent dies. So the group is killed in time even if the
- * guard and its parent are stopped or killed. */
+ * A helper process, the guard, holds a SIGTERM descriptor and a SIGKILL descriptor (see
+ * tripwire.h). When either descriptor is closed, the kernel sends the corresponding signal to the
+ * group. The guard closes the SIGTERM descriptor at the SIGTERM deadline. The SIGKILL descriptor is
+ * closed when the guard dies. The kernel kills the guard at the SIGKILL deadline, or when the
+ * guard's parent dies. So the group is killed in time even if the guard and its parent are stopped
+ * or killed. */
 #ifndef CMD_CHANGEAGENT_KEYS_GUARD_H
 #define CMD_CHANGEAGENT_KEYS_GUARD_H
 

@@ -1,8 +1,10 @@
-/* lease.h - PURE: decides when a lock is written, and for how long its command may run.
+/* lease.h - PURE: decides when to acquire or renew a lock, and for how long the command that the
+ * lock protects may run.
  *
- * A key lives for at least its TTL or TTL_GUARANTEED_S, whichever is shorter, after it was written.
- * The holder trusts the lock for 90 % of that time, counted from when it first sent the last write
- * that was acknowledged. The other 10 % allow for clocks that run at different rates.
+ * A lock is a key with a TTL. After each write, the key lives for at least its TTL or
+ * TTL_GUARANTEED_S, whichever is shorter. The holder trusts the lock for 90 % of that time; the
+ * other 10 % allow for clocks that run at different rates. The trusted time is counted from the
+ * first attempt to send the most recently acknowledged write.
  *
  *     0 %      25 %      50 %                 80 %       95 %   100 % of the trusted time
  *     sent     renewal   too late to start    SIGTERM    SIGKILL
@@ -19,7 +21,7 @@ struct lease {
     /* The change id of the last acknowledged write, or 0 if the lock is not held. The next write is
      * conditional on the key still having this id. */
     uint64_t id;
-    uint64_t fence;    /* id of the write that acquired the lock */
+    uint64_t fence;    /* the fencing token: the change id with which the lock was acquired */
     uint64_t since_ms; /* when the write with `id` was first sent */
     uint64_t sent_ms;  /* when the current write was first sent */
     uint64_t retry_ms; /* nothing is sent before this time */

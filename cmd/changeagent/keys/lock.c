@@ -25,8 +25,9 @@ enum {
     TICK_MS = 1000,
     /* How often a waiting client retries the lock even if it has not seen the key being deleted. */
     RECHECK_MS = 30000,
-    GRACE_MS = 2000,   /* how long to wait for the last reply after --wait has expired */
-    EXIT_SIGNAL = 128, /* after a signal, exit with this plus its number, as a shell does */
+    GRACE_MS = 2000, /* how long to wait for the last reply after --wait has expired */
+    /* After a signal, the exit code is this value plus the signal number, as a shell does. */
+    EXIT_SIGNAL = 128,
 };
 
 struct lock {
@@ -39,14 +40,15 @@ struct lock {
     struct ca_change template;
     struct ca *ca;
     struct lease lease;
-    char cursor[192];        /* the cursor of the change lease.id */
+    char cursor[192];        /* the cursor (log position) of our last acknowledged write */
     bool lacks_cursors;      /* the cluster does not support cursors in conditions */
     struct ca_result result; /* the result of the last write */
     bool removes;            /* the current write releases the lock */
     bool has_finished;       /* the command has exited while the lock seemed to be held */
     int signal_fd;
-    int signal; /* a stop signal that arrived while no command ran; 0: none */
-    /* The guard of the running command, to which signals are forwarded; NULL if no command runs. */
+    int signal; /* a stop signal that arrived while no command was running, or 0 */
+    /* Controls the running command, and is used to forward signals to it. NULL if no command is
+     * running. */
     const struct guard *guard;
 };
 
@@ -274,9 +276,11 @@ static int hold(struct lock *lock, struct guard *guard)
 }
 
 /* Releases the lock by deleting its key. A write with an unknown outcome is finished first, because
- * the deletion needs its id. A signal ends the attempt. Returns false if another client has changed
- * the key. That is the case if the write conflicts within `lease->trusted_ms` of the last renewal,
- * because the key cannot have expired that early. */
+ * the deletion is conditional on the change id of that write. A stop signal ends the attempt.
+ *
+ * Returns false if another client has changed the key. A conflict proves such a change if it occurs
+ * within `lease->trusted_ms` of the last renewal, because the key cannot have expired that
+ * early. */
 static bool release(struct lock *lock)
 {
     const struct lease *lease = &lock->lease;

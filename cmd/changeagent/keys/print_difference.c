@@ -21,7 +21,8 @@ static void print_side(FILE *file, const char *mark, struct span key, const stru
         fprintf(file, "\tabsent\n");
 }
 
-/* Returns the size of the row's data or, if the row is the index of a large file, of that file. */
+/* Returns the size of the row's data. A large file is stored as several parts and an index (see
+ * split_file.h); for an index row, this returns the size of the whole file. */
 static uint64_t size_of(struct span key, const struct ca_row *row)
 {
     SCOPED(split_index) index = {0};
