@@ -2,7 +2,7 @@
 #ifndef CLIENT_PROGRAM_EXIT_CODE_H
 #define CLIENT_PROGRAM_EXIT_CODE_H
 
-/* 0 to 7 and 10 are the values of enum ca_code. */
+/* Codes 0 to 7 and 10 have the same values as the client library's enum ca_code. */
 enum exit_code {
     EXIT_OK = 0,
     EXIT_REFUSED = 1,

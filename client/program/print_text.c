@@ -26,8 +26,8 @@ static struct span take_character(struct span *rest)
     return size == 0 || is_control(shown.data, size) ? SPAN(".", 1) : shown;
 }
 
-/* Returns the character's width in columns. The output is UTF-8 whatever the user's locale is.
- * Without C.UTF-8, the width is taken as 1. */
+/* Returns the character's width in columns. The output is UTF-8 whatever the user's locale is. If
+ * the C.UTF-8 locale is not available, the width is taken as 1. */
 static size_t width_of(struct span character)
 {
     static locale_t utf8;

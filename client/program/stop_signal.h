@@ -10,8 +10,8 @@ enum { STOP_SIGNAL_MESSAGE_SIZE = 4096 };
  * On failure, returns false and sets errno. */
 bool stop_signal_install(bool is_daemon);
 
-/* For commands that do not call stop_signal_install. SIGTERM and SIGINT still terminate the
- * process, but first write `text` to stderr. The text is copied. */
+/* Makes the process write `text` to stderr before SIGTERM or SIGINT terminates it. Use this in
+ * commands that do not call stop_signal_install. The text is copied. */
 void stop_signal_set_message(const char *text);
 
 /* Returns the signal that has asked the process to stop, or 0. */
@@ -20,7 +20,7 @@ int stop_signal_received(void);
 /* Returns how many stop signals have arrived. */
 int stop_signal_count(void);
 
-/* Waits until `fd` is readable, the time has passed, or a stop was requested. `fd` may be -1. */
+/* Waits until `fd` is readable, `wait_ms` has passed, or a stop was requested. `fd` may be -1. */
 void stop_signal_wait(int fd, int wait_ms);
 
 #endif

@@ -13,7 +13,7 @@ static _Noreturn void fail(const char *what, const char *why)
     _Exit(1);
 }
 
-/* The result is valid until the frame is destroyed or `unpacked` is used again. */
+/* Decodes a frame. The result is valid until the frame is destroyed or `unpacked` is used again. */
 static msgpack_object decode(zframe_t *frame, msgpack_unpacked *unpacked)
 {
     if (msgpack_unpack_next(unpacked, (char *)zframe_data(frame), zframe_size(frame), NULL) <= 0)
@@ -27,7 +27,8 @@ static bool is(msgpack_object value, const char *string)
            memcmp(value.via.str.ptr, string, value.via.str.size) == 0;
 }
 
-/* An absent field is nil, and reads as 0, false or empty. */
+/* Returns a field of a map. An absent field is returned as nil, which reads as 0, false or
+ * empty. */
 static msgpack_object get(msgpack_object map, const char *key)
 {
     for (uint32_t i = 0; map.type == MSGPACK_OBJECT_MAP && i < map.via.map.size; i++)
@@ -36,7 +37,7 @@ static msgpack_object get(msgpack_object map, const char *key)
     return (msgpack_object){.via.str = {0, NULL}};
 }
 
-/* The result is valid until the next call. */
+/* Returns a field of a map as a C string, which is valid until the next call. */
 static char *text(msgpack_object map, const char *key)
 {
     static char copy[513];
@@ -94,7 +95,8 @@ static zsock_t *open_socket(int type, const char *endpoint)
     return socket;
 }
 
-/* Returns nil if no reply arrives. A reply is valid until the next call. */
+/* Sends a request, and returns the reply, or nil if no reply arrives. A reply is valid until the
+ * next call. */
 static msgpack_object exchange(void (*pack_request)(msgpack_packer *))
 {
     static zframe_t *frame;
@@ -125,7 +127,8 @@ static void check_history(msgpack_object message)
         fail("history", "the log was replaced");
 }
 
-/* Retries for 10 s. Each attempt begins with hello, because the node may have restarted. */
+/* Sends a request, retrying for 10 s. Each attempt begins with the `hello` handshake, because the
+ * node may have restarted. */
 static msgpack_object request(void (*pack_request)(msgpack_packer *))
 {
     for (int64_t deadline = zclock_mono() + 10000;;) {
@@ -189,18 +192,20 @@ static void handle(msgpack_object message)
     check_history(message);
     if (is(get(message, "verb"), "failed")) {
         fprintf(stderr, "subscription: %s\n", text(message, "detail"));
-        catch_up(position); /* sends hello, which fixes the subscription after a node restart */
+        /* A restarted node rejects the subscription until it gets our certificate again. catch_up()
+         * sends the certificate in its hello. */
+        catch_up(position);
     }
     if (get(message, "contact_ms").via.u64 > 10000)
         fail("stream", "the node has lost contact with its cluster");
-    if (get(message, "prev").via.u64 > position) /* a gap */
+    if (get(message, "prev").via.u64 > position) /* we missed the previous change */
         catch_up(get(message, "prev").via.u64);
     if (is(get(message, "verb"), "event") && get(message, "id").via.u64 > position)
         deliver(message);
 }
 
-/* Returns when the stream has been silent for 3 s. The node publishes a heartbeat on the topic "h"
- * every 400 ms. */
+/* Prints the changes from the stream, and returns when the stream has been silent for 3 s. The node
+ * publishes a heartbeat on the topic "h" every 400 ms. */
 static void follow(zsock_t *stream)
 {
     static msgpack_unpacked unpacked;

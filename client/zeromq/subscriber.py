@@ -26,7 +26,8 @@ def has_ipv4(address: str) -> bool:
 def connect(kind: int, address: str) -> Any:
     socket = zmq.Context.instance().socket(kind)
     socket.linger, socket.sndtimeo, socket.rcvtimeo = 0, 3000, 3000
-    socket.ipv6 = not has_ipv4(address)  # with this option, ZeroMQ ignores the IPv4 address of a dual-stack host
+    # Enable IPv6 only if needed, because it makes ZeroMQ ignore the IPv4 address of a dual-stack host.
+    socket.ipv6 = not has_ipv4(address)
     if kind == zmq.REQ:  # without these options, a lost reply blocks the socket forever
         socket.req_relaxed = socket.req_correlate = 1
     if sys.argv[4:]:
@@ -53,7 +54,8 @@ def check_history(message: Any) -> None:
 
 
 def request(verb: str, **fields: Any) -> Any:
-    """Retries for 10 s. Each attempt begins with hello, because the node may have restarted."""
+    """Sends a request, retrying for 10 s. Each attempt begins with the `hello` handshake, because the node may have
+    restarted."""
     deadline = time.monotonic() + 10
     while True:
         reply = exchange("hello", certificate=credentials.get("certificate"))
@@ -85,7 +87,8 @@ def catch_up(target: int) -> None:
 
 
 def follow(stream: Any) -> None:
-    """Returns when the stream has been silent for 3 s. The node sends a heartbeat on topic "h" every 400 ms."""
+    """Prints the changes from the stream, and returns when the stream has been silent for 3 s. The node sends a
+    heartbeat on topic "h" every 400 ms."""
     stream.subscribe("h")
     stream.subscribe(f"t{tag}\0")
     while stream.poll(3000):
@@ -95,12 +98,14 @@ def follow(stream: Any) -> None:
         elif topic in (b"h", f"t{tag}\0".encode()):  # other topics can have the same prefix
             message = msgpack.unpackb(body[0])
             check_history(message)
-            if message["verb"] == "failed":  # after a node restart, the hello in catch_up() fixes the subscription
+            # A restarted node rejects the subscription until it gets our certificate again. catch_up() sends the
+            # certificate in its hello.
+            if message["verb"] == "failed":
                 print("subscription:", message["detail"], file=sys.stderr)
                 catch_up(position)
             if message.get("contact_ms", 0) > 10000:
                 sys.exit("the node has lost contact with its cluster")
-            if message.get("prev", 0) > position:  # a gap
+            if message.get("prev", 0) > position:  # we missed the previous change
                 catch_up(message["prev"])
             if message["verb"] == "event" and message["id"] > position:
                 deliver(message)

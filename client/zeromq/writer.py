@@ -27,7 +27,8 @@ def has_ipv4(address: str) -> bool:
 def connect(kind: int, address: str) -> Any:
     socket = zmq.Context.instance().socket(kind)
     socket.linger, socket.sndtimeo, socket.rcvtimeo = 0, 3000, 3000
-    socket.ipv6 = not has_ipv4(address)  # with this option, ZeroMQ ignores the IPv4 address of a dual-stack host
+    # Enable IPv6 only if needed, because it makes ZeroMQ ignore the IPv4 address of a dual-stack host.
+    socket.ipv6 = not has_ipv4(address)
     if kind == zmq.REQ:  # without these options, a lost reply blocks the socket forever
         socket.req_relaxed = socket.req_correlate = 1
     if sys.argv[4:]:
@@ -47,7 +48,8 @@ def exchange(verb: str, **fields: Any) -> Any:
 
 
 def request(verb: str, **fields: Any) -> Any:
-    """Retries for 10 s. Each attempt begins with hello, because the node may have restarted."""
+    """Sends a request, retrying for 10 s. Each attempt begins with the `hello` handshake, because the node may have
+    restarted."""
     deadline = time.monotonic() + 10
     while True:
         reply = exchange("hello", certificate=credentials.get("certificate"))
@@ -62,5 +64,5 @@ def request(verb: str, **fields: Any) -> Any:
 
 requests = connect(zmq.REQ, endpoint)
 body = {"changes": [{"tags": [tag], "data": os.fsencode(sys.argv[3])}]}
-# Every attempt has the same txid and born, so the change is written at most once.
+# Every attempt has the same write id (`txid`) and creation time (`born`), so the change is written at most once.
 print(request("put", txid=os.urandom(16), born=request("head")["born"], body=body)["id"])

@@ -1,5 +1,5 @@
-"""The state behind an asyncio client. The event loop refers to it and not to the AsyncClient, so the client can be
-freed as soon as the program drops it."""
+"""The internal state of an asyncio client. The event loop refers to this session and not to the AsyncClient, so the
+client can be freed as soon as the program drops it."""
 from __future__ import annotations
 
 import asyncio
@@ -20,7 +20,7 @@ POLL_S = 0.002  # the poll interval while a consumer stores its last position
 class AsyncSession:
     def __init__(self, engine: Engine, access: Access) -> None:
         self.engine, self.followers, self._access = engine, Followers(), access
-        self._loop: Optional[asyncio.AbstractEventLoop] = None  # the event loop of the first call
+        self._loop: Optional[asyncio.AbstractEventLoop] = None  # the event loop in which the client was first used
         self._sockets: Optional[Sockets] = None
         self._scheduled: Optional[asyncio.Handle] = None
         self._timer: Optional[asyncio.TimerHandle] = None
@@ -42,7 +42,7 @@ class AsyncSession:
         return self._sockets
 
     def schedule(self) -> None:
-        """Schedules work(), so that requests that tasks start in the same turn of the loop are sent together."""
+        """Schedules work(), so that all requests started in one iteration of the event loop are sent together."""
         if self._scheduled is None and self._loop is not None:
             self._scheduled = self._loop.call_soon(self.work)
 
@@ -99,8 +99,8 @@ class AsyncSession:
         await asyncio.sleep(POLL_S)
 
     async def close_follower(self, core: Source[object]) -> None:
-        """Stops a follower, and waits for a consumer to store its position. If the caller is cancelled, the position is
-        still sent while the client is open."""
+        """Stops a follower, and, if it is a named consumer, waits until it has stored its position in the cluster. If
+        the calling task is cancelled, the position is still sent as long as the client stays open."""
         if not self._is_inherited():
             core.stop(clock_ms())
             while not core.is_finished() and self._can_wait():
@@ -131,6 +131,7 @@ class AsyncSession:
         if self._loop is not None and not self._closed and not self._is_inherited():
             try:
                 self._loop.call_soon_threadsafe(self.release)
-            except RuntimeError:  # the loop is closed, and cannot run the callbacks of waiting tasks either
+            # The loop is closed. It cannot wake waiting tasks any more, so close only the sockets.
+            except RuntimeError:
                 assert self._sockets is not None
                 self._sockets.context.close()

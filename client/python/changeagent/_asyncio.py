@@ -1,4 +1,5 @@
-"""The client for asyncio. It watches the sockets itself, which is four times as fast as zmq.asyncio."""
+"""The client for asyncio. It registers its sockets directly with the event loop, an approach that is four times as fast
+as zmq.asyncio."""
 from __future__ import annotations
 
 import asyncio
@@ -217,7 +218,7 @@ class AsyncChanges:
 
 
 class _AsyncEvents(Generic[T]):
-    """The base class of followers and watchers, which waits for their next event."""
+    """The base class of followers and watchers. It implements waiting for the next event."""
 
     def __init__(self, client: AsyncClient, core: Source[T], stream: Optional[Subscription] = None) -> None:
         self._client, self._session, self._core, self._given = client, client._session, core, 0

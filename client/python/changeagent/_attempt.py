@@ -9,8 +9,8 @@ from typing import Any, Mapping, NamedTuple, Set
 PAUSE_MS, PAUSE_MAX_MS = 20, 500
 # How long to keep asking for the outcome of a write whose deadline passed without a reply. This allows for an election.
 SETTLE_MS = 1000
-# Only this many sends can extend the timeout, so that a transfer that keeps being interrupted cannot postpone it
-# forever.
+# The maximum number of sends whose transfer progress can extend a request's timeout. Without this limit, a repeatedly
+# interrupted transfer could postpone the timeout forever.
 MOVING_SENDS_MAX = 5
 
 READY, SENT, PAUSED, DONE, FAILED = "ready", "sent", "paused", "done", "failed"
@@ -21,7 +21,9 @@ class Refusal(NamedTuple):
 
     error: str
     retryable: bool = False
-    outcome: str = "none"       # or "open", or "final"
+    # "none": this send had no effect. "open": the outcome is unknown. "final": no send of the write has taken effect
+    # or ever will.
+    outcome: str = "none"
     retry_after_ms: int = 0
 
     @classmethod
@@ -48,12 +50,13 @@ class Attempt:
         self.unsettled: Set[int] = set()          # sends that were not refused
         self.stays_open = False                   # if set, the outcome stays unknown even if every send is rejected
         self.error, self.retryable, self.outcome = "", False, ""
-        # `error` is still current: no send has timed out since it was received.
+        # True if `error` is still current, meaning that no send has timed out since the error was received.
         self.has_error = False
         self.pauses = 0
         # The timeout to restart whenever a transfer makes progress, or 0 if the timeout is fixed.
         self.renewal_ms = 0
-        self.moving_send, self.moving_sends = -1, 0  # the last send that made progress, and how many did
+        # The number of the last send whose transfer made progress, and the count of sends that made progress.
+        self.moving_send, self.moving_sends = -1, 0
         self.was_in_vain = False                  # whether any send was rejected or timed out
         self.held_ms = 0                          # the last send may continue until this time, even past the deadline
 
@@ -82,7 +85,8 @@ class Attempt:
 
     def sent(self, now_ms: int, patience_ms: int) -> None:
         """Records a send. For a write with a deadline, the send does not time out until shortly after that deadline.
-        Only one node is asked, so its reply that the write did not take effect is conclusive."""
+        That way only one node gets the write, and if this node replies that the write did not take effect, the reply is
+        conclusive."""
         self.state = SENT
         self.count, self.held_ms = self.count + 1, 0
         self.unsettled.add(self.count)

@@ -64,7 +64,8 @@ class Client:
 
     @property
     def stale(self) -> bool:
-        """Whether the last read was answered by a node that knew it may lag, such as a replica that is cut off."""
+        """Whether the last read was answered by a node that knew it may lag, such as a replica that has lost contact
+        with its cluster."""
         return self._engine.stale_nodes.is_stale
 
     def _run(self, call: Call[T]) -> T:
@@ -135,9 +136,9 @@ class Client:
         return self._run(self._calls.new_write(clock_ms()))
 
     def outcome(self, write: Write, abort: bool = False) -> Result:
-        """Looks up the outcome of a write, and returns or raises what its put() would now. Raises OutcomeOpen if the
-        write is not in the log yet. With `abort`, such a write is prevented from ever taking effect, and the call
-        raises TimedOut with E_ABORTED."""
+        """Looks up the outcome of a write, and returns the result or raises the error as put() would. Raises
+        OutcomeOpen if the write is not in the log yet. With `abort`, a write that is not in the log yet is prevented
+        from ever taking effect, and the call raises TimedOut with E_ABORTED."""
         return self._run(self._calls.outcome(write, abort))
 
     # ---- reading ----
@@ -156,8 +157,9 @@ class Client:
              until_time: Optional[Time] = None, at_time: Optional[Time] = None, now: bool = False, last: bool = False,
              reverse: bool = False, latest: bool = False, headers_only: bool = False, limit: int = 0,
              block: Optional[float] = None, key: Optional[str] = None, prefix: Optional[str] = None) -> "Changes":
-        """Changes in the order of the log: with any of `tags`, all of `all_tags` and none of `no_tags`. "acme/*" means
-        all tags below acme. `key` or `prefix` also selects by key. Iterate over them, or take one page()."""
+        """Returns, in log order, the changes that have any of `tags`, all of `all_tags` and none of `no_tags`. "acme/*"
+        means all tags below acme. `key` or `prefix` also selects by key. Iterate over the result, or call its page() to
+        read a single page."""
         given = {name: value for name, value in locals().items() if name != "self"}
         return Changes(self, check_query(given))
 
@@ -169,9 +171,9 @@ class Client:
 
     def history(self, key: str, *, before: Optional[int] = None, limit: int = 0,
                 headers_only: bool = False) -> "Changes":
-        """The changes of a key, the newest first, including deletions; with `before`, those with a lower id. After a
-        trim, the last change returned can precede the start of the log: it has the value that the key had where the log
-        begins."""
+        """Returns the changes of a key, newest first, including deletions. With `before`, it returns only changes with
+        a lower id. After a trim, the last change returned can precede the start of the log: it has the value that the
+        key had where the log begins."""
         return Changes(self, check_history(key, before, limit, headers_only))
 
     def count(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
@@ -212,9 +214,9 @@ class Client:
         """Delivers each matching change once and in order, indefinitely. It starts at the first change, after `since`
         or `cursor`, at the end of the log with `now`, or at the oldest change that is retained with `oldest`.
 
-        With `consumer`, the cluster stores the position under this name, and the start applies only if there is no
-        stored position. A change counts as processed when the next one is requested. With `hold`, the log is not
-        trimmed past that position for this many seconds after the consumer's last sign of life.
+        With `consumer`, the cluster stores the position under this name, and the arguments above choose the start only
+        if there is no stored position. A change counts as processed when the next one is requested. With `hold`, the
+        log is not trimmed past that position for this many seconds after the consumer's last sign of life.
 
         With `checkpoint`, it starts with the newest change of each key instead of the whole log; see StateFollower."""
         start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
@@ -250,7 +252,7 @@ class Client:
         """A read-only mapping of the keys that begin with `prefix`, which is kept current in the background.
 
         With `file`, it starts from the state that it last saved there, even if no node is reachable. With `consumer`,
-        it reports under this name which state it uses; `hold` is as in follow()."""
+        the mirror reports its log position to the cluster under this name; `hold` is as in follow()."""
         self._session.check_open()
         return self._mirrors.open(Mirror, prefix, file, consumer, hold)
 
@@ -279,7 +281,7 @@ class Changes:
 
 
 class _Events(Generic[T]):
-    """The base class of followers and watchers, which waits for their next event."""
+    """The base class of followers and watchers. It implements waiting for the next event."""
 
     def __init__(self, client: Client, core: Source[T], stream: Optional[Subscription] = None) -> None:
         self._client, self._session, self._core, self._stream = client, client._session, core, stream
@@ -294,7 +296,8 @@ class _Events(Generic[T]):
         return change
 
     def next(self, timeout: Optional[float] = None) -> Optional[T]:
-        """The next change or event. Returns None if there was none in this time, or after close()."""
+        """Returns the next change or event. Returns None if nothing arrives within `timeout` seconds, or after
+        close()."""
         session, core, has_begun = self._session, self._core, False
         session.check_usable()
         try:
@@ -358,7 +361,8 @@ class _Positioned(_Events[T]):
         """For a consumer, marks the last delivered change as processed."""
         session = self._session
         session.check_process()
-        # Ignore a reentrant call: next() may be taking a change that the application has not seen.
+        # Ignore a reentrant call, as from a signal handler. An interrupted next() may already have advanced the
+        # position past a change that the application has not seen.
         if not session.loop.is_entered():
             with session.loop.lock:
                 try:
@@ -369,15 +373,15 @@ class _Positioned(_Events[T]):
 
 
 class Follower(_Positioned[Change]):
-    """Iterates over changes as they arrive. It continues through restarts, elections and outages of all nodes. Three
-    things end it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
+    """Iterates over changes as they arrive. It continues through restarts, elections and outages of all nodes. It ends
+    by raising Truncated, or Refused with E_HISTORY (the log was replaced) or E_DENIED."""
 
 
 class StateFollower(_Positioned[StateEvent]):
     """A Follower that can start from a checkpoint. If it has no position, or the log was replaced or trimmed past its
     position, it delivers a Reset, then the newest change of each key from a checkpoint, and then the log. Rows of a
-    checkpoint have no hash and no cursor, and the follower's cursor is empty until the last of them. Raises Truncated
-    if the log was trimmed and there is no checkpoint to start from."""
+    checkpoint have no hash and no cursor, and the follower's cursor is empty until the last row has been delivered.
+    Raises Truncated if the log was trimmed and there is no checkpoint to start from."""
 
 
 class Watcher(_Events[WatchEvent]):

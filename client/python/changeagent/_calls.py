@@ -142,7 +142,8 @@ class Calls:
     def new_write(self, now_ms: int) -> Call[Write]:
         born = self.engine.born if self.engine.has_fresh_born(now_ms) else 0
         while born == 0:
-            born = (yield request("head", {})).get("born") or 0  # learn the log time, which every reply carries
+            # Send a request only to learn the log time (the leader's clock), which the reply carries in `born`.
+            born = (yield request("head", {})).get("born") or 0
         return Write(os.urandom(16), max(born, self.engine.born))
 
     def outcome(self, write: Write, abort: bool) -> Call[Result]:
@@ -188,8 +189,9 @@ class Calls:
         return self._changes([found["change"]])[0] if found.get("change") else None
 
     def page(self, fields: Mapping[str, Any]) -> Call[Tuple[Page, Mapping[str, Any]]]:
-        """Reads one page of a list, or of the request type in `verb`. Also returns the fields for next_page(); for a
-        read at a past point, they give that point as an id."""
+        """Reads one page of a list, or of the request type in `verb`. Returns the page, and the request fields to pass
+        to next_page(). For a read of a past state, those fields contain the change id of the state, even if the caller
+        gave a time."""
         verb = fields.get("verb", "list")
         ask = self._read(verb, fields)
         ask.patience_ms = self.engine.patience_ms + (fields.get("block_ms") or 0)
@@ -261,7 +263,8 @@ class Calls:
 # ---- queries ------------------------------------------------------------------------------------
 
 def check_query(given: Mapping[str, Any]) -> Dict[str, Any]:
-    """The arguments of list(), count() and scan() as fields of the request; those that are None are left out."""
+    """Validates the arguments of list(), count() and scan(), and returns them as request fields. Arguments that are
+    None or False are omitted."""
     fields: Dict[str, Any] = {}
     for name, value in given.items():
         if value is None or value is False:
@@ -318,7 +321,8 @@ def next_page(fields: Mapping[str, Any], page: Page) -> Optional[Dict[str, Any]]
     if fields.get("verb") == "key_history":
         return None if page.at_end else {**fields, "before": int(page.next or 1)}
     if fields.get("reverse"):
-        # After a trim, the node would return the same empty page forever.
+        # An empty page that makes no progress means that the earlier changes were trimmed. Fail, because the node would
+        # return the same page forever.
         if not (page.at_start or page.changes) and page.prev == fields.get("before"):
             raise Truncated("E_TRUNCATED", "earlier changes were trimmed; the log begins at change %d" % page.first_id,
                             reply={"first_id": page.first_id})

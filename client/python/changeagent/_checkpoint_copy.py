@@ -98,7 +98,8 @@ def _read_error(error: urllib.error.HTTPError) -> bytes:
 
 
 def _request(url: str, offset: int, timeout_s: float, cancelled: threading.Event) -> Any:
-    """Repeats the request with a signature if the store needs one. Raises _StatusError or _s3_process.Failed."""
+    """Requests `url` from `offset` on, and returns the response. If an S3 store requires a signature, the request is
+    signed and sent again. Raises _StatusError or _s3_process.Failed."""
     read = _s3.Read(url, os.environ)
     while True:
         redirects = _Redirects()
@@ -138,7 +139,8 @@ class Copy:
 
     @contextlib.contextmanager
     def named(self) -> Iterator[str]:
-        """Yields a path at which the copy can be opened. The copy must be closed afterwards."""
+        """Yields a path at which the copy can be opened. The copy is closed and the path is removed when the `with`
+        block ends."""
         if not self._path:
             path, fd = os.path.join(self._directory, "changeagent-" + os.urandom(8).hex()), self._file.fileno()
             try:
@@ -214,8 +216,8 @@ class Copy:
                 return False
             if not response.isclosed():
                 with socket.socket(fileno=os.dup(response.fileno())) as self._connection:
-                    # The duplicate shares its non-blocking flag with the response's socket, whose timeout needs the
-                    # flag set.
+                    # Keep the duplicate non-blocking. It shares that flag with the response's socket, and the timeout
+                    # of that socket works only in non-blocking mode.
                     self._connection.setblocking(False)
                     self._append(response.read1, checkpoint.size)
         return True

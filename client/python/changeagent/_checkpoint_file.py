@@ -27,8 +27,8 @@ class NewerFormat(Rejected):
 
 
 class CheckpointFile:
-    """Raises Rejected if the file is not a checkpoint. Only changes with one of `tags` are read, unless `tags` is
-    empty."""
+    """An open checkpoint file. The constructor raises Rejected if the file is not a checkpoint. Only changes with one
+    of `tags` are read, unless `tags` is empty."""
 
     def __init__(self, path: str, tags: Sequence[str]) -> None:
         self._tags, self._paths = frozenset(tags), tuple(tag[:-1] for tag in tags if tag.endswith("/*"))

@@ -13,11 +13,12 @@ from .errors import Error, Refused
 
 class Loaded(NamedTuple):
     file: CheckpointFile
-    cursor: str  # where the log continues
+    cursor: str  # the log position from which to continue after the checkpoint
 
 
 def _scopes_of(tag: str) -> List[str]:
-    """Returns the scopes that cover a tag, narrowest first. For a/b/c, these are a/b/c, a/b/* and a/*."""
+    """Returns the checkpoint scopes (tags or tag patterns) that cover a tag, narrowest first. For a/b/c, these are
+    a/b/c, a/b/* and a/*."""
     return [tag, *(tag[:end] + "/*" for end in reversed(range(len(tag))) if tag[end] == "/")]
 
 
@@ -40,7 +41,8 @@ class Loader:
         self._copy: Optional[Copy] = None
         self._lock, self._is_closed = threading.RLock(), False
         self.is_busy = False
-        # Stays None if an attempt failed but a later attempt may succeed.
+        # The loaded checkpoint, or a permanent error. It stays None if an attempt failed but a later attempt may
+        # succeed.
         self.result: Union[Loaded, Error, None] = None
 
     def start(self, checkpoints: Sequence[Checkpoint]) -> None:
@@ -84,8 +86,8 @@ class Loader:
                 self.close()
 
     def close(self) -> None:
-        """Cancels the load and closes its files. It does not wait for a running thread, which removes the copy when it
-        exits."""
+        """Cancels the load and closes its files. If the loading thread is still running, this call does not wait for
+        it; the thread removes the copy when it exits."""
         with self._lock:
             self._is_closed, copy = True, self._copy
             if copy is not None and self.is_busy:

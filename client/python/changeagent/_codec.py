@@ -138,8 +138,8 @@ def _without_excess(tags: Any) -> Any:
 
 
 def encode_change(change: Change) -> bytes:
-    """Encodes one change. The bytes are the same as in the other libraries, so that a write can be sent again from any
-    of them."""
+    """Encodes one change. The bytes are the same as in the client libraries for other languages, so that any library
+    can retry the write."""
     if not isinstance(change, Change):
         raise UsageError("changes: a Change is expected, not %s" % type(change).__name__)
     data, kind, tags = change.data, change.type, change.tags
@@ -221,7 +221,8 @@ def encode_body(changes: Sequence[Change], expect: Sequence[Expect] = (), deadli
 
 
 def describe_needs(body: bytes) -> str:
-    """The end of the error message for a put that the cluster does not support."""
+    """Returns a suffix for the error message of a put that the cluster does not support. The suffix names the feature
+    that needs newer servers, or is empty if the put uses no such feature."""
     fields = msgpack.unpackb(body)
     if any("history" in row for row in fields.get("expect", ())):
         return "; a condition with a cursor needs upgraded servers (0.5.0 or later)"

@@ -26,7 +26,8 @@ SLOW_ACKNOWLEDGE_MS = 30000
 events_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.EVENTS)
 fd_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.FD)
 
-# Bypasses zmq.Socket.send, whose checks of arguments that we do not use take as long as the send itself.
+# Calls the backend directly. zmq.Socket.send checks optional arguments that we do not use, and those checks take as
+# long as the send itself.
 send_frame: Callable[[zmq.Socket[bytes], bytes, int], object] = zmq.backend.Socket.send
 
 
@@ -65,11 +66,13 @@ class Target(NamedTuple):
 
 
 class Connection:
-    """The connection to one node. With keys, `failures` counts consecutive handshakes that the node rejected, because
-    it does not know this client's key or because its own key differs from `target.server`.
+    """The connection to one node. If CURVE keys are used, `failures` counts consecutive handshakes that the node
+    rejected. A node rejects a handshake if it does not know this client's key, or if the node's key differs from
+    `target.server`.
 
-    A node rejects a handshake by closing the connection, which libzmq cannot tell from a TCP forwarder whose node is
-    down. So a failure counts only after a probe, a raw connection, has received the greeting of a node."""
+    A node rejects a handshake by closing the connection. A TCP forwarder does the same when the node behind it is down,
+    and libzmq cannot tell the two cases apart. So after a failure we open a raw TCP connection (the probe), and count
+    the failure only if the probe receives a ZMTP greeting."""
 
     # After this many failed handshakes for each of the cluster's public keys, we assume that the node rejects this
     # client, and rule out a transient cause such as a shutdown.
@@ -161,7 +164,7 @@ class Connection:
             self._context.close_socket(probe)
 
     def receive(self) -> List[bytes]:
-        """All replies that have arrived. Each is one frame, as the requests are."""
+        """Returns all replies that have arrived. Like a request, each reply is a single frame."""
         frames: List[bytes] = []
         try:
             while True:

@@ -1,4 +1,4 @@
-"""The ZeroMQ context of one client, which owns its sockets and closes them in the order that libzmq requires."""
+"""The ZeroMQ context of one client. The context owns its sockets and closes them in the order that libzmq requires."""
 from __future__ import annotations
 
 import os
@@ -31,8 +31,9 @@ def check_descriptors(node_count: int) -> None:
 
 
 class Context:
-    """Owns a zmq.Context and its sockets. It refers to no other part of the client, so a finalizer can close it. If the
-    garbage collector finalized a zmq.Context before its sockets, it would wait for them forever."""
+    """Owns a zmq.Context and its sockets. It refers to no other part of the client, so a finalizer can close it.
+    Closing cannot be left to the garbage collector: a zmq.Context that is finalized before its sockets waits for them
+    forever."""
 
     def __init__(self) -> None:
         self._context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()

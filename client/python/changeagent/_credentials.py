@@ -156,9 +156,10 @@ def default_key_file(path: Any, is_default: bool) -> Optional[str]:
 
 
 class CredentialsFile:
-    """Reads a credentials file. With a separate key file, the credentials may be distributed by the cluster itself, so
-    they are accepted only as a renewal of the last good credentials. KEYFILE.cred, if it exists, keeps the last good
-    credentials across restarts."""
+    """Reads a credentials file. If the secret key is in a separate key file, the credentials file may be distributed
+    through the cluster itself. Its new contents are therefore accepted only if they are a valid renewal of the last
+    good credentials. If a file with the key file's path plus ".cred" exists, the last good credentials are saved there
+    for the next start."""
 
     def __init__(self, path: Any, key_file: Any = None) -> None:
         try:  # absolute, because the program may call chdir()

@@ -3,8 +3,12 @@ work.
 
 Pure: it gets the time, the replies and the state of the connections, and returns the messages to send.
 
+A node's "slot" is its index in Engine.nodes. A "hello" is the handshake request, which also serves as a ping. "Log
+time" is the leader's clock, in nanoseconds. A "history" id identifies the log, and changes when the log is restored.
+
 Nearly every put succeeds on its first send, and creating the retry state takes time. A plain put (one without special
-options) therefore gets that state only when something other than its `put_done` reply happens; see _track()."""
+options) therefore gets that state only when it leaves the fast path, for example after an error or a timeout; see
+_track()."""
 from __future__ import annotations
 
 from collections import deque
@@ -48,9 +52,9 @@ class Engine:
         self.cluster = self.history = ""
         self._has_two_histories = False
         # `born` is the highest log time in any reply so far; new writes carry it as their creation time. `seen` is the
-        # highest change id noted from replies, which later reads wait for.
+        # highest change id noted from replies; a node must have reached this id before it serves a later read.
         self.born = self.seen = 0
-        self._born_ms = -NEVER     # when the newest request whose reply had a `born` was sent
+        self._born_ms = -NEVER     # the send time of the newest request that was answered with a `born`
         self.now_ms = 0            # the time passed to the last receive() or step()
         self.log_now, self.log_now_ms = 0, -TOO_OLD_MS - 1
         self._needs_log_now, self._needs_born, self._born_due_ms = False, False, 0
@@ -67,12 +71,13 @@ class Engine:
         self.has_keys = False  # Whether the client has CURVE keys. Nodes send the member list only to clients that do.
         self._refresh = Refresh()
         self._page_size, self._stepped_ms = PageSize(), 0
-        self._was_waiting = False  # the last step left requests unsent, so the program waits for the nodes
+        # True if the last step() left requests unsent, which means that the program is waiting for a node.
+        self._was_waiting = False
         self.page_moved_ms = LONG_AGO  # when a node last showed that a page is being sent or is queued
         self.heartbeat: Optional[Reply] = None  # the heartbeat message, if this engine belongs to a named mirror
         self._heartbeat_ms = 0
         self.cluster_losses = 0  # how often a hello reply showed that all endpoints belong to another cluster
-        self.rejects_status = False  # the cluster is too old for `flags` in a report
+        self.rejects_status = False  # the cluster is too old to accept `flags` in a mirror's progress report
 
     # ---- the beginning and the end of a request ----
 
@@ -98,7 +103,7 @@ class Engine:
             attempt.set_end(now_ms + request.deadline_ms, request.reply_ms + self.slack_ms())
         request.patience_ms = request.patience_ms or self.patience_ms
         if request.pinned:
-            self.nodes[request.preferred].is_given = True  # the node's slot is never reused
+            self.nodes[request.preferred].is_given = True  # keep another member from taking over this node's slot
         self._requests[request] = None
         self._due_ms = min(self._due_ms, attempt.next_ms())
 
@@ -331,8 +336,8 @@ class Engine:
                      node.endpoint)
 
     def _note_served(self, slot: int, reply: Reply) -> None:
-        """Adopts the history of the node that served a request. When the nodes have two histories, the last hello does
-        not tell which history the client is using."""
+        """Adopts the history of the node that served a request. When the nodes disagree about the history, the last
+        hello reply may come from a node that the client is not using."""
         if reply["verb"] != "hello_is" and reply.get("error") in (None, "E_AHEAD"):
             self._note_history(self.nodes[slot].history or self.history)
 
@@ -383,9 +388,9 @@ class Engine:
             self.deny_all(failed.get("detail") or "")
 
     def _can_renew(self, request: Request, failed: Reply) -> bool:
-        """Returns True if a denied request should be retried, which happens once: the node may have restarted, or the
-        certificate may have been renewed. The certificate is reloaded and sent to all nodes again, since each
-        connection keeps the certificate that it presented."""
+        """Returns True if a denied request should be retried. Each request gets one such retry, because the node may
+        have restarted, or the certificate may have been renewed. The certificate is reloaded and sent to all nodes
+        again, since each connection keeps the certificate that it presented."""
         if failed.get("error") != "E_DENIED" or not self.certificate or request.renewed:
             return False
         request.renewed = True
@@ -395,8 +400,9 @@ class Engine:
         return True
 
     def _pass_rejection(self, request: Request, rejected_at: int) -> None:
-        """Resends a write that was rejected before this call began, as a new attempt with a newer `born`. Replies to
-        the earlier sends are ignored from now on, because they say nothing about the new attempt."""
+        """Handles a rejection that dates from an earlier call with the same write id. The write is sent again as a new
+        attempt with a newer `born`. Replies to the earlier sends are ignored from now on, because they say nothing
+        about the new attempt."""
         for number in request.numbers:
             self._sends.pop(number, None)
         request.fields["born"] = max(request.fields["born"], rejected_at)
@@ -601,9 +607,9 @@ class Engine:
 
     def _needs_proof(self, request: Request, slot: int, now_ms: int) -> bool:
         """Returns True if the node must answer a hello before it gets the request. This avoids sending to a silent node
-        that may be dead. It also avoids retrying on one node after another during a network stall, after which all
-        those nodes would serve the request. The first send of a read skips this check where it costs too much: for
-        distant nodes, and for background requests other than watches."""
+        that may be dead. It also avoids retrying on one node after another during a network stall; when the stall
+        ended, each of those nodes would serve the request. The first send of a read skips this check where it costs too
+        much: for distant nodes, and for background requests other than watches."""
         link, attempt = self.nodes[slot].link, request.attempt
         if request.pinned or len(self.nodes) == 1:
             return False

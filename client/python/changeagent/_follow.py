@@ -1,5 +1,8 @@
 """A follower: reads the live stream of a node, reads pages to fill gaps, and moves to another node when the current
-node is silent. _rules.py decides which changes are delivered. Pure, except for the stream that is passed in."""
+node is silent. _rules.py decides which changes are delivered. Pure, except for the stream that is passed in.
+
+A "consumer" is a named follower whose position the cluster stores. A "history" id identifies the log, and changes when
+the log is restored. A node's "slot" is its index in Engine.nodes."""
 from __future__ import annotations
 
 import copy
@@ -16,17 +19,19 @@ from .errors import Error, NoLeader, Refused, TimedOut, Truncated
 from .types import Change
 
 LIST_LIMIT, BLOCK_MS = 1000, 5000
-# The minimum time between two node switches, and the minimum time on a node before leaving it for silence.
+# STEP_MS is the minimum time between two node switches. MOVE_MS is the minimum time that the follower stays on a node
+# before it switches because the node is silent.
 STEP_MS, MOVE_MS = 50, 1000
 LAG_MS = 50                  # the pause between requests to a lagging node
-POLL_MS = 600000             # how long the stream is avoided after a page that was slow
-NEW_CONSUMER = "E_NO_START"  # ends a follower whose consumer has no position yet and must start from a checkpoint
+POLL_MS = 600000             # after a slow page, how long to poll for pages instead of using the stream
+# The error that ends a follower if its consumer has no stored position yet and must start from a checkpoint.
+NEW_CONSUMER = "E_NO_START"
 ALL_FOREIGN = "all endpoints belong to another cluster; check them, or restart without a cursor to follow that cluster"
 
 
 class Stream(Protocol):
-    """A SUB socket. `open` replaces its connection with one to the stream of the node in `slot`, and returns False on
-    failure."""
+    """A SUB socket. `open` closes the current connection, connects to the stream of the node in `slot`, and returns
+    False on failure."""
 
     def open(self, slot: int, topics: Sequence[bytes]) -> bool: ...
     def receive(self) -> Optional[Sequence[bytes]]: ...
@@ -119,7 +124,8 @@ class Follower:
         self._greeted = engine.history  # the history in the last hello that this follower has seen
         self._cluster_losses = engine.cluster_losses
         self.is_stopped = False
-        self.undo: Optional[Tuple[int, bytes, int, int]] = None  # the state before the change that next() is taking
+        # The read position from before the change that next() is returning. take_back() restores it.
+        self.undo: Optional[Tuple[int, bytes, int, int]] = None
         self._place: Optional[Place] = None
         self._is_held = False  # delivery is waiting for the consumer's position to be read or stored
         if start.consumer:
@@ -228,7 +234,7 @@ class Follower:
         elif self.rules.progress(topic, head, prev, now_ms) == rules.MISSED:
             self.error = self._truncated
 
-    # ---- the node of the stream ----
+    # ---- choosing the node to stream from ----
 
     def _move_to(self, slot: int, now_ms: int) -> None:
         self._stream.close()
@@ -334,8 +340,8 @@ class Follower:
                 fields[name] = list(tags)
         if self._start.key or self._start.prefix:
             fields["key" if self._start.key else "prefix"] = self._start.key or self._start.prefix
-        # The node waits for a matching change. Bounded consistency requires it to have a leader, without which no
-        # change would ever arrive.
+        # The node waits for a matching change. Ask for bounded consistency, which requires the node to have a leader,
+        # because a node without a leader would never receive a change.
         if self._by_pages:
             fields.update(consistency="bounded", max_lag_ms=rules.CONTACT_MS, block_ms=block_ms)
         request = Request("list", fields, self._on_page)
@@ -407,8 +413,8 @@ class Follower:
         return None
 
     def cursor(self) -> str:
-        """Returns the cursor, or an empty string until the start is known. A consumer must first read its stored
-        position, which may replace the start."""
+        """Returns the cursor, or an empty string until the starting position is known. A consumer must first read its
+        stored position, because that overrides the start in its options."""
         return self.position.print(self._engine) if self._place is None or self._place.is_known else ""
 
     def _check_history(self) -> None:
@@ -454,7 +460,7 @@ class Follower:
         due_ms = now_ms + (STEP_MS if self.rules.state != rules.LIVE or self._slot < 0 else 10 * STEP_MS)
         return min(due_ms, self._place.next_ms(now_ms) if self._place is not None else NEVER)
 
-    # ---- the end ----
+    # ---- stopping ----
 
     def stop(self, now_ms: int) -> None:
         """Stops reading. A consumer sends its last position; see is_finished()."""

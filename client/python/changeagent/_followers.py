@@ -13,7 +13,8 @@ Event = TypeVar("Event", covariant=True)
 
 
 class Source(Protocol[Event]):
-    """What the clients need from the core of a follower or a watcher; see _follow.py for the meanings."""
+    """The interface through which Client and AsyncClient drive the state machine ("core") of a follower or a watcher.
+    Follower in _follow.py documents the members."""
 
     is_stopped: bool
     undo: Any

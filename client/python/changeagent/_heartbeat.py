@@ -1,5 +1,6 @@
-"""Tells a node that a mirror with a consumer name is running. The client does not wait for the reply, because the reply
-may be queued behind a large page, and an older node replies with an error."""
+"""The heartbeat with which a mirror (a local copy of a key prefix) that has a consumer name tells a node that it is
+running. The client does not wait for the reply, because the reply may be queued behind a large page, and an older node
+replies with an error."""
 from __future__ import annotations
 
 import contextlib
@@ -8,8 +9,8 @@ import socket
 from typing import Any, Dict
 
 HEARTBEAT_MS = 5000
-STATUS_LEVEL = 9  # the feature level from which a report can have `flags`
-PRESENCE = 1      # the bit in a report's `flags` that says that the mirror sends heartbeats
+STATUS_LEVEL = 9  # the lowest cluster feature level that accepts `flags` in a mirror's progress report
+PRESENCE = 1      # this bit of `flags` means that the mirror sends heartbeats
 
 
 def heartbeat_of(name: str, prefix: str) -> Dict[str, Any]:

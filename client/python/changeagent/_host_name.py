@@ -49,7 +49,8 @@ class HostName:
         return results
 
     def poll(self, now_ms: int) -> Optional[Result]:
-        """Starts a lookup if one is due. Returns the result of a finished lookup once, and otherwise None."""
+        """Starts a lookup if one is due. Returns the result if a lookup has finished and its result has not been
+        returned yet, and otherwise None."""
         if now_ms < self.due_ms:
             return None
         if self._results is None:

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import List, Optional
 
 LONG_AGO = -1 << 60
-# The initial and the maximum interval between unanswered hellos. Older nodes disconnect a client that is silent for 5
-# s.
+# The initial and the maximum interval between unanswered hellos (handshake requests). The maximum is below 5 s, because
+# older nodes disconnect a client that is silent for that long.
 HELLO_MS, HELLO_MAX_MS = 500, 3000
 # Round trips below NEAR_MS do not extend timeouts. Measurements above ROUND_TRIP_MAX_MS are ignored.
 NEAR_MS, ROUND_TRIP_MAX_MS = 100, 4000
@@ -137,7 +137,7 @@ class PageSize:
         self.transfer_ms = min(2 * took_ms, 2 * STALL_MS) if took_ms >= SLOW_MS else 0
 
     def on_full_page(self, took_ms: int, link: Link) -> None:
-        """Doubles the page size if a full page arrived quickly. The larger page must still arrive before the request is
-        retried, because an older node does not send it in parts."""
+        """Doubles the page size if a full page arrived quickly. The size does not grow after a slow page, because an
+        older node sends a page in one piece, and the whole page must arrive before the request is retried."""
         if took_ms < SLOW_MS + 2 * link.round_trip_ms:
             self.bytes = min(2 * self.bytes, PAGE_BYTES_MAX)

@@ -27,7 +27,7 @@ class Waiter:
 
 
 class Started(Waiter):
-    """A request, whose reply one thread waits for."""
+    """A request in flight. One thread waits for its reply."""
 
     __slots__ = ("request", "reply", "_loop")
 

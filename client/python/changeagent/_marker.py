@@ -27,7 +27,7 @@ class MarkerHold:
     def __init__(self, prefix: str) -> None:
         self._prefix, self._key = prefix, prefix + "/incomplete"
         self._since_ms: Optional[int] = None
-        self.base: Optional[int] = None     # the last complete state, if the marker names one
+        self.base: Optional[int] = None     # the change id of the last complete state, if the marker has one
         self.error: Optional[Error] = None  # the error to report once the marker has existed for OVERDUE_MS
 
     def _find(self, state: State, update: Update) -> Optional[bytes]:
@@ -38,8 +38,9 @@ class MarkerHold:
         return (update.written if is_replaced else state.rows).values.get(key)
 
     def holds(self, state: State, update: Update, now_ms: int) -> bool:
-        """Returns True if the state must be held back because a large publish is incomplete. Call it for every Synced
-        event. A marker without `base` holds nothing back, and is removed from the new state."""
+        """Returns True if `update` must not be applied to `state` yet, because a large publish is incomplete. Call it
+        for every Synced event. A marker without `base` does not delay the update; the marker key is merely removed from
+        the update."""
         marker = self._find(state, update)
         self.base = None if marker is None else base_of(marker)
         if self.base is None:

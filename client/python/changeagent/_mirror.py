@@ -1,4 +1,7 @@
-"""Mirrors: read-only mappings that a background thread keeps equal to the keys under a prefix."""
+"""Mirrors: read-only mappings that a background thread keeps equal to the keys under a prefix.
+
+A "state" is a consistent copy of these keys as of one change in the log. A mirror advances from one state to the
+next."""
 from __future__ import annotations
 
 import asyncio
@@ -51,7 +54,8 @@ def _check_timeout(timeout: Any) -> Optional[float]:
 class _Mirror(Mapping[str, bytes]):
     """What Mirror and AsyncMirror have in common."""
 
-    # Once there is a state, the slots in READS hold the methods of its dictionary, so a read runs no Python code.
+    # The methods named in READS are instance attributes. Once there is a state, they are set to the methods of the
+    # state's dictionary, so a read runs no Python code.
     __slots__ = ("_updater", "_state", "_engine", "__weakref__", *READS)
 
     if TYPE_CHECKING:
@@ -98,7 +102,7 @@ class _Mirror(Mapping[str, bytes]):
 
     @property
     def id(self) -> int:
-        """The mirror equals the state of the cluster at this change. It is 0 before the first state."""
+        """The id of the change as of which the mirror equals the cluster's data. It is 0 before the first state."""
         return self._state.id
 
     @property
@@ -118,11 +122,11 @@ class _Mirror(Mapping[str, bytes]):
 
     def on_change(self, callback: C, *, initial: bool = False) -> C:
         """Calls `callback(keys)` after each later state in which keys were written or deleted, with a frozenset of
-        those keys. The next state is not published until the callback has returned. A named mirror reports an exception
-        as a failure.
+        those keys. The next state is not published until the callback has returned. If the callback raises an
+        exception, a mirror with a consumer name reports the failure to the cluster.
 
-        With `initial`, it is first called with all keys, as soon as there is a state. Returns the callback, so this
-        method can be used as a decorator."""
+        With `initial`, the callback is first called with all keys, as soon as there is a state. Returns the callback,
+        so this method can be used as a decorator."""
         if not callable(callback):
             raise UsageError("on_change: a function is expected, not %s" % type(callback).__name__)
         self._updater.add_callback(self._wrap(callback), initial)
@@ -153,8 +157,8 @@ class _Mirror(Mapping[str, bytes]):
         return False
 
     def _fallback_s(self, seconds: Optional[float]) -> float:
-        """How long wait_ready() gives the cluster to replace the state of the file. Returns 0 inside a callback, which
-        blocks the thread that would do the update."""
+        """Returns how long wait_ready() waits for the cluster before it falls back to the state loaded from the
+        mirror's file. Returns 0 inside a callback, because the callback blocks the thread that would do the update."""
         left_s = 0 if self._updater.is_own_thread() else self._updater.fallback_s()
         return left_s if seconds is None else min(left_s, seconds)
 
@@ -185,7 +189,8 @@ class Mirror(_Mirror):
 
     def wait_ready(self, timeout: Optional[float] = None) -> None:
         """Waits for the first state from the cluster. Raises TimedOut, or Refused if access is denied or the servers
-        are too old. If the file has a state, it waits for less than a second, and then uses the file's state."""
+        are too old. If a state was loaded from the mirror's file, this call waits for less than a second, and then
+        falls back to the loaded state."""
         seconds, woken = self._fallback_s(_check_timeout(timeout)), threading.Event()
         if seconds > 0:
             try:
@@ -196,7 +201,8 @@ class Mirror(_Mirror):
         self.wait_for(0, timeout)
 
     def wait_for(self, id: int, timeout: Optional[float] = None) -> None:
-        """Waits until the mirror includes the change with this id, such as that of a put. Raises like wait_ready()."""
+        """Waits until the mirror includes the change with this id, such as the id that a put returned. Raises like
+        wait_ready()."""
         seconds, woken = _check_timeout(timeout), threading.Event()
         hurry_id, confirmed_ms = self._plan_wait(id)
         if self._has_reached(id, confirmed_ms):

@@ -1,4 +1,4 @@
-"""The file of a mirror, which several processes may share.
+"""The file in which a mirror (a local copy of a key prefix) is saved. Several processes may share the file.
 
 A header of fixed size has the cursor, the time at which a node last confirmed the state, and the length and checksum of
 the body. The body is a series of groups of keys, in which later groups override earlier ones. A writer appends the keys
@@ -28,7 +28,8 @@ if sys.platform != "win32":
     import fcntl
 
 MAGIC = b"ca-mirror-1\n"
-# The change header that marks a value as private, as it appears in packed details.
+# The name of the change header that marks a value as private. We search for these bytes in the msgpack-encoded metadata
+# of each key.
 PRIVATE_MARK = b"changeagent-private"
 FIELDS = struct.Struct("<12s32s160sdQQI")
 HEADER_BYTES = FIELDS.size + 4
@@ -42,7 +43,9 @@ class Unusable(Exception):
 
 class Header(NamedTuple):
     cursor: str
-    confirmed: float     # seconds since 1970; minus infinity if the state has only been seen on a stale node
+    # When a node last confirmed the state, in seconds since 1970. It is minus infinity if the state has only been seen
+    # on a stale node.
+    confirmed: float
     length: int = 0      # the length of the body
     rewritten: int = 0   # the length after the last rewrite
     checksum: int = 0
@@ -188,7 +191,8 @@ class MirrorFile:
             self.drop_lock()
 
     def drop_lock(self) -> None:
-        """A child calls this after fork(), so that the lock ends with the process that took it."""
+        """Closes the lock's descriptor. A child calls this after fork(), so that its inherited descriptor does not keep
+        the parent's lock held."""
         fd, self._lock_fd = self._lock_fd, -1
         if fd >= 0:
             os.close(fd)

@@ -1,4 +1,5 @@
-"""The nodes that a client knows: the endpoints that the program gave, and the members listed in hello replies. Pure."""
+"""The nodes that a client knows: the endpoints that the program gave, and the members listed in replies to hello (the
+handshake request). A node's "slot" is its index in the list of nodes. Pure."""
 from __future__ import annotations
 
 import re
@@ -83,8 +84,8 @@ def update_members(nodes: List[Node], endpoints: Iterable[Any]) -> None:
 
 
 def describe_unreachable(nodes: Iterable[Node], is_cluster_known: bool) -> str:
-    """Lists the unreachable nodes, for the end of an error message. A client that has never reached its cluster may be
-    using the wrong port."""
+    """Lists the unreachable nodes, for the end of an error message. If the client has never reached its cluster, the
+    text also suggests checking the port."""
     text = "".join("; %s: %s" % (node.endpoint, "another cluster" if node.up else node.failure or "no connection")
                    for node in nodes if (not node.up or node.state == FOREIGN) and not node.is_obsolete())
     if is_cluster_known or "no connection" not in text:

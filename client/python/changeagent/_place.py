@@ -1,7 +1,7 @@
 """The position of a named consumer, which the cluster stores. The caller passes in the current time.
 
-The position is read first. A new consumer stores its start before it delivers anything. After that the position is
-written at most once a second, and when the follower is closed."""
+The position is read first. A new consumer stores its starting position before it delivers anything. After that the
+position is written at most once a second, and when the follower is closed."""
 from __future__ import annotations
 
 import os
@@ -14,23 +14,23 @@ from ._request import Reply, Request
 from .errors import Error, NoLeader, OutcomeOpen, Refused, TimedOut
 
 SEND_MS, RETRY_MS = 1000, 200
-HOLD_MS = 1000    # how long a change may be held back for a position write
+HOLD_MS = 1000    # the longest time that delivery of a change waits for the position to be written
 LOOK_MS = 10      # how often a busy follower looks for the reply to its request
 CHECK_MS = 10000  # the interval between checks for another process that uses the name
 CHECK_TIMEOUT_MS, END_TIMEOUT_MS = 500, 2500
-NONE = -1         # no position; 0 is the start of the log
-# After these errors the position can never be stored, which the program must be told.
+NONE = -1         # means "no position"; 0 cannot be used, because it is the start of the log
+# After these errors the position can never be stored, so they are reported to the program.
 FOR_EVER = ("E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT")
-# Errors that mean that the start position is not in the log. They are ignored here, because the follower's first read
-# fails too if it is affected.
+# Errors that mean that the start position is not in the log. They are ignored when a new consumer stores its start. If
+# the follower cannot read from that position either, its first read reports the error.
 BAD_START = ("E_TRUNCATED", "E_AHEAD", "E_HISTORY")
 
 
 class Owner(NamedTuple):
     """What a Place needs from its follower."""
 
-    # Receives the stored position and the history of the node that has sent it. For a new consumer, the position is
-    # None, and the follower calls begin().
+    # Called with the stored position, and the history id (which identifies the log) of the node that replied. For a new
+    # consumer, the position is None, and the follower calls begin().
     found: Callable[[Optional[int], str], None]
     failed: Callable[[Error], None]
     wake: Callable[[], None]
@@ -94,7 +94,8 @@ class Place:
         return self.done > self._stored or (self.done != NONE and now_ms >= self._renew_ms)
 
     def _is_safe(self) -> bool:
-        """Whether the position that was due has been sent, and also acknowledged if that is required."""
+        """Returns True if delivery need not wait any longer: either no request is in flight, or the position write has
+        been sent and the cluster has stored at least `_needed`."""
         request = self.request
         return request is None or (request.verb == "put" and bool(request.numbers) and self._stored >= self._needed)
 
@@ -104,7 +105,7 @@ class Place:
         return min(self._hold_ms or NEVER, self._due_ms if is_due else NEVER)
 
     def finish(self, now_ms: int) -> None:
-        """Sends the last position. `request` is None once that has succeeded or failed."""
+        """Stores the final position. `request` becomes None once the write has succeeded or failed."""
         self.cancel()
         self._timeout_ms = END_TIMEOUT_MS
         if self.done > self._stored:

@@ -89,7 +89,7 @@ def decode(body: bytes) -> Optional[Dict[str, Any]]:
     """Decodes and validates a message. Returns None if it is not a valid message of the protocol."""
     try:
         reply = msgpack.unpackb(body, raw=False, strict_map_key=True)
-    except Exception:  # the codec has many, and none says more than this
+    except Exception:  # msgpack raises many exception types for invalid input
         return None
     if not isinstance(reply, dict) or not isinstance(reply.get("verb"), str):
         return None
@@ -108,7 +108,7 @@ def decode(body: bytes) -> Optional[Dict[str, Any]]:
 
 
 def highest_id(reply: Reply) -> int:
-    """The highest id that this reply has shown to the client; 0 if there is none."""
+    """Returns the highest change id that the client learns of from this reply, or 0."""
     if reply["verb"] in ("list_is", "key_history_is") and reply.get("changes"):
         return int(max(reply["changes"][0]["id"], reply["changes"][-1]["id"]))
     return (reply.get(SEEN[reply["verb"]]) or 0) if reply["verb"] in SEEN else 0
@@ -139,8 +139,8 @@ def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) 
         return bool(fields.get("abort"))
     if verb == "outcome" and error == "E_UNKNOWN_VERB":
         return each_once
-    # Retry if this client has already seen the position, because then the node is merely lagging. A position from
-    # elsewhere may not exist.
+    # Retry if this client has already seen the position, because then the node is merely lagging. Do not retry for a
+    # cursor or a higher id, because that position may not exist.
     if error == "E_AHEAD" and verb != "put":
         from_elsewhere = fields.get("cursor") or (fields.get("id" if verb == "scan_at" else "since") or 0) > seen
         return not from_elsewhere

@@ -1,4 +1,6 @@
-"""The reports of a named mirror: which state it uses, or could not use. The caller passes in the current time.
+"""The progress reports of a mirror (a local copy of a key prefix) that has a consumer name. A report tells the cluster
+which state the application uses, or failed to use. A "state" is the mirror's data as of one change id. The caller
+passes in the current time.
 
 A report is sent at the start, after the first state, after each state in which something changed, and otherwise once an
 hour, or three times per `hold_s`. At most one report is in flight, and at most one is sent per second. In between, the
@@ -15,7 +17,8 @@ from ._request import Reply, Request
 from .errors import Refused
 from .types import Synced
 
-# Nodes remember for only 10 minutes that they rejected a report, so REJECTED_MS_MAX must be shorter than that.
+# REJECTED_MS_MAX is the longest pause before a rejected report is retried. It must stay below 10 minutes, because the
+# nodes forget a rejection after that time.
 SEND_MS, IDLE_MS, REJECTED_MS_MAX = 1000, 3600000, 120000
 CHECK_MS, CHECK_JITTER_MS = 40000, 10000
 NAME_MAX, FAILURE_BYTES_MAX = 128, 200
@@ -41,20 +44,24 @@ def describe_failure(error: BaseException) -> str:
 class Reporter:
     def __init__(self, consumer: Consumer) -> None:
         self._consumer = consumer
-        self._history = ""                    # empty: there is nothing to report yet
+        self._history = ""                    # the log's history id; empty until there is a state to report
         self._position: Optional[int] = None  # the id of the last state that the application used
         self._failure, self._failed_at = "", 0
-        # While these counters differ, reports set `move`, which lets the stored position go back.
+        # `_resets` counts the events after which the stored position may have to go back. `_moved` is the count that
+        # the cluster has acknowledged. While they differ, reports set `move`, which permits a lower position.
         self._resets, self._moved = 1, 0
         self._has_news = self.is_starting = False
         self._owes_status = False             # the last report omitted `flags`, because the cluster rejects them
         self._send_ms, self._renew_ms, self._pause_ms = 0, NEVER, SEND_MS
         self.request: Optional[Request] = None
-        self._stored: Optional[Dict[str, Any]] = None  # the last report, if it can be compared with the row
+        # The last stored report, which _check() compares with the row. It is None while a report is in flight, and if
+        # the last report failed or had no `flags`.
+        self._stored: Optional[Dict[str, Any]] = None
         self._stored_ts = self._check_ms = 0  # the log time of the stored report, and when the row is next read
 
     def announce(self) -> None:
-        """Makes a rollout wait for this mirror until its next state has been reported."""
+        """Schedules a report that the mirror is starting. A publisher that waits for its change to reach all mirrors
+        counts this mirror as behind until it reports its next state."""
         self._has_news = self.is_starting = True
 
     def note(self, synced: Synced, has_changed: bool, is_reset: bool, failure: str) -> None:
@@ -94,8 +101,8 @@ class Reporter:
 
     def _is_true(self, row: Any, stored: Dict[str, Any]) -> bool:
         """Returns True if the row matches the report `stored`. Workers that share a consumer name may report different
-        log positions for the same data, so the row may have any position from the one that we reported up to our
-        current one."""
+        log positions for the same data, so the row may have any position between our reported position and our current
+        position."""
         fields = ("name", "prefix", "failure", "flags", "detail", "starting", "expire_s")
         if not isinstance(row, dict) or any(row.get(field) != stored.get(field) for field in fields):
             return False
@@ -121,7 +128,7 @@ class Reporter:
         engine.start(request, now_ms)
 
     def finish(self, engine: Engine, now_ms: int) -> None:
-        """Sends any pending report immediately. `request` is None once that has succeeded or failed."""
+        """Sends any pending report immediately. `request` becomes None once the report has succeeded or failed."""
         if self.request is None and self._has_news:
             self._send(engine, now_ms)
 

@@ -31,26 +31,29 @@ class Request:
         # How long to wait for a reply before retrying, and the total timeout. 0 selects the client's setting.
         self.patience_ms = self.timeout_ms = 0
         self.preferred, self.pinned = -1, False  # a pinned request is sent only to the preferred node
-        self.slot = -1                           # the slot of the node that the request was last sent to
+        self.slot = -1                           # index in Engine.nodes of the node that the request was last sent to
         self.numbers: List[int] = []
         self.refusal: Optional[Reply] = None
         self.error: Optional[Error] = None
-        # The caller supplied the write id, so an earlier call may already have sent this write.
+        # True if the caller supplied the write id, so an earlier call may already have sent this write.
         self.named = False
         self.began = 0                           # for a `named` write, the log time at this call's first send
         self.deadline_ms = self.reply_ms = 0
         self.has_deadline = self.queued = False
         self.renewed = False                     # the request was denied, and retried after reloading the certificate
-        # A put that already has all its fields and uses no special options, so it can take the engine's fast path.
+        # True for a put that already has all its fields and uses no special options, so it can take the engine's fast
+        # path.
         self.is_plain = False
         # `start_ms` is when a plain put was started, or a page request was first sent. `sent_ms` is the time of the
         # last send.
         self.start_ms = self.sent_ms = 0
-        self.too_old: Tuple[int, ...] = ()       # slots of the nodes that do not support this request
-        self.tried, self.is_for_follower = NO_SLOTS, False  # see _stale.py
+        self.too_old: Tuple[int, ...] = ()       # indexes of the nodes that do not support this request
+        # The indexes of the nodes already tried in search of fresh data, and whether a follower made the request. See
+        # _stale.py.
+        self.tried, self.is_for_follower = NO_SLOTS, False
         # True for a call by the application, to which the configured timeout applies; false for a background request.
         self.is_call = True
-        # The request reads a page for a watch or follower; the engine chooses the page size.
+        # True if the request reads a page for a watch or follower; the engine chooses the page size.
         self.is_page = False
         self.is_pending = False                  # the last send has no reply yet, and its connection still exists
         self.was_slow = False                    # receiving the parts of the reply took at least SLOW_MS

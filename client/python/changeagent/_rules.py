@@ -1,10 +1,10 @@
 """Which changes a follower returns, and when it must read the log. Pure: time is an argument.
 
 All matching changes up to `position` have been returned. Each event of the live stream contains the id of the previous
-change on its topic. If that id is above `position`, an event was lost, and the follower catches up by reading pages. A
-loss on one topic cannot be detected on another, so with several topics an event only signals that there is something to
-read. If the log was trimmed past `position`, the follower subscribes again, and the first progress message of each
-topic shows whether a change on that topic was missed."""
+change on its topic. If that id is above `position`, an event was lost, and the follower catches up by reading pages. An
+event on one topic does not reveal a loss on another topic. So with several topics, events are not delivered directly;
+they only make the follower read a page. If the log was trimmed past `position`, the follower subscribes again, and the
+first progress message of each topic shows whether a change on that topic was missed."""
 from __future__ import annotations
 
 from typing import Set
@@ -15,8 +15,8 @@ IGNORE, DELIVER, GAP, MISSED = "ignore", "deliver", "gap", "missed"
 
 
 class Rules:
-    """The verdict MISSED means that a matching change was trimmed from the log before it was delivered, which ends the
-    follower."""
+    """The delivery state of one follower. Its methods return verdicts such as DELIVER or IGNORE. The verdict MISSED
+    means that a matching change was trimmed from the log before it was delivered, which ends the follower."""
 
     __slots__ = ("state", "topics", "joined", "position", "target", "proven", "quiet_ms", "join_due_ms", "heard_ms",
                  "contact_ms", "gaps")
@@ -121,8 +121,8 @@ class Rules:
 
     def is_silent(self, now_ms: int, slack_ms: int = 0) -> bool:
         """Returns True if the follower should switch nodes, because the node is silent, has not confirmed all topics in
-        time, or has no leader. `slack_ms` allows for network latency, and counts twice while joining, which takes a
-        handshake."""
+        time, or has no leader. `slack_ms` allows for network latency, and counts twice until all topics have joined,
+        because subscribing needs a handshake."""
         if self.state == CATCHING_UP:
             return False
         now_ms -= slack_ms if self.is_joined() else 2 * slack_ms

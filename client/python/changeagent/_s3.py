@@ -47,10 +47,12 @@ def is_trusted(url: str, environment: Mapping[str, str]) -> bool:
 
 
 def _read_section(path: str, title: str) -> Dict[str, str]:
-    """Returns the settings of the section that matches the pattern, with their names in uppercase."""
+    """Reads an AWS configuration file. Returns the settings of the section whose title matches the regular expression
+    `title`, with their names in uppercase."""
     settings: Dict[str, str] = {}
     is_inside = False
-    command_indent: Optional[int] = None  # lines that are indented further continue the command
+    # The indentation of the credential_process line. Lines that are indented further continue its command.
+    command_indent: Optional[int] = None
     with contextlib.suppress(OSError), open(path, encoding="utf-8-sig", errors="surrogateescape") as file:
         for raw in file:
             line, indent = raw.strip(), len(raw) - len(raw.lstrip())
@@ -70,7 +72,8 @@ def _read_section(path: str, title: str) -> Dict[str, str]:
 
 
 def _find_credentials(environment: Mapping[str, str]) -> Tuple[Tuple[str, ...], str]:
-    """Returns the keys, and the profile's credential_process if there is no key id."""
+    """Returns the values of _KEYS, and the profile's credential_process command. The command is empty if a key id was
+    found."""
     profile = re.escape(environment.get("AWS_PROFILE") or "default")
     path = environment.get("AWS_SHARED_CREDENTIALS_FILE") or os.path.expanduser("~/.aws/credentials")
     source = environment if environment.get("AWS_ACCESS_KEY_ID") else _read_section(path, profile)
@@ -115,7 +118,7 @@ class Read:
     def __init__(self, url: str, environment: Mapping[str, str]) -> None:
         self.url = url
         self.region = ""  # the region to sign for; empty if the request is not signed
-        self.advice = ""  # why a read that was denied is not signed
+        self.advice = ""  # after a denial, explains why the read cannot be retried with a signature
         # If not empty, a credential_process command. The caller must run it, and pass the result to set_keys() before
         # the next request.
         self.command = ""
@@ -166,7 +169,7 @@ class Read:
         self.command = ""
 
     def headers(self, now_s: float) -> Dict[str, str]:
-        """Returns the headers that sign the request; none if it is not signed."""
+        """Returns the headers that sign the request, or an empty dictionary for an unsigned request."""
         if not self.region:
             return {}
         parts, date = urllib.parse.urlsplit(self.url), time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(now_s))

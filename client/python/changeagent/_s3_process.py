@@ -1,4 +1,5 @@
-"""Gets credentials from the credential_process of an AWS profile. No error contains the program's output."""
+"""Gets credentials from the credential_process of an AWS profile. Error messages never include the output of that
+command."""
 from __future__ import annotations
 
 import contextlib
@@ -48,7 +49,8 @@ def _collect(process: subprocess.Popen[bytes], cancelled: threading.Event) -> by
 
 
 def _is_future(text: str) -> bool:
-    """A time without a zone is in UTC. Before 3.11, Python parses only some fractions and zones."""
+    """Returns True if `text` is a timestamp in the future. A time without a zone is in UTC. The text is normalized
+    first, because Python before 3.11 parses only some forms of fractional seconds and time zones."""
     text = re.sub(r"[.,]\d+| *(Z|UTC|GMT)$", "", text.upper())
     text = re.sub(r"(:\d\d) *([+-]\d\d):?(\d\d)?$", lambda zone: "%s%s:%s" % zone.groups("00"), text)
     try:

@@ -14,7 +14,8 @@ from ._state import Rows, State, Update
 
 PAUSE_S, BUSY_S, RETRY_S = 0.2, 0.05, 1.0  # the pauses after a write, after finding the file locked, and after an error
 LAST_TRIES = 40                            # attempts at the final save if the file is locked
-# If the file's confirmation time is more than this far in the future, the age of its state is unknown.
+# The file records when a node last confirmed its data. If that time is more than this many seconds in the future, the
+# age of the data is treated as unknown.
 CLOCK_SLACK_S = 5
 
 
@@ -26,14 +27,14 @@ class Saver:
     def __init__(self, path: str, prefix: str, state: State, log: Log) -> None:
         self._file, self._state, self._log = MirrorFile(path, prefix), state, log
         self.path = path
-        self._base = ""                   # a cursor; empty after a reset, when the changed keys are not known
+        self._base = ""                   # a cursor, or empty if the changed keys are unknown, as after a reset
         self._dirty: Set[str] = set()
         self._is_due = False
         self._must_erase = False          # the file may have a private value that is no longer current
         self._wake, self._stop = threading.Event(), threading.Event()
 
     def load(self) -> None:
-        """Publishes the state in the file, if it has one."""
+        """Loads the file into the mirror's in-memory state. A missing or unusable file is ignored."""
         update = Update(True)
         try:
             header, update.written, has_private = self._file.load()
@@ -51,9 +52,9 @@ class Saver:
             self._is_due = self._must_erase = has_private and header.length > header.rewritten
 
     def note(self, update: Update, changed: FrozenSet[str]) -> None:
-        """Records an update that is about to be published. The caller holds the lock of the state."""
-        # The file is rewritten if the old or the new value of a changed key is marked private. The new value counts
-        # because it may replace a secret that was not marked.
+        """Records an update that is about to be applied to the in-memory state. The caller holds State.lock."""
+        # Appending leaves old values in the file, so the file is rewritten if the old or the new value of a changed key
+        # is marked private. The new value counts because it may replace a secret that was not marked.
         for details in self._state.rows.details, update.written.details:
             self._must_erase |= any(PRIVATE_MARK in details[key] for key in details.keys() & changed)
         if update.is_reset:

@@ -1,10 +1,10 @@
-"""The state behind a blocking client, and how threads, signal handlers and fork() may touch it.
+"""The internal state of a blocking client, and how threads, signal handlers and fork() may touch it.
 
 A session does not refer to its Client, so the Client can be freed as soon as the program drops it.
 
 A signal handler, a logging handler or a finalizer can call the client while its own thread holds the lock and the state
-is inconsistent. Such a call can neither wait for the outer one nor use the state. Such a reentrant request therefore
-uses a temporary session, and a reentrant close() runs in a new thread."""
+is inconsistent. This reentrant call can neither wait for the interrupted call nor use the state. A reentrant request
+therefore uses a temporary session, and a reentrant close() runs in a new thread."""
 from __future__ import annotations
 
 import os
@@ -22,7 +22,7 @@ from .errors import UsageError
 
 POLL_MS = 2  # the poll interval while a consumer stores its last position
 
-_pid = os.getpid()  # cached, because a system call for each change would slow a follower down
+_pid = os.getpid()  # cached, because calling getpid() for each change would slow a follower down
 
 
 def _note_fork() -> None:
@@ -72,8 +72,9 @@ class Session:
         return self.sockets.work(now)
 
     def tend(self) -> None:
-        """Sends hellos while the program makes no calls; a mirror's thread calls this. This stops the pings that a node
-        sends every second until it has received a hello on the connection."""
+        """Sends pending hellos (handshake requests) while the program is not using the client. Otherwise a node would
+        keep pinging the connection every second, as it does until it receives a hello. A mirror's background thread
+        calls this method."""
         if self._pid == os.getpid() and self.loop.lock.acquire(blocking=False):
             try:
                 if not self.loop.is_watched() and not self.engine.under_way():

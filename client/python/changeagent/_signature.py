@@ -13,7 +13,7 @@ from .errors import UsageError
 
 def _libraries() -> Iterator[Optional[str]]:
     """Yields the libraries in which to look for libsodium's symbols. The extension modules of pyzmq come first, because
-    its wheels bundle their own libsodium."""
+    pyzmq's wheels bundle their own libsodium."""
     modules = [module for name, module in list(sys.modules.items()) if name.startswith("zmq.backend.")]
     yield from (path for module in modules if (path := getattr(module, "__file__", None)) and path.endswith(".so"))
     yield ctypes.util.find_library("sodium")

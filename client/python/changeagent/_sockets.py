@@ -1,4 +1,5 @@
-"""The ZeroMQ sockets of a client: a DEALER for each node, a SUB for each follower. Not thread-safe.
+"""The ZeroMQ sockets of a client: a DEALER for each node, a SUB for each follower. Not thread-safe. A node's "slot" is
+its index in Engine.nodes.
 
 The descriptor of a ZeroMQ socket only says that something has changed: its events must be read after each wake-up and
 after each send, or the next message goes unnoticed."""
@@ -27,8 +28,8 @@ UNREAD_MS = 10   # how long replies may stay unread while puts are being sent
 RETRY_MS = 250   # the pause after a socket could not be opened
 RIVALS_MAX = 8   # how many other addresses of a host name are tried in parallel
 
-# Prefer a clock that keeps running while the machine is suspended. Otherwise a log time received before a suspend would
-# seem recent afterwards.
+# Prefer a clock that keeps running while the machine is suspended. Otherwise a cluster timestamp received before a
+# suspend would seem recent afterwards.
 _clock_ns: Callable[[], int] = time.monotonic_ns
 if hasattr(time, "CLOCK_BOOTTIME"):
     _clock_ns = functools.partial(time.clock_gettime_ns, time.CLOCK_BOOTTIME)
@@ -100,7 +101,7 @@ class Sockets:
         weakref.finalize(self, self.context.close).atexit = False
         self.connections: List[Connection] = []  # one connection for each of engine.nodes, in the same order
         self._endpoints: List[str] = []          # the endpoint that each connection was opened for
-        self._names: Dict[int, HostName] = {}    # by slot
+        self._names: Dict[int, HostName] = {}    # the resolver for each slot whose endpoint has a host name
         # For each slot, the competing connections to the other addresses of its host name.
         self._rivals: Dict[int, List[Connection]] = {}
         try:
@@ -167,8 +168,8 @@ class Sockets:
                 rival.close()
 
     def _use_addresses(self, slot: int, addresses: List[str]) -> None:
-        """Switches to the first address if the name no longer resolves to the current one. Otherwise it tries the other
-        addresses in parallel with the current one."""
+        """Handles the result of a host name lookup. If the current address is not among `addresses`, this switches to
+        the first of them. Otherwise it keeps the current connection, and tries the other addresses in parallel."""
         own = self.connections[slot]
         if own.target.endpoint not in addresses:
             self._close_rivals(slot)
@@ -231,7 +232,7 @@ class Sockets:
                for connection, node in zip(self.connections, self.engine.nodes)):
             self.engine.deny_all()
 
-    # ---- the file ----
+    # ---- the credentials file ----
 
     def _note_renewal(self) -> None:
         self._renews = True
@@ -318,8 +319,8 @@ class Sockets:
                 return
 
     def start_puts(self, puts: Sequence[Request]) -> None:
-        """Sends plain puts, and reads replies only if they have not been read for a while. Call work() before waiting
-        on a descriptor, because replies that arrive in between cause no wake-up."""
+        """Sends puts that have no special options, and reads replies only if they have not been read for a while. Call
+        work() before waiting on a descriptor, because replies that arrive in between cause no wake-up."""
         now = clock_ms()
         if now >= self._look_ms:
             self.work(now)

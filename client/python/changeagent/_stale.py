@@ -1,7 +1,7 @@
 """Requests that reach a node whose data may be old, such as a replica that is cut off from its cluster. Pure.
 
-Such a node marks its replies as stale. A read goes to the other nodes first, and accepts stale data only if none of
-them serves it. A write fails as soon as all reachable nodes are cut off."""
+Such a node marks its replies as stale. After a stale reply, a read tries the other nodes, and accepts stale data only
+if no other node serves the read. A write fails as soon as all reachable nodes are cut off."""
 from __future__ import annotations
 
 from typing import List, Optional
@@ -19,17 +19,17 @@ STILL_MS, HOLD_MAX_MS = 10000, 60000
 
 
 class StaleHold:
-    """Keeps a mirror from publishing outdated states. While a node that runs an older release catches up, it reports
-    every intermediate state, including values that were rolled back later. The mirror holds such states back until the
-    node has caught up, or its position has not changed for STILL_MS. If the node never catches up, a state is published
-    after HOLD_MAX_MS."""
+    """Keeps a mirror (a local copy of a key prefix) from publishing outdated states of its keys to the application.
+    While a node that runs an older release catches up, it reports every intermediate state, including values that were
+    rolled back later. The mirror holds such states back until the node has caught up, or its position has not changed
+    for STILL_MS. If the node never catches up, a state is published after HOLD_MAX_MS."""
 
     def __init__(self) -> None:
         self._id, self._since_ms, self._began_ms = -1, 0, 0
 
     def holds(self, id: int, is_stale: bool, replaces_state: bool, now_ms: int) -> bool:
         """Returns True if the state must be held back. Call it for every Synced event. `replaces_state` is True if the
-        mirror has a state, and events have arrived since it was published."""
+        mirror has already published a state, and has received changes or a reset since then."""
         if id != self._id:
             self._since_ms = now_ms
         if self._id == -1:
@@ -72,7 +72,7 @@ class StaleNodes:
             gives_up = is_stale and reply.get("error") == "E_NO_LEADER" and not has_other and not is_open
             return {**reply, "retryable": False} if gives_up else reply
         if is_stale and (request.is_for_follower or not fields.get("consistency")):
-            # A long poll is not retried on other nodes, because it has used up its time.
+            # A long poll is not retried on other nodes, because its waiting time is already spent.
             if is_result and has_other and not fields.get("block_ms"):
                 return TRY_OTHERS
             if not is_result and not has_other and request.verb in NEED_CONSENT and not fields.get("allow_stale"):

@@ -21,8 +21,8 @@ DETAILS = ("id", "ts", "hash", "type", "tags", "ctype", "headers", "writer")
 
 
 class Rows(NamedTuple):
-    """The values and the packed metadata (DETAILS) of keys. Both dictionaries have the same keys. Packed details are
-    small, and the garbage collector skips them."""
+    """The values and the packed metadata (DETAILS) of keys. Both dictionaries have the same keys. The metadata is kept
+    as msgpack bytes, because they are small and the garbage collector does not scan them."""
 
     values: Dict[str, bytes]
     details: Dict[str, bytes]
@@ -31,7 +31,7 @@ class Rows(NamedTuple):
         return Rows(self.values.copy(), self.details.copy())
 
     def set(self, key: str, value: Optional[bytes], details: bytes) -> None:
-        """A value of None removes the key."""
+        """Sets the value and details of the key, or removes the key if `value` is None."""
         if value is None:
             self.values.pop(key, None)
             self.details.pop(key, None)
@@ -61,19 +61,21 @@ class Update:
 
 
 class State:
-    """One thread publishes, and any number of threads read. Reading `rows.values` needs no lock."""
+    """The current data of a mirror. One thread applies updates with publish(), and any number of threads read. Reading
+    `rows.values` needs no lock."""
 
     lock = threading.RLock()  # shared by all mirrors, so that fork() can hold it; never held during I/O or a callback
 
     def __init__(self) -> None:
         self.rows, self.id = Rows({}, {}), 0
-        self.cursor = ""               # empty: there is no state yet
+        self.cursor = ""               # the log position of the data; empty until the first publish()
         self.confirmed_ms = -math.inf  # clock_ms() at the last Synced event that was not stale
         self._version = 0
         self._snapshots: weakref.WeakValueDictionary[int, Snapshot] = weakref.WeakValueDictionary()
 
     def changed_keys(self, update: Update) -> FrozenSet[str]:
-        """Returns the keys that the update changes, leaving out repeated changes and deletions of absent keys."""
+        """Returns the keys that the update changes, leaving out changes that were already applied and deletions of
+        absent keys."""
         old, new = self.rows.details, update.written.details
         if not old:
             return frozenset(new)
@@ -117,7 +119,7 @@ class Snapshot(Mapping[str, bytes]):
 
     @property
     def id(self) -> int:
-        """The snapshot equals the state of the cluster at this change."""
+        """The id of the change as of which the snapshot equals the cluster's data."""
         return self._id
 
     # Each read looks at the shared dictionary first, and at `_old` second. This order needs no lock, because an old

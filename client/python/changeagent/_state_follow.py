@@ -1,6 +1,6 @@
 """A follower that lets the application maintain the newest change of each key. It follows the log, and if the log
-cannot continue from its position, it delivers a reset and the rows of a checkpoint first. The caller passes in the
-current time."""
+cannot continue from its position, it delivers a Reset event (which tells the application to discard its data) and the
+rows of a checkpoint first. The caller passes in the current time."""
 from __future__ import annotations
 
 import copy
@@ -41,14 +41,14 @@ class StateFollower:
         self._request: Optional[Request] = None
         self._was_trimmed = False            # whether a trim caused the reset
         self._forgets = False                # the consumer's position must be removed before anything else happens
-        self._slot = -1                      # the node that is asked for the list
+        self._slot = -1                      # the index of the node to ask for the list of checkpoints; -1 for any node
         self._due_ms = self._pause_ms = 0
         self._reset_ms = -PAUSE_MS
         self._events: List[StateEvent] = []  # the reset and the rows that have been read
         self._next_event = 0
         self._after: Optional[int] = None    # the id of the last row read, or None once all rows have been read
         self._resume = ""                    # the cursor at which the log continues after the rows
-        self._cursor = ""                    # the cursor of the application's data, until it receives the reset
+        self._cursor = ""                    # the old cursor, which cursor() returns until the reset is delivered
         self.error: Optional[Error] = None
         self.wake: Callable[[], None] = lambda: None
         self._cluster_losses = engine.cluster_losses
@@ -157,9 +157,10 @@ class StateFollower:
         elif isinstance(result, Error):
             self._end(result)
         else:
-            # Remove the consumer's stored position before delivering the checkpoint. Otherwise, after an interruption,
-            # another node might find that no change with these tags was trimmed, and let the consumer resume with only
-            # some of the checkpoint's rows.
+            # Remove the consumer's stored position before delivering the checkpoint. Otherwise, if delivery were
+            # interrupted, the consumer would restart from its old position. Another node might accept that position,
+            # because it has trimmed no change with these tags. The application would then continue with only some of
+            # the checkpoint's rows.
             self._forgets = bool(self._was_trimmed and self._start.consumer and self._selected_tags())
             self._reset_to(result.cursor, True, now_ms)
 
@@ -178,7 +179,7 @@ class StateFollower:
 
     def _has_event(self) -> bool:
         """Returns True if an event can be delivered. The last event read is held back until we know whether it is the
-        checkpoint's final event, at which the cursor becomes valid."""
+        checkpoint's final event, because cursor() must be valid as soon as the final event has been delivered."""
         return len(self._events) - self._next_event > (self._after is not None) and not self._forgets
 
     def _is_complete(self) -> bool:
@@ -277,7 +278,7 @@ class StateFollower:
             return max(now_ms, self._due_ms)
         return now_ms + (POLL_MS if self._phase == LOAD else 1)
 
-    # ---- the end ----
+    # ---- stopping ----
 
     def stop(self, now_ms: int) -> None:
         if self._phase == LOG and self.log is not None:

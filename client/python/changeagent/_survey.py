@@ -2,7 +2,8 @@
 restored. Pure.
 
 A single node that was restored by mistake looks like a restored cluster. So before a watch accepts a page of another
-history, it asks the other endpoints for a linearizable head, which only a node with a leader can give."""
+history, it asks the other endpoints for the head of the log, to see whether one of them still has the old history. The
+read is linearizable, so only a node with a leader can answer it."""
 from __future__ import annotations
 
 from typing import Callable, List, Optional
@@ -23,7 +24,7 @@ def history_of(fields: Reply) -> str:
 
 
 class Survey:
-    """Holds back the `page` from the node in `slot`, while it looks for a node that still serves `history`."""
+    """Holds back the `page` from engine.nodes[slot], while it looks for a node that still serves `history`."""
 
     def __init__(self, engine: Engine, history: str, page: Reply, slot: int, wake: Callable[[], None]) -> None:
         self._engine, self._history, self._wake = engine, history, wake
@@ -39,7 +40,8 @@ class Survey:
         request.timeout_ms = request.patience_ms = SURVEY_MS
         request.is_call = False
         self._engine.start(request, self._engine.now_ms)
-        # Pin the request only after start(), which would otherwise reserve the slot forever.
+        # Pin the request to its node only after start(). Given a pinned request, start() would keep the node in
+        # engine.nodes forever.
         request.preferred, request.pinned = slot, True
         self._pending.append(request)
 

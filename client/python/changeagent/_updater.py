@@ -1,8 +1,9 @@
 """The thread that keeps a mirror current: it watches the prefix, publishes each state, runs the callbacks, and sends
-reports.
+progress reports to the cluster. A "state" is a consistent copy of the keys as of one change, and publishing it makes it
+visible to the application.
 
-It has its own connections. So it does not compete with the calls of the program, works beside any event loop, and can
-be started again in a child process."""
+The thread has its own connections. So it does not compete with the program's requests, works beside any event loop, and
+can be started again in a child process."""
 from __future__ import annotations
 
 import atexit
@@ -38,8 +39,8 @@ from .types import Change, Reset, Synced, WatchEvent
 
 Callback = Callable[[FrozenSet[str]], object]
 TICK_MS = 1000       # how often the thread checks that a node replies, and that the mirror is still referenced
-HURRY_MS = 20        # how long wait_for() waits for a change under the prefix before it asks for the position
-POLL_MS = 100        # the interval between position requests to a node that has not reached the id
+HURRY_MS = 20        # how long wait_for() waits for a change under the prefix before it asks for the node's position
+POLL_MS = 100        # the interval between position requests to a node that has not reached the awaited id
 STUCK_MS = 10000     # a callback that runs longer than this is reported as the mirror's error
 BUSY_S = 2           # if a callback runs longer than this, another thread sends the heartbeats
 RETRY_S = 5          # the pause after an error that ended the watch
@@ -56,7 +57,7 @@ NO_HOOKS = "the process was forked without Python's fork hooks; create the mirro
 
 
 class Origin(NamedTuple):
-    """What a mirror takes over from its client."""
+    """The settings that a mirror inherits from its client."""
 
     endpoints: Sequence[str]
     timeout_ms: int
@@ -77,7 +78,7 @@ class Updater:
         self._callbacks: List[Callback] = []
         self._newcomers: List[Callback] = []             # callbacks that are first called with all keys
         self.error: Optional[Error] = None
-        self.is_stopped = False                          # a finalizer sets this, and must not take a lock
+        self.is_stopped = False                          # set without a lock, because a finalizer also sets it
         # For each waiter, the id that it waits for, and when to ask a node for its position.
         self._waiters: Dict[Callable[[], object], Tuple[int, int]] = {}
         # The callbacks that still have to run for the current state, and the changed keys.
@@ -91,7 +92,8 @@ class Updater:
         self._waiter, self._stop = Waiter(), threading.Event()
         self._has_answer = False                         # the watch has delivered a state, or an error
         self._fallback_ms = NEVER                        # from this time on, the file's state counts as ready
-        # The start is announced only once, because a forked child shares the consumer name.
+        # Whether the mirror has yet to report to the cluster that it is starting. It does so only once, because a
+        # forked child shares the consumer name.
         self._announces = True
         self.is_paused = False                           # the mirror waits for uWSGI to fork; see _uwsgi.py
         self._pid = os.getpid()                          # the process in which the threads run
@@ -174,7 +176,7 @@ class Updater:
         self._interrupt()
 
     def add_waiter(self, wake: Callable[[], object], id: int) -> None:
-        """`wake` is called from another thread after each state and each error."""
+        """Registers a waiter for change `id`. `wake` is called from another thread after each state and each error."""
         if self.is_paused and not self._threads:
             self._restart(0)
         self._waiters[wake] = id, clock_ms() + HURRY_MS
@@ -207,7 +209,7 @@ class Updater:
                     self._saver.stop()  # the mirror's thread cannot stop the saver while a callback blocks it
 
     def after_fork(self) -> None:
-        """The child continues from the state that it has inherited."""
+        """Restarts the mirror in a forked child, from the state that the child has inherited."""
         if self.is_own_thread():  # if a callback has forked, do not repeat the pending calls, or it would fork again
             self._callbacks, self._newcomers, self._untold = self._callbacks + self._newcomers, [], None
         if self.is_paused:
@@ -324,7 +326,8 @@ class Updater:
             session.tend()
 
     def _receive(self, session: Session, watcher: Watcher, reporter: Optional[Reporter]) -> List[WatchEvent]:
-        """Returns the events of the next page, or none if the mirror is stopped or a new callback is due."""
+        """Returns the events of the next page, or an empty list if the mirror is stopped or a newly added callback
+        needs its initial call."""
         began_ms = clock_ms()
         with session.loop.lock:
             while not self.is_stopped:
@@ -349,8 +352,8 @@ class Updater:
         return []
 
     def _publish_base(self, session: Session, reporter: Optional[Reporter], base: int, synced: Synced) -> bool:
-        """Publishes the state at `base`, the last complete state before a large publish. Returns False if it cannot be
-        read."""
+        """Publishes the state at `base`, the last complete state before an unfinished `changeagent publish --large`.
+        Returns False if that state cannot be read."""
         cursor, update = cursor_parse(synced.cursor), Update(True)
         page: Reply = {}
         if cursor is None:
@@ -391,8 +394,8 @@ class Updater:
         self._set_error(error)
 
     def _watch(self, session: Session, reporter: Optional[Reporter]) -> None:
-        """Runs one watch. Returns when the mirror is stopped, or after falling back to the last complete state before a
-        large publish, from which the next watch continues."""
+        """Runs one watch. Returns when the mirror is stopped, or after falling back to the last complete state before
+        an unfinished `changeagent publish --large`. The next watch continues from that state."""
         watcher, update = Watcher(session.engine, self.prefix, self.state.cursor, 0), Update()
         watcher.wake = lambda: session.loop.notify(self._waiter)
         synced: Optional[Synced] = None

@@ -1,5 +1,5 @@
-"""A watch: requests pages and turns them into events. The nodes decide what a page contains, and when a reset is
-needed. This module does no I/O and reads no clock; the caller passes in the time."""
+"""A watch of a key prefix: requests pages of changes, and turns them into events. The nodes decide what a page
+contains, and when a reset is needed. This module does no I/O and reads no clock; the caller passes in the time."""
 from __future__ import annotations
 
 import copy
@@ -18,13 +18,13 @@ from .types import Reset, Synced, WatchEvent
 
 
 class Watcher:
-    """The next page is requested when all events of the previous one have been returned."""
+    """The state of one watch. The next page is requested when all events of the previous page have been returned."""
 
     def __init__(self, engine: Engine, prefix: str, cursor: str, page_size: int) -> None:
         self._engine, self._prefix, self._page_size = engine, prefix, page_size
         self._position: Reply = {"cursor": cursor}  # the fields that say where the next page begins
         self._block_ms = self._pause_ms = 0
-        self._slot = -1  # the node for the next request; -1: any
+        self._slot = -1  # the index of the node for the next request, or -1 for any node
         self._request: Optional[Request] = None
         self._survey: Optional[Survey] = None
         self._events: List[WatchEvent] = []
@@ -101,7 +101,8 @@ class Watcher:
         self._request = request
 
     def next(self, now_ms: int) -> Optional[WatchEvent]:
-        """Returns None if there is no event yet. The error that ended the watch is raised by every call."""
+        """Returns the next event, or None if there is no event yet. Once the watch has failed, every call raises its
+        error."""
         if self._survey is not None and self._survey.is_finished():
             self._finish_survey(self._survey)
         if self._next_event < len(self._events):
@@ -125,8 +126,8 @@ class Watcher:
         return events
 
     def hurry(self, block_ms: int) -> None:
-        """Gets the next Synced event soon even if the prefix is quiet. A request that would wait longer than `block_ms`
-        for a change is replaced with one that does not wait."""
+        """Makes the next Synced event arrive soon, even if no key under the prefix changes. A request that would wait
+        longer than `block_ms` for a change is replaced with one that does not wait."""
         self._block_ms, request = min(self._block_ms, block_ms), self._request
         if (request is not None and request.fields["block_ms"] > block_ms and "cursor" in request.fields
                 and self._engine.may_replace(request)):

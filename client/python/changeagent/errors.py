@@ -16,11 +16,11 @@ class Error(Exception):
     write: Optional[Write]              # the id of the failed write, for outcome() or for a retry
     first_id: int                       # Truncated: the oldest change that is still in the log
     earliest_id: int                    # Truncated, for a read with `at`: the earliest point that is available
-    checkpoint: Optional[Mapping[str, Any]]  # Truncated: where a copy of the state is, if the cluster has one
+    checkpoint: Optional[Mapping[str, Any]]  # Truncated: describes a checkpoint to restart from, if one exists
     history: str                        # E_HISTORY: the id of the log's current history; a restore starts a new one
     parent: str                         # E_HISTORY: the history from which the current history was forked
     fork_id: int                        # E_HISTORY: the last change that `history` and `parent` share
-    unmet: int                          # Conflict: which condition does not hold; 1 is the first
+    unmet: int                          # Conflict: the number of the failed condition, counting from 1
     current: int                        # Conflict: newest change id of the condition's key, tag or prefix, or 0
 
     def __init__(self, name: str, detail: str, write: Optional[Write] = None,
@@ -68,7 +68,7 @@ class NoLeader(Error):
 
 
 class Truncated(Error):
-    """The changes asked for were removed from the log, which begins at `first_id`."""
+    """The requested changes were trimmed. The log now begins at `first_id`."""
 
 
 class Conflict(Error):

@@ -82,7 +82,7 @@ class Change:
 
     @property
     def ttl(self) -> Optional[int]:
-        """The key expires this many seconds after the time of the change. None: the change has no TTL."""
+        """The number of seconds from the time of the change until the key expires, or None if the change has no TTL."""
         text = self.headers.get(TTL_HEADER, "")
         return int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else None
 
@@ -115,7 +115,7 @@ class Synced(NamedTuple):
 
     id: int
     cursor: str      # store it with the copy; watch(prefix, cursor) continues from here
-    stale: bool      # the node has no leader or has fallen behind it, so the cluster may have newer changes
+    stale: bool      # the node has no leader or lags behind the leader, so the cluster may have newer changes
 
 
 WatchEvent = Union[Reset, Change, Synced]
@@ -149,7 +149,7 @@ class Page(NamedTuple):
     at_start: bool     # nothing before this page matches
     at_end: bool       # nothing after this page matches; a short or empty page need not be the last
     first_id: int      # the oldest change that is still in the log
-    last_id: int       # the newest change of the node that replied; with scan(at=…), the id of that point
+    last_id: int       # the newest change on the node that replied; for scan(at=…), `at` as a change id
     scanned_to: int    # the log was searched for matches up to this id
 
 
@@ -171,7 +171,7 @@ class Head(NamedTuple):
     ts: int
     hash: bytes
     cursor: str
-    stale: bool      # the node has no contact with a leader: it may lag
+    stale: bool      # the node has no contact with a leader, so its log may be behind
 
 
 class Status(NamedTuple):
