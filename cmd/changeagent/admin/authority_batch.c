@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 /* Batches of up to this many files use fsync on each file. Only larger batches use syncfs, because
- * it also waits for the data of other programs. */
+ * syncfs also waits for the data of other programs. */
 enum { SINGLE_SYNCS_MAX = 16 };
 
 struct batch_file {
@@ -196,7 +196,8 @@ struct span authority_batch_find_key(const struct authority_batch *batch,
                                        : SPAN("", 0);
 }
 
-/* `issued` is saved first, so that every certificate on disk is recorded and can be revoked. */
+/* The list of issued certificates is saved first, so that every certificate on disk is recorded and
+ * can be revoked. */
 bool authority_batch_write(const struct authority_batch *batch, struct authority *authority)
 {
     if (!issued_save(&authority->issued, authority->dir))

@@ -12,8 +12,8 @@ struct authority_batch {
     struct bytes files; /* array of struct batch_file, indexed like `names` */
     /* Maps each public key in `keys` to the index in `names` of the first name that uses it. */
     struct bytes holders;
-    /* The number of names whose previous credentials file is no longer in the directory, so that
-     * their new file lacks the secret key. */
+    /* The number of new files that lack the secret key because the previous credentials file of the
+     * same name is no longer in the directory. */
     size_t moved_count;
     /* The number of files that have no secret key and whose certificate expires earlier than the
      * certificate it replaces. */

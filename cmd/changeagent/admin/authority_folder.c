@@ -131,8 +131,8 @@ static bool lock(struct authority *authority)
            complain(authority->dir, strerror(errno), "the directory cannot be locked");
 }
 
-/* If the line records no lifetime, the modification time of the credentials file is taken as the
- * time of signing. */
+/* If `line` (a record in the list of issued certificates) has no lifetime, the lifetime is counted
+ * from the modification time of the credentials file. */
 uint64_t authority_lifetime_s(const struct authority *authority, const struct issued_line *line,
                               uint64_t until)
 {
@@ -198,8 +198,9 @@ static void recover_file(struct authority *authority, const char *name)
                authority_lifetime_s(authority, &line, certificate.until));
 }
 
-/* Adds the certificates that are in *.cred files but missing from `issued`. Earlier releases lost
- * lines when several commands signed in parallel. */
+/* Adds certificates from the *.cred files to the list of issued certificates, if the list lacks
+ * them. Earlier releases could lose entries of the list when several commands signed in
+ * parallel. */
 static void recover_lines(struct authority *authority)
 {
     DIR *dir = opendir(authority->dir);
