@@ -5,8 +5,8 @@
 #include "cmd/changeagent/args.h"
 #include "common/time_parse.h"
 
-/* Like time_parse. For a relative time, it asks the cluster what time it is, because the clock of
- * this machine may be wrong. */
+/* Parses a time as time_parse does. For a relative time such as -1d, this function asks the cluster
+ * for the current time, because the local clock may be wrong. */
 bool point_parse_time(const struct args *args, const char *text, uint64_t *ns,
                       char wrong[TIME_PARSE_WRONG_MAX]);
 

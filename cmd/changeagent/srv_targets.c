@@ -33,7 +33,8 @@ static void add_server(void *owner, const char *endpoint)
         list->at[list->count++] = endpoint_text_complete(endpoint, strlen(endpoint));
 }
 
-/* Returns why no server was found, or NULL. */
+/* Adds the servers in the SRV records of `name` to the endpoints. Returns NULL on success, or the
+ * reason why no server was found. */
 static const char *add_servers(struct args *args, const char *name)
 {
     uint64_t end_ms = clock_now_ms() + args->block_ms;
@@ -65,7 +66,7 @@ int srv_targets_expand(struct args *args)
         return EXIT_OK;
     const char *failure = add_servers(args, list->at[slot] + strlen("srv://"));
     if (failure != NULL && strcmp(args->verb->name, "doctor") == 0)
-        return EXIT_OK; /* doctor reports the endpoint as a finding */
+        return EXIT_OK; /* `doctor` reports the unresolved endpoint itself */
     if (failure != NULL)
         print_stderr("no servers found for %s: %s; check the name and its SRV records",
                      list->at[slot], failure);

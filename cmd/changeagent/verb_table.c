@@ -46,7 +46,8 @@ const struct verb_row *verb_next_action(const struct verb_row *row)
     return row->kind == ROW_ACTION ? row : NULL;
 }
 
-/* Returns the number of words in `name` if `words` begins with them, and 0 otherwise. */
+/* `name` consists of words separated by spaces. If the array `words` begins with the same words,
+ * returns their number. Otherwise returns 0. */
 static uint32_t match_words(const char *name, const char *const *words, uint32_t count)
 {
     uint32_t used = 0;

@@ -1,5 +1,5 @@
-/* verb_table.h - the table generated from verbs.def: the commands ("verbs"), their actions, and
- * their flags.
+/* verb_table.h - the table generated from verbs.def: the commands ("verbs"), their subcommands
+ * ("actions"), and their flags.
  *
  * Each command is implemented in its own file. See args.h for how flag values are parsed. */
 #ifndef CMD_CHANGEAGENT_VERB_TABLE_H
@@ -32,7 +32,8 @@ enum verb_row_kind {
 struct verb_row {
     enum verb_row_kind kind;
     const char *name, *short_name; /* for example "--limit"; `short_name` is "" if there is none */
-    /* For a flag, the offsets of its value and of its has_… member in struct args. */
+    /* For a flag, `offset` locates its value in struct args. For a ROW_ANY_NUMBER flag,
+     * `has_offset` locates the bool that records whether the flag was given. */
     size_t offset, has_offset;
     /* The placeholder for a flag's value, or a command's arguments. */
     const char *value;
@@ -75,8 +76,9 @@ const struct verb_row *verb_find_action(const struct verb_row *verb, const char 
 const struct verb_row *verb_find_flag(const struct verb_row *verb, const struct verb_row *action,
                                       const char *name, size_t size);
 
-/* Like verb_find_flag, but searches all commands. Any match is enough to tell whether the flag
- * takes a value, because that is the same in all commands. */
+/* Like verb_find_flag, but searches all commands and returns the first match. This is enough to
+ * tell whether the flag takes a value, because flags with the same name either all take a value or
+ * all take none. */
 const struct verb_row *verb_find_any_flag(const char *name, size_t size);
 
 #endif

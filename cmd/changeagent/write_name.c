@@ -23,8 +23,9 @@ bool write_name_parse(const char *text, struct ca_write *write)
            parse_u64(SPAN_TEXT(text + digits + 1), &write->born) && write->born > 0;
 }
 
-/* Prints nothing if the outcome has expired, because it can no longer be looked up, or if the write
- * was never sent, because a retry then needs no write id. */
+/* No advice is printed for a write whose outcome has expired, because the outcome can no longer be
+ * looked up. Nor is it printed for a write that was never sent, because such a write can be retried
+ * without its write id. */
 void write_name_explain(const struct ca_result *result)
 {
     const struct ca_error *error = &result->error;

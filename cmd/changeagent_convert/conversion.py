@@ -40,7 +40,8 @@ def check_limits(change: Change) -> None:
         if not isinstance(tag, str) or not 0 < len(tag.encode()) <= TAG_BYTES_MAX or CONTROL.search(tag):
             raise Invalid("a tag must be a string of 1 to 256 bytes without control characters; rename it")
     headers = change.get("headers", {})
-    size = sum(len(text.encode()) + 3 for pair in headers.items() for text in pair) + 3  # 3: msgpack length prefix
+    # In msgpack, each string and the map itself have a length prefix, which is counted as 3 bytes.
+    size = sum(len(text.encode()) + 3 for pair in headers.items() for text in pair) + 3
     if len(headers) > HEADERS_MAX or size > HEADERS_BYTES_MAX:
         raise Invalid("a change has at most 64 headers, and 16 KiB of them; remove some")
 
@@ -49,7 +50,8 @@ class Format:
     """Converts one export. A subclass describes the records of a source system."""
     array_name = ""  # the name of the JSON array that holds the records in a page of the export
     required: tuple[str, ...] = ()  # the JSON members that every record must have
-    known: tuple[str, ...] = ()  # optional members, which are converted or have no meaning outside the source system
+    # Optional JSON members that cause no warning: each is either converted, or meaningless outside the source system.
+    known: tuple[str, ...] = ()
 
     def __init__(self, text: str, options: dict[str, str]) -> None:
         self.text, self.options = text, options
@@ -68,7 +70,7 @@ class Format:
         return row.number == 0
 
     def page(self, row: Row) -> None:
-        """Called after the records of a page."""
+        """Called for each page (a JSON object that wraps an array of records), after its records."""
 
     def finish(self) -> None:
         """Called after the last row."""
@@ -90,8 +92,8 @@ class Format:
             self.failed = True
 
     def key(self, row: Row, value: bytes, origin: str = "") -> str:
-        """Returns the key of a change. Warns if the same key occurs in two origins, such as partitions or buckets,
-        because the source system treats those as different keys."""
+        """Returns the key of a change. `origin` names the partition or bucket of the record. Warns if the same key
+        occurs in two origins, because keys that are distinct in the source system would be merged."""
         text = value.decode(errors="surrogateescape")
         row.label = row.label or "key " + repr(value[:60])[1:]
         if "--escape-keys" in self.options:

@@ -30,7 +30,7 @@ def read_url(url: str) -> bytearray:
         try:
             last = max((row.get("_id", int) for row in Scanner(page.decode()).rows("changes") if row.number), default=0)
         except (Unusable, Invalid, UnicodeDecodeError):
-            return data  # the conversion reports the cause, with its line
+            return data  # the conversion parses this page again, and reports the error with its line number
         if last <= since:
             return data
         since = last
@@ -47,8 +47,8 @@ def read_file(path: str) -> bytearray:
 
 
 def decode(data: bytearray, has_raw_bytes: bool) -> tuple[str, str]:
-    """Returns the text and its encoding. `has_raw_bytes` preserves invalid bytes, which occur because kcat writes the
-    raw bytes of keys and values into JSON strings."""
+    """Returns the text and its encoding. If `has_raw_bytes` is true, invalid bytes are preserved. Kafka exports need
+    this, because kcat writes the raw bytes of keys and values into JSON strings."""
     if data.startswith((b"\x1f\x8b", b"PK\3\4", b"\x28\xb5\x2f\xfd", b"\xfd7zXZ", b"BZh")):
         raise Unusable("the export is compressed; decompress it first")
     encoding = json.detect_encoding(bytes(data[:4])).removesuffix("-sig")

@@ -16,7 +16,7 @@ class Etcd(Format):
         self.count, self.more, self.has_values = 0, False, False
 
     def is_page(self, row: Row) -> bool:
-        return row.number == 0 or "header" in row.values  # an empty range has no kvs
+        return row.number == 0 or "header" in row.values  # etcd's reply for an empty range has "header" but no "kvs"
 
     def page(self, row: Row) -> None:
         self.count, self.more = max(self.count, row.get("count", int, 0)), row.get("more", bool, False)
@@ -50,7 +50,7 @@ class Consul(Format):
 
     def __init__(self, text: str, options: dict[str, str]) -> None:
         super().__init__(text, options)
-        self.prefix_parts = 0  # what is prepended to each key: 0 nothing, 1 NAMESPACE/, 2 PARTITION/NAMESPACE/
+        self.prefix_parts = 0  # selects the key prefix: none (0), NAMESPACE/ (1) or PARTITION/NAMESPACE/ (2)
 
     @staticmethod
     def scope(row: Row) -> tuple[str, ...]:
@@ -95,7 +95,8 @@ class CouchDb(Format):
     feed_is_open = False
 
     def is_page(self, row: Row) -> bool:
-        return row.number == 0 or ("last_seq" in row.values and "id" not in row.values)  # the end of a continuous feed
+        # A continuous feed ends with an object that has "last_seq" but no "id". That object is not a record.
+        return row.number == 0 or ("last_seq" in row.values and "id" not in row.values)
 
     def page(self, row: Row) -> None:
         pending, self.feed_is_open = row.get("pending", int, 0), False
@@ -170,6 +171,7 @@ class Kafka(Format):
 
 class Nats(Format):
     required, known = ("Subject",), ("Reply", "Header", "Data", "Sub")
+    # Matches the reply subject of a JetStream message, which has this form:
     # $JS.ACK[.domain.account].stream.consumer.deliveries.stream sequence.consumer sequence.time.pending[.token]
     ACK = re.compile(r"\$JS\.ACK(?:\.[^.]+\.[^.]+)??\.([^.]+)\.[^.]+"
                      r"\.\d+\.(\d{1,20})\.\d+\.\d+\.(\d{1,20})(?:\.[^.]+)?")

@@ -8,7 +8,7 @@ REQUIRED: Any = object()
 
 
 class Unusable(Exception):
-    """The export cannot be read any further. `at` is the offset of the cause in its text, if there is one."""
+    """The export cannot be read any further. `at` is the offset of the error in the export's text, or None."""
 
     def __init__(self, cause: str, at: int | None = None) -> None:
         super().__init__(cause)
@@ -43,7 +43,9 @@ class Row:
 
 
 class Scanner:
-    WHITESPACE = frozenset(" \t\r\n\0\ufeff")  # nats writes a NUL after each object; joined files keep their BOMs
+    # NUL counts as whitespace because the nats CLI writes it after each object. The byte-order mark counts because
+    # it can occur in the middle of concatenated files.
+    WHITESPACE = frozenset(" \t\r\n\0\ufeff")
 
     def __init__(self, text: str) -> None:
         self.text, self.at, self.count = text, 0, 0

@@ -21,10 +21,10 @@ struct difference_printer {
     bool is_shortened;
 };
 
-/* OUTPUT_TABLE prints a unified diff with control characters escaped, or only the sizes if a value
- * is not text. The other formats print one line of JSON. The data of a private key is never shown.
- * Without --show-secrets, data is also hidden if difference_is_secret() or `looks_secret` is
- * true. */
+/* Prints the difference of one key. OUTPUT_TABLE prints a unified diff with control characters
+ * escaped, or only the sizes if a value is not text. The other formats print one line of JSON. The
+ * value of a key that is marked private is never shown. Without --show-secrets, the value is also
+ * hidden if difference_is_secret() returns true, or if the caller passes `looks_secret`. */
 void print_difference(struct difference_printer *printer, const struct difference *difference,
                       bool looks_secret);
 

@@ -1,4 +1,6 @@
-/* tripwire.c - a socket pair with signal-driven I/O: see O_ASYNC and F_SETSIG in fcntl(2). */
+/* tripwire.c - implements the tripwire as a socket pair. When one end (the trigger) is closed,
+ * signal-driven I/O on the other end (the sensor) sends the signal. See O_ASYNC and F_SETSIG in
+ * fcntl(2). */
 #include "cmd/changeagent/keys/tripwire.h"
 
 #include <errno.h>
@@ -8,9 +10,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* The sensor must still be open when the trigger is closed, whichever processes have died by then.
- * This function therefore sends the sensor's descriptor to the trigger socket, whose receive queue
- * keeps it open. */
+/* Keeps the sensor open for as long as the trigger is open, even if every process that holds the
+ * sensor dies. A closed sensor would send no signal. The sensor's descriptor is passed to the
+ * trigger socket in a message that is never read, so the receive queue holds a reference to it. */
 static bool anchor_sensor(const struct tripwire *wire)
 {
     _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof wire->sensor)] = {0};

@@ -11,8 +11,9 @@
 
 enum { MESSAGE_SHOWN = 200 };
 
-/* Returns the id of the change that ends the large publish in progress at `id`, or 0 if none is
- * found. That change is the next deletion of the prefix's marker key (see prefix_marker.h). */
+/* Returns the id of the change that ends the large publish in progress at change `id`, or 0 if no
+ * end is found. A large publish spans several puts, and ends by deleting the key that marks the
+ * prefix as incomplete (see prefix_marker.h). */
 static uint64_t find_end(const struct differences *differences, uint64_t id)
 {
     SCOPED(bytes) key = {0};

@@ -13,7 +13,9 @@ enum { TIMEOUT_DEFAULT_MS = 30000 };
 
 struct watch_output {
     enum output format;
-    bool is_synced, is_stale; /* whether the last event was "synced", and whether it was stale */
+    /* `is_synced` is true if the last event was CA_WATCH_SYNCED. `is_stale` is true if that event
+     * came from a node without a leader. */
+    bool is_synced, is_stale;
 };
 
 static void print_json(const struct ca_watch_event *event)
@@ -56,9 +58,10 @@ static void print_event(struct watch_output *output, const struct ca_watch_event
     output->is_stale = event->stale;
 }
 
-/* Waits for the next event, with a timeout if --once is given. `*since_ms` is when the wait began,
- * or 0. Without --timeout, the timer restarts as long as a page is still arriving. Returns EXIT_OK
- * to continue. */
+/* Waits for the next event, with a timeout if --once is given. `*since_ms` is the time at which the
+ * wait began, or 0 on the first call of a wait. Without --timeout, the timer restarts whenever the
+ * connection makes progress, for example while a large reply arrives. Returns EXIT_OK if the caller
+ * should keep watching, and otherwise the exit code. */
 static int wait_for_event(const struct ca *ca, const struct args *args, uint64_t *since_ms)
 {
     uint64_t timeout_ms = args->timeout_ms > 0 ? args->timeout_ms : TIMEOUT_DEFAULT_MS;

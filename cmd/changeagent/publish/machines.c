@@ -10,8 +10,8 @@
 
 enum {
     MESSAGE_BYTES_SHOWN = 40,
-    /* The row limit on a terminal. Machines with problems are listed first, and more rows would
-     * push them out of the scrollback. */
+    /* The maximum number of rows printed to a terminal. Machines with problems are listed first,
+     * and a longer table would push their rows out of the scrollback. */
     TERMINAL_ROWS_MAX = 1000,
 };
 
@@ -37,8 +37,8 @@ static void add_version(struct grid *table, const struct machine *machine)
     grid_span(table, bytes_span(&text));
 }
 
-/* Adds the SEEN cell. Less than 10 s is shown as "now", because a running watcher makes contact
- * only every few seconds. */
+/* Adds the cell for the SEEN column: the time since the machine's last contact. Less than 10 s is
+ * shown as "now", because even a running machine makes contact only every few seconds. */
 static void add_seen(struct grid *table, uint64_t seen_s)
 {
     if (seen_s < 10)
@@ -136,7 +136,7 @@ static void print_notes(const struct machine_list *list, bool is_stale, size_t u
                      "connect to the API addresses that `changeagent member list` shows");
 }
 
-/* Returns the exit code, considering only the machines that `states` selects. */
+/* Returns the exit code. Only machines that match the --state filter `states` are considered. */
 static int exit_code_of(const struct machine_list *list, uint32_t states)
 {
     for (const struct machine *machine = list->at; machine < list->at + list->count; machine++)

@@ -57,9 +57,9 @@ void marker_hint_end(void)
     is_catching = false;
 }
 
-/* A large write first claims the prefix by creating a marker key. If the write hits a conflict
- * before it has changed any key, it removes the marker again. After any other failure, the marker
- * may remain. */
+/* A write of several puts first reserves ("claims") the prefix by creating a marker key. If the
+ * write hits a conflict before changing any other key, the marker is removed again and no hint is
+ * needed. After any other failure, the marker may remain. */
 void marker_hint_print(const struct prefix_write *write, const struct prefix_outcome *outcome)
 {
     enum ca_code code = outcome->result.error.code;

@@ -5,10 +5,10 @@
 
 #include "delivery/publish/prefix_write.h"
 
-/* Call these two functions around a write. If the write marks the prefix as incomplete while it
- * runs, they catch SIGINT, SIGTERM and SIGHUP: the handler prints a hint that the prefix may be
- * incomplete, and then re-raises the signal. The hint ends with "to finish it, " followed by
- * `remedy`. */
+/* Call marker_hint_begin before a write and marker_hint_end after it. If the write takes several
+ * puts, SIGINT, SIGTERM and SIGHUP are caught between the two calls. The handler prints a hint that
+ * the prefix may be incomplete, and re-raises the signal. The hint ends with "to finish it, "
+ * followed by `remedy`. */
 void marker_hint_begin(const struct prefix_write *write, const char *command, const char *remedy);
 void marker_hint_end(void);
 

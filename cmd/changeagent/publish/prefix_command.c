@@ -113,9 +113,10 @@ static bool check_markers(struct prefix_command *command)
     return true;
 }
 
-/* Rejects a --large write of several puts if the cluster's feature level is too low. At such a
- * level, a put's condition on a prefix can cover only a limited number of keys, and the write could
- * hit that limit halfway through. */
+/* Rejects a --large write of several puts if the cluster's feature level is below
+ * SETTINGS_LEVEL_LARGE_PREFIXES. Puts are conditional on the prefix being unchanged. At lower
+ * levels, the cluster can check this condition only for a limited number of keys, and the write
+ * could exceed the limit halfway through. */
 static bool check_level(struct prefix_command *command)
 {
     const struct prefix_write write = publication_writer(command->target, NULL);
@@ -262,9 +263,10 @@ void prefix_command_close(struct prefix_command *command)
     *command = (struct prefix_command){0};
 }
 
-/* Adds `unshown_file` to the diff as repaired, unless the next difference (`next_name`) belongs to
- * the same file. A large file normally appears in the diff when its index key changes, which comes
- * after its parts. A repair changes only parts, so the file would otherwise not appear. */
+/* Adds the large file `command->unshown_file` to the diff as repaired, unless `next_name`, the file
+ * of the next difference, is the same file. A large file is stored as part keys followed by an
+ * index key, and normally appears in the diff when the index key changes. A repair changes only
+ * part keys, so the file would otherwise be missing from the diff. */
 static void show_repair(struct prefix_command *command, struct span next_name)
 {
     struct span name = bytes_span(&command->unshown_file);
@@ -363,8 +365,8 @@ int prefix_command_write_large(struct prefix_command *command, const struct pref
 }
 
 /* Reports edits that other clients made during the write. Returns EXIT_CONFLICT if an edit kept a
- * key from being written. With --base, any edit is a conflict, because the user has asked to detect
- * them all. */
+ * key from being written. With --base, any edit is a conflict, because that flag asks the command
+ * to detect every concurrent change. */
 static int report_edits(const struct prefix_command *command)
 {
     const struct prefix_edit_totals *edits = &command->target->edits;
@@ -383,8 +385,8 @@ static int report_edits(const struct prefix_command *command)
     return edits->kept_count > 0 || (has_base && edits->count > 0) ? EXIT_CONFLICT : EXIT_OK;
 }
 
-/* With table output, the rollout is printed on stderr, so that the change id remains the last line
- * on stdout. */
+/* With table output, the status of the consumers is printed on stderr, so that the change id
+ * remains the last line on stdout. */
 int prefix_command_wait(struct prefix_command *command)
 {
     bool is_table = command->args->output == OUTPUT_TABLE;

@@ -16,7 +16,8 @@ struct prefix_command {
     const struct args *args;
     const struct plan_args *flags;
     const struct rollout_args *rollout;
-    struct publication *target; /* initially, only its `prefix` is set; the caller closes it */
+    /* The caller sets only `target->prefix` beforehand, and closes `target` afterwards. */
+    struct publication *target;
     struct rollout_wait wait;
     struct difference_printer printer; /* writes to `diff`, or with --large to a temporary file */
     /* The name of a large file that has a changed part, but is not yet in the diff. */
@@ -26,12 +27,12 @@ struct prefix_command {
     bool has_diff_file;
     char *diff;
     size_t diff_size;
-    /* True if the command sets the state of every key under the prefix, which allows it to replace
-     * an unfinished large publish. */
+    /* True if the command sets the state of every key under the prefix. Only such a command may
+     * replace an unfinished large publish (a publish of several puts). */
     bool takes_over;
 };
 
-/* Checks the shared flags. It needs no cluster. */
+/* Checks the flags that publish and rollback share, without contacting the cluster. */
 int prefix_command_read_flags(struct prefix_command *command);
 
 /* Connects to the cluster, and opens `command->target`. */
@@ -51,12 +52,12 @@ int prefix_command_show(struct prefix_command *command, FILE *file);
 /* With --validate, asks the cluster whether it would accept the changes. Otherwise does nothing. */
 int prefix_command_validate(struct prefix_command *command);
 
-/* Writes one put of the batch, and advances the target's position to the put's last change. */
+/* Writes put number `part` of the batch, and advances `target->id` to the put's last change. */
 int prefix_command_write(struct prefix_command *command, uint32_t part,
                          const struct prefix_needs *needs, struct ca_result *result);
 
-/* For --large: writes all changes, and advances the target's position to the last put. If several
- * puts are needed, they are validated in a dry run first. */
+/* Writes all changes of a --large command, and advances `target->id` to the last change written. If
+ * several puts are needed, they are validated in a dry run first. */
 int prefix_command_write_large(struct prefix_command *command, const struct prefix_needs *needs,
                                struct ca_result *result);
 

@@ -84,8 +84,8 @@ static int compare_name(const void *name, const void *info)
                         SPAN_TEXT(((const struct ca_consumer_info *)info)->name));
 }
 
-/* Returns true if `name` without its last component is a consumer that the rollout counts. For
- * example, edge.web1.certs belongs to edge.web1. */
+/* Returns true if `name`, without its last component, names one of the consumers that count towards
+ * the result. For example, edge.web1.certs belongs to the consumer edge.web1. */
 static bool belongs_to_counted(const struct consumer_states *states, const char *name)
 {
     const struct ca_consumer_info *first = consumer_states_counted(states, 0);

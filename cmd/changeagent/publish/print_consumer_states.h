@@ -11,8 +11,9 @@
 /* Prints one line with the number of consumers in each state. */
 void print_consumer_summary(const struct consumer_states *states, FILE *file);
 
-/* Table output shows a summary, the first few consumers that have failed or are behind, other
- * problems of machines, and finally the most frequent causes. JSON output lists all consumers. */
+/* Prints the states of the consumers. Table output begins with a summary and the first few
+ * consumers that have failed or are behind. It then shows other problems, such as lost contact, and
+ * the most frequent causes of failure. JSON output lists all consumers. */
 void print_consumer_states(const struct consumer_states *states,
                            const struct presence_map *presence, FILE *file, enum output output);
 

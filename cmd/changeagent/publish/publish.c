@@ -38,34 +38,39 @@ struct publish {
     struct source_options options;
     struct publication target;
     struct prefix_command command;
-    struct rollout_args rollout; /* the rollout flags, except those that only --stages uses */
+    /* The flags for --wait-for. Without --wait-for, --wait and --expect apply only to a staged
+     * release, and are cleared here. */
+    struct rollout_args rollout;
     /* The draft plan of a staged release: its flags, and a fingerprint of the existing keys. */
     struct release_plan release;
-    /* The position given by --base; its history is 0 unless a cursor was given. */
+    /* The log position given by --base. `base.history` is 0 unless the value was a cursor. */
     struct cursor base;
     uint64_t base_ns;       /* the value of --base if it is a time, or 0 */
     bool is_base_forgotten; /* the cluster no longer knows all deletions after `base` */
     uint64_t new_count;     /* the number of files that have no key yet */
     struct source_tree tree;
-    struct differences keys; /* iterates over the existing keys; only `from` is used */
+    /* An iterator over the existing keys. Only its side `keys.from` is used. */
+    struct differences keys;
     struct private_history private_history;
-    size_t prefetched;                   /* the first file that prefetch_marks() has not seen */
+    /* The index of the first file in `tree` that prefetch_marks() has not processed. */
+    size_t prefetched;
     struct string_table deleted_private; /* the SHA-256 of each private file that is deleted */
-    /* look_ahead() has run, so `deleted_private` is complete. */
+    /* True once look_ahead() has scanned the remaining keys to complete `deleted_private`. */
     bool has_looked_ahead;
     struct large_files large;
     struct bytes deletion_headers;
     struct bytes reported; /* the last name that report_remaining_key() has handled */
     uint64_t key_count;    /* the number of files, plus existing keys without a file */
-    uint64_t kept_count;   /* keys without a file that are not deleted */
+    uint64_t kept_count;   /* the number of existing keys that have no file, but are kept */
     uint64_t bad_count, unmarked_count;
     size_t ttl_count; /* the number of keys with a TTL that files replace */
     struct renewal_check renewals;
     struct progress progress;
 };
 
-/* Returns true if a source file or a planned change has this key. The conflict check uses this to
- * ignore concurrent changes to locks that the publish does not touch. */
+/* Returns true if a source file or a planned change has this key. The conflict check calls this
+ * function so that it can ignore concurrent changes to lock keys that the publish does not
+ * touch. */
 static bool is_needed(const void *owner, struct span key)
 {
     const struct publish *publish = owner;
@@ -87,8 +92,9 @@ static bool read_base(struct publish *publish)
                        "--base takes a cursor, the id of a change or a time, not '%s'", text);
 }
 
-/* Converts a --base time to a change id, capped at publish->target.id. Changes after that id are
- * detected by the put's prefix condition. */
+/* Converts a --base time to a change id. The id is capped at `target.id`, the change at which the
+ * prefix is read. Later changes are still detected, because the put is conditional on the prefix
+ * being unchanged since `target.id`. */
 static int find_base(struct publish *publish)
 {
     struct ca_point point = {.time = publish->base_ns};
@@ -115,8 +121,8 @@ static int report_unusable_base(const struct publish *publish, const char *reaso
     return EXIT_CONFLICT;
 }
 
-/* Checks that the prefix has not changed between --base and publish->target.id. Later changes are
- * detected by the put's prefix condition. */
+/* Checks that the prefix has not changed between --base and `target.id`. Later changes need no
+ * check here, because the put is conditional on the prefix being unchanged since `target.id`. */
 static int check_base(struct publish *publish)
 {
     struct cursor head = {0}, base = publish->base;
@@ -148,9 +154,9 @@ static int check_base(struct publish *publish)
     return EXIT_OK;
 }
 
-/* Rejects the publish if it creates keys and the deletions after --base are no longer known,
- * because a new key could undo such a deletion. plan_keys() has already checked that no existing
- * key was written after the base. */
+/* Rejects a publish that creates keys if the cluster no longer knows which keys were deleted after
+ * --base. The publish could otherwise bring back a deleted key. Existing keys are safe to
+ * overwrite, because plan_keys() has checked that none was written after --base. */
 static int check_forgotten_deletions(const struct publish *publish)
 {
     if (!publish->is_base_forgotten || publish->new_count == 0)
@@ -206,8 +212,8 @@ static bool check_unmarked(struct publish *publish, const struct source_file *fi
     return true;
 }
 
-/* Returns true if a pattern matches the key. The index and the parts of a large file are matched by
- * the name of the file. */
+/* Returns true if one of `patterns` matches the key. A large file is stored as several part keys
+ * and an index key; for those keys, the patterns are matched against the name of the file. */
 static bool key_matches(const struct publish *publish, const struct source_list *patterns,
                         struct span key)
 {
@@ -230,8 +236,8 @@ static void hash_value(const struct ca_row *row, uint8_t hash[HASH_SIZE])
     sha256_end(&state, hash);
 }
 
-/* If --delete deletes this key and it is private, adds the hash of its value to `deleted_private`.
- * For the index of a large file, adds the hash of the whole file. */
+/* If the key is private and --delete will remove it, adds the hash of its value to
+ * `deleted_private`. For the index key of a large file, adds the hash of the whole file instead. */
 static void note_private_deletion(struct publish *publish, const struct ca_row *row)
 {
     SCOPED(split_index) index = {0};
@@ -244,8 +250,9 @@ static void note_private_deletion(struct publish *publish, const struct ca_row *
     (void)string_table_add(&publish->deleted_private, SPAN(index.sha256, HASH_SIZE));
 }
 
-/* With --delete, scans the remaining keys once to complete `deleted_private`. A new file may have
- * been moved from a private key that sorts after it. */
+/* With --delete, scans the keys after `after` to complete `deleted_private`. Only the first call
+ * scans. The scan is needed because a new file may be a renamed private file whose old key sorts
+ * later, and so has not been visited yet. */
 static enum ca_code look_ahead(struct publish *publish, const char *after)
 {
     SCOPED(differences)
@@ -264,8 +271,8 @@ static enum ca_code look_ahead(struct publish *publish, const char *after)
     return code;
 }
 
-/* Returns true if the file's content may have been moved from another key. This holds for a new
- * file. With --delete, it also holds for a link whose content has changed, because the link may now
+/* Returns true if the file's content may have been moved from another key. Any new file qualifies.
+ * With --delete, a symbolic link whose content has changed also qualifies, because the link may now
  * point to a new file. */
 static bool may_be_moved(const struct publish *publish, const struct source_file *file,
                          const struct ca_row *current)
@@ -315,9 +322,9 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
     return find_target_mark(publish, file, is_private);
 }
 
-/* Returns true for an authority.key that is next to a cluster.key. This catches a user who
- * publishes an authority's whole directory instead of its subdirectory `public`, which would let
- * every machine sign certificates. */
+/* Returns true for a file named authority.key in a directory that also has a cluster.key. This
+ * catches a user who publishes the whole directory of a certificate authority instead of its
+ * subdirectory `public`. Publishing authority.key would let every machine sign certificates. */
 static bool is_authority_key(const struct publish *publish, const struct source_file *file)
 {
     const struct span key = SPAN_TEXT(file->key), name = SPAN_TEXT("/authority.key");
@@ -329,7 +336,8 @@ static bool is_authority_key(const struct publish *publish, const struct source_
     return source_tree_has_key(&publish->tree, bytes_span(&sibling));
 }
 
-/* Returns why a file of an authority must not be published, or NULL. */
+/* Checks for a certificate authority's signing key, and for a certificate that would lock its
+ * client out. Returns the reason why the file must not be published, or NULL. */
 static const char *find_hazard(const struct publish *publish, const struct source_file *file,
                                const struct ca_row *current, const struct ca_row *row)
 {
@@ -362,7 +370,7 @@ static void report_lock(struct publish *publish, const struct source_file *file,
 }
 
 /* Warns if a file replaces a key that has a TTL but is not marked as a lock. The key may still be a
- * lock, because `lock` 0.5.0 and earlier does not mark its key. */
+ * lock, because `changeagent lock` in 0.5.0 and earlier does not mark the keys that it creates. */
 static void report_ttl(struct publish *publish, const struct source_file *file,
                        const struct ca_row *current)
 {
@@ -437,8 +445,9 @@ static int plan_large_files(struct publish *publish)
 }
 
 /* Reports an error if a private large file is replaced by a small file that would no longer be
- * private. The small file is planned before the large file's index key is read, so the earlier
- * private flag has to be looked up in the log. That lookup finds nothing if the log was trimmed. */
+ * private. The small file is planned before the large file's index key is read, so it can inherit
+ * the private flag only through a lookup in the log. If the log was trimmed, the lookup finds
+ * nothing, and the flag would be lost. */
 static void check_lost_mark(struct publish *publish, const struct ca_row *index)
 {
     char key[CHANGE_KEY_MAX + 1];
@@ -460,8 +469,8 @@ static void check_lost_mark(struct publish *publish, const struct ca_row *index)
                      key);
 }
 
-/* Returns true if the previous call had the same name, so that a large file is reported only for
- * its first key. */
+/* Remembers `name`, and returns true if the previous call passed the same name. The caller uses
+ * this to report a large file once, instead of once for each of its keys. */
 static bool is_reported(struct publish *publish, struct span name)
 {
     if (span_equal(name, bytes_span(&publish->reported)))
@@ -508,9 +517,9 @@ static void plan_key_without_file(struct publish *publish, const struct ca_row *
     }
 }
 
-/* For a batch of files that have no current key, starting at index `first`, prefetches whether
- * their keys were private in the past. It looks no further than the current page of existing
- * keys. */
+/* Looks up, in one batch, whether new files (files without an existing key) were private in the
+ * past. The batch starts at file index `first`, and does not extend beyond the page of existing
+ * keys that is currently loaded. */
 static enum ca_code prefetch_marks(struct publish *publish, size_t first, bool has_keys)
 {
     const struct ca_page *page = publish->keys.from.page;

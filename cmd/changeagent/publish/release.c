@@ -1,5 +1,5 @@
 /* release.c - the `release` command: shows, continues or ends the staged release of a prefix, and
- * sets its policy. */
+ * sets the prefix's release policy (its default release flags). */
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/publish/print_release.h"

@@ -11,7 +11,7 @@
 enum { BAKE_DEFAULT_S = 300, WAIT_DEFAULT_S = 120, EXPIRE_DEFAULT_S = 3600 };
 enum { AFTER_SIZE = CHANGE_KEY_MAX + sizeof "//polic" };
 
-/* The flags that a policy holds. */
+/* The flags for which a prefix's release policy can store default values. */
 static const struct {
     const char *flag, *name;
     size_t offset; /* the offset of the value in struct stages_args */
@@ -24,7 +24,7 @@ static const struct {
 };
 
 struct policy {
-    struct stages_args flags; /* `list` is NULL if there is no policy */
+    struct stages_args flags; /* `flags.list` is NULL if the prefix has no policy */
     char values[COUNT_OF(fields)][RELEASE_STAGES_SIZE];
 };
 
@@ -61,7 +61,8 @@ static bool read_tolerance(const char *text, uint64_t *percent)
                             parse_u64(SPAN(text, strlen(text) - 1), percent) && *percent < 100);
 }
 
-/* Copies the list without the whitespace around its items. Returns false if it is not valid. */
+/* Copies the value of --stages to `to`, without the whitespace around its items. Returns false if
+ * the value is not a valid list of stages. */
 static bool read_stages(const char *list, char to[RELEASE_STAGES_SIZE])
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -176,7 +177,8 @@ static int read_policy(const struct publication *target, bool may_be_denied, str
     return is_valid ? EXIT_OK : EXIT_REFUSED;
 }
 
-/* Formats the flags as on a command line. Their values are all printable, and are not escaped. */
+/* Formats the flags as on a command line. The values are not escaped, because they contain only
+ * printable characters. */
 static const char *describe(struct stages_args flags, struct bytes *text)
 {
     for (size_t i = 0; i < COUNT_OF(fields); i++) {
@@ -285,7 +287,8 @@ static int check_shorter_prefixes(const struct publication *target, bool has_sta
     return exit;
 }
 
-/* Returns false if the key is a policy that forbids the change. */
+/* Checks one key under RELEASE_ROOT. Returns false if the key holds the policy of a longer prefix,
+ * and the publish would change keys under that prefix without stages. */
 static bool check_release_key(const struct publication *target, struct span key, bool has_stages)
 {
     size_t root_size = strlen(RELEASE_ROOT), affixes_size = root_size + strlen("/policy");
@@ -295,8 +298,9 @@ static bool check_release_key(const struct publication *target, struct span key,
 }
 
 /* Chooses the key after which the scan for policies resumes, stores it in `after`, and returns its
- * length. The data of an open release can be large, so the scan skips it by resuming after
- * "//polic", which sorts just before the "//policy" key of the same prefix. */
+ * length. The keys that hold the data of an open release can be large, and sort before the
+ * "//policy" key of the same prefix. To skip them, the scan resumes after "//polic", a string that
+ * sorts just before "//policy". */
 static size_t choose_next_page(struct span last_key, char after[AFTER_SIZE])
 {
     memcpy(after, last_key.data, last_key.size);

@@ -9,8 +9,8 @@
 #include "cmd/changeagent/publish/prefix_command.h"
 #include "delivery/format/release_plan.h"
 
-/* Performs the checks on the flags of publish that need no cluster. Copies the flags that apply to
- * --wait-for into `rollout`. */
+/* Validates the release flags of `publish` as far as possible without contacting the cluster.
+ * Copies the flags that apply to --wait-for into `rollout`. */
 int release_flags_check(const struct args *args, struct rollout_args *rollout);
 
 /* Returns true if a flag that requires stages, such as --bake, is given without --stages. The
@@ -22,9 +22,9 @@ bool release_flags_need_policy(const struct publish_args *flags);
  * empty if the publish is not staged. */
 int release_flags_resolve(const struct prefix_command *command, struct release_plan *plan);
 
-/* Checks the publish against the policies of the prefixes that contain the target prefix or lie
- * under it, skipping policies that the client may not read. If the publish changes a key that such
- * a policy covers, it is rejected if it has no stages, and causes a warning otherwise. */
+/* Checks the publish against the policies of other prefixes that contain the target prefix or lie
+ * under it. Policies that the client may not read are skipped. A publish without stages is rejected
+ * if it changes a key that one of these policies covers. A staged publish only causes a warning. */
 int release_flags_check_others(const struct prefix_command *command, bool has_stages);
 
 /* Runs `release policy`, which shows, replaces or removes the policy of the prefix. */

@@ -12,7 +12,7 @@
 #include <inttypes.h>
 
 /* How long to wait for machines to report that they are ready before explaining the delay to the
- * user. When all goes well, that phase usually ends sooner. */
+ * user. When all goes well, the wait usually ends sooner, and no explanation is printed. */
 enum { EXPLAIN_AFTER_MS = RELEASE_QUIET_MS + 1000 };
 
 struct monitor {
@@ -21,8 +21,8 @@ struct monitor {
     struct release_findings findings;
     /* The progress of the current stage, in tenths, that print_round() last reported. */
     uint64_t tenths_shown;
-    /* Print the release id early, so that stdout ends with it even if the job fails or is
-     * killed. */
+    /* If true, the release id is printed early, so that it is the last line on stdout even if the
+     * command fails or is killed. */
     bool prints_id;
     bool has_explained_call, has_explained_revert;
 };
@@ -37,8 +37,9 @@ static void monitor_close(struct monitor *monitor)
 
 /* ---- machines -------------------------------------------------------------------------------- */
 
-/* An index of the machines and their reports by machine name. It is needed because the reports are
- * ordered by consumer name, which has a suffix and so sorts differently. */
+/* An index of the machines and their reports by machine name. The index is needed because the
+ * reports are sorted by consumer name (MACHINE.release), and the suffix can make that order differ
+ * from the order of the machine names. */
 struct roster {
     /* The machines with a report, in report order, followed by the machines without one. */
     struct string_table names;
@@ -68,9 +69,10 @@ static void roster_close(struct roster *roster)
     string_table_close(&roster->names);
 }
 
-/* Returns a machine's status in the release, normally according to the `previous` plan. If the
- * `next` plan records that the machine went away or is not affected by the change, uses `next`
- * instead. */
+/* Returns a machine's status in the release. The plan is the stored state of the release;
+ * `previous` and `next` are the plans before and after a step. The status is normally derived from
+ * `previous`. It is derived from `next` if `next` records that the machine went away or is not
+ * affected by the change. */
 static enum release_standing standing_of(const struct release_plan *previous,
                                          const struct release_plan *next, const char *name,
                                          const struct release_report *report)
@@ -82,9 +84,10 @@ static enum release_standing standing_of(const struct release_plan *previous,
         is_settled && next->state != RELEASE_STATE_CALLING ? next : previous, name, report);
 }
 
-/* Returns true if machines that are still trying the change should now be reported as silent. They
- * are not reported if the release is aborted for another reason, because they may simply not have
- * finished their observation period (--bake). */
+/* Returns true if machines that are still trying the change should now be reported as silent. This
+ * is the case if the release has moved on without them, or was aborted because of silent machines.
+ * After an abort for any other cause, they may simply not have finished their observation period
+ * (--bake). */
 static bool gives_up_on_silent(const struct release_plan *previous, const struct release_plan *next)
 {
     if (next->state == RELEASE_STATE_ABORTED)
@@ -121,7 +124,8 @@ static void note_machines(struct release_findings *findings, const struct releas
         findings->has_refusal |= report != NULL && report->state == ROLLOUT_FAILED;
         findings->has_unhealthy |= kind == RELEASE_NOTE_LEFT_OUT &&
                                    string_starts_with(release_rules_reason(report), "health:");
-        /* The reason why a machine is left out is known only in RELEASE_STATE_CALLING. */
+        /* The reason why a machine is left out is known only while the release asks which machines
+         * are ready (RELEASE_STATE_CALLING), so later steps do not update that note. */
         if ((kind == RELEASE_NOTE_LEFT_OUT && previous->state != RELEASE_STATE_CALLING) ||
             (kind == RELEASE_NOTE_SILENT && !gives_up_on_silent(previous, next)))
             continue;

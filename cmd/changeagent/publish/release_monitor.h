@@ -5,9 +5,9 @@
 #include "cmd/changeagent/publish/prefix_command.h"
 #include "delivery/release/release.h"
 
-/* Runs the release with release_drive, and after a promotion waits for the consumers of --wait-for.
- * `command` must be open. Returns the exit code. If there is nothing to write (`run->is_empty`) and
- * no release remains open, sets `*is_needless` and prints no result. */
+/* Runs the release with release_drive. If the release is promoted, waits for the consumers that
+ * --wait-for selects. `command` must be open. Returns the exit code. If there is nothing to write
+ * (`run->is_empty`) and no release remains open, sets `*is_needless` and prints no result. */
 int release_monitor_run(struct prefix_command *command, struct release_run *run, bool *is_needless);
 
 #endif

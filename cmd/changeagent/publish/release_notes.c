@@ -14,8 +14,9 @@ struct note {
     bool is_new;
 };
 
-/* The wording for each kind of note. If `one` is NULL, machines of that kind get no line of their
- * own. */
+/* The wording for each kind of note: `state` is used in JSON, `one` in a line about a single
+ * machine, and `many` in a line that counts machines. If `one` is NULL, no single-machine lines are
+ * printed for the kind. */
 static const struct {
     const char *state, *one, *many;
 } words[RELEASE_NOTE_KINDS] = {
@@ -57,8 +58,8 @@ static void print_one(struct release_notes *notes, uint32_t number)
     notes->lines[note->kind]++;
 }
 
-/* Marks the new notes with this kind and reason as printed, and returns their number. The reason
- * STRING_TABLE_NONE matches all reasons. */
+/* Marks the unprinted notes that have this kind and reason as printed, and returns how many there
+ * were. If `reason` is STRING_TABLE_NONE, notes with any reason match. */
 static uint64_t take_new(struct release_notes *notes, enum release_note kind, uint32_t reason)
 {
     uint64_t count = 0;

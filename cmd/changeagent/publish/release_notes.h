@@ -1,8 +1,8 @@
 /* release_notes.h - collects and prints notes about the individual machines of a release.
  *
- * The output stays short for a fleet of any size: the first machines of each kind get a line of
- * their own, and the others are counted by reason. JSON output lists every machine that has a
- * note. */
+ * The output stays short for a fleet of any size. For each kind of note, only the first few
+ * machines get a line of their own; the remaining machines are grouped by reason and counted. JSON
+ * output lists every machine that has a note. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_NOTES_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_NOTES_H
 
@@ -24,7 +24,7 @@ enum release_note {
     RELEASE_NOTE_KINDS,
 };
 
-/* A zeroed set is empty. */
+/* A zeroed struct is valid and contains no notes. */
 struct release_notes {
     struct string_table names, reasons;
     struct bytes notes;                 /* array of struct note, indexed like `names` */
@@ -35,8 +35,9 @@ struct release_notes {
 void release_notes_set(struct release_notes *notes, const char *name, enum release_note kind,
                        const char *reason);
 
-/* Prints the new notes on stderr. Only the first few of each kind are printed individually. The
- * rest stay pending, and are printed as counts when `summarizes` is true. */
+/* Prints on stderr the notes that have not been printed yet. Only the first few notes of each kind
+ * are printed individually. The rest stay pending until a call with `summarizes` set prints them as
+ * counts. */
 void release_notes_print(struct release_notes *notes, bool summarizes);
 
 /* Prints `text`, followed by the names of the machines with this kind of note. Prints nothing if
@@ -44,7 +45,8 @@ void release_notes_print(struct release_notes *notes, bool summarizes);
 void release_notes_print_names(const struct release_notes *notes, enum release_note kind,
                                const char *text);
 
-/* Writes an array of objects with `name`, `state` and `reason`. */
+/* Writes the notes as a JSON array called `name`. Each element is an object with the members
+ * "name", "state" and "reason". */
 void release_notes_write(const struct release_notes *notes, const char *name,
                          struct json_out *json);
 void release_notes_close(struct release_notes *notes);

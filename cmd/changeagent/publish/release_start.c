@@ -40,9 +40,9 @@ int release_start_remove_claim(struct publication *target)
     return EXIT_OK;
 }
 
-/* Stores the slice count and the SHA-256 of the release body (the encoded changes) in the plan. The
- * encoded data is discarded: the plan is written before the body, and the changes are encoded again
- * when the body is written. */
+/* Encodes the changes as the release body, and records in `plan` the body's SHA-256 and the number
+ * of pieces (slices) in which it will be stored. The encoded data is discarded. The plan is written
+ * to the cluster before the body, and the changes are encoded again when the body is written. */
 static bool describe_body(const struct prefix_changes *changes, struct release_plan *plan)
 {
     SCOPED(prefix_changes_walk) walk = {0};
@@ -106,9 +106,9 @@ static void sign_plan(const struct prefix_command *command, struct release_plan 
             "the release, and reverts are not confirmed");
 }
 
-/* Decides whether to start or resume a release. While an unfinished large publish marks the prefix
- * as incomplete, no new release can start. The command can then only continue an open release, or
- * finish the promotion of a release of the same files. */
+/* Decides whether to start or resume a release. No new release can start while an unfinished large
+ * publish marks the prefix as incomplete. In that situation, the command can only continue an open
+ * release, or finish promoting an earlier release that contains the same files as this publish. */
 static int choose_intent(const struct publication *target, const struct release *stored,
                          struct release_run *run)
 {

@@ -9,19 +9,21 @@
 #include "delivery/source/source_tree.h"
 #include "delivery/format/release_plan.h"
 
-/* If no release is open, deletes any leftover marker key with which a writer claimed the prefix
- * (see prefix_marker.h). Such a marker would keep machines from becoming ready for a release. Call
- * this function before reading the prefix, because it may advance `target->id`. */
+/* If no release is open, deletes a leftover claim: a marker key with which a writer reserved the
+ * prefix before changing any key (see prefix_marker.h). A claim would keep machines from becoming
+ * ready for a release. The deletion advances `target->id`, so call this function before reading the
+ * prefix. */
 int release_start_remove_claim(struct publication *target);
 
-/* Releases the changes of the target in stages, or resumes an existing release of the same files,
- * and prints the result. `draft` holds the release flags and the fingerprint of the prefix's keys
- * as of `command->target->id`. If there is nothing to write, aborts any open release and sets
- * `*is_needless`. */
+/* Starts a staged release of the changes in `command->target`, or resumes an existing release of
+ * the same files, and prints the result. `draft` holds the release flags and the fingerprint of the
+ * prefix's keys as of `command->target->id`. If there is nothing to write, aborts any open release
+ * and sets `*is_needless`. */
 int release_start_run(struct prefix_command *command, const struct source_tree *tree,
                       const struct release_plan *draft, bool *is_needless);
 
-/* Aborts an open release of the prefix, unless the client lacks the permission. */
+/* Aborts the open release of the prefix, if there is one. If the client is not permitted to do so,
+ * does nothing and returns EXIT_OK. */
 int release_start_supersede(const struct publication *target, const char *command);
 
 /* Copies the target's prefix to `prefix`, and appends a slash if it does not end in one (rollback

@@ -17,10 +17,10 @@ struct status {
     struct release release; /* the current release of the prefix */
     struct release_record record;
     bool is_current;
-    uint64_t age_s; /* the time since the plan was last written */
+    uint64_t age_s; /* the time since the release's stored state was last updated */
     struct difference_printer printer;
-    /* `deletes_private`: the diff so far includes the deletion of a private key. `has_shown_added`:
-     * an added key was printed before such a deletion was found. */
+    /* `deletes_private` is true once the diff includes the deletion of a key marked private.
+     * `has_shown_added` is true if an added key was printed before `deletes_private` was set. */
     bool deletes_private, has_shown_added;
     char *diff;
     size_t diff_size;
@@ -50,15 +50,15 @@ static uint64_t expiry_left_s(const struct status *status)
     return sub_or_zero(release_plan_ttl_s(&status->record.plan), status->age_s);
 }
 
-/* How many of the machines that have tried the change are gone or have failed, and how many
- * remain. */
+/* Counts of the machines that have tried the change. `lost` counts the machines that are gone or
+ * have failed, and `remaining` counts the others. */
 struct losses {
     uint64_t lost, remaining;
 };
 
 /* Counts the lost and remaining machines of a release that is paused for a manual approval or
- * promotion. They are counted here because no publisher is running during the pause to notice lost
- * machines. */
+ * promotion. No process monitors the release during the pause, so the status command has to detect
+ * lost machines itself. */
 static struct losses count_losses(const struct status *status)
 {
     const struct release *release = &status->release;
@@ -234,8 +234,8 @@ static int read_diff(struct status *status)
     return is_available ? EXIT_OK : EXIT_NOT_FOUND;
 }
 
-/* Reads the release to show. Earlier releases are searched only with --diff, because scripts use
- * --id to test whether a release is the current one. */
+/* Reads the release to show. An --id that names an earlier release is looked up only with --diff.
+ * Without --diff it is an error, because scripts use --id to test whether a release is current. */
 static int read_status(struct status *status)
 {
     const struct release_args *flags = &status->command->args->release;

@@ -27,21 +27,24 @@ struct rollback {
     /* True if the command restores the version before a publish, for --to previous or --undo. */
     bool is_previous;
     struct undo undo;
-    struct differences differences; /* from the current state to the earlier one */
+    struct differences differences; /* compares the current state with the state to restore */
     struct publication target;
     struct prefix_command command;
     uint64_t skipped_count;
-    struct bytes secrets; /* the names of the private keys that are restored, one per line */
-    /* If large publishes of subdirectories were in progress at the rollback point, the marker
-     * (prefix_marker.h) with the lowest `base`, which is the last change before they began. */
+    /* The names of the restored keys that are marked private or contain a secret, one per line. */
+    struct bytes secrets;
+    /* A large publish spans several puts, and keeps a marker key (prefix_marker.h) while it runs.
+     * If subdirectories had markers at the rollback point, this is the marker with the lowest
+     * `base`. That `base` is the last change before any of those publishes began. */
     struct prefix_marker unfinished;
     bool leaves_a_key; /* at least one key other than a lock remains after the rollback */
 };
 
 /* ---- the previous version -------------------------------------------------------------------- */
 
-/* Checks for an unpromoted release that began after the last put. Such a release counts as the last
- * publish, although it has changed no key, so the rollback leaves the keys as they are. */
+/* Checks for a staged release that began after the last put and has not been promoted. Such a
+ * release counts as the last publish. It has changed no key, so the rollback leaves the keys as
+ * they are. */
 static int check_release(struct rollback *rollback, const struct put_summary *last)
 {
     const struct publication *target = &rollback->target;
@@ -83,9 +86,9 @@ static void imply_large(struct rollback *rollback)
         rollback->flags.is_large = rollback->target.batch.is_large = true;
 }
 
-/* Sets the rollback point to just before a publish. A time is used instead of the preceding change
- * id. That id could belong to the same put as the publish's first change, and an id inside a put
- * selects the state after the whole put. */
+/* Sets the rollback point to just before the publish that began at `first_ts`. The point is given
+ * as a time, not as the id before the publish's first change. That id could belong to the same put
+ * as the first change, and would then select the state after the whole put. */
 static void go_before(struct rollback *rollback, uint64_t last_id, uint64_t first_ts)
 {
     char name[VERSION_NOTE_SIZE];

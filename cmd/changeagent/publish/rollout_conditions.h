@@ -1,5 +1,6 @@
-/* rollout_conditions.h - reports problems of a rollout's machines that the rollout result does not
- * show, such as lost contact or locally edited files. These problems do not affect the result. */
+/* rollout_conditions.h - reports additional problems of the machines in a rollout, such as lost
+ * contact or locally edited files. The result of a rollout says whether the consumers have applied
+ * a change; it neither shows these problems nor depends on them. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CONDITIONS_H
 #define CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CONDITIONS_H
 

@@ -43,8 +43,9 @@ static bool is_included(const void *owner, const struct ca_consumer_info *info)
     return true;
 }
 
-/* Warns if the change is outside the prefix of some counted consumers. They count as having the
- * change, although it does not affect them. */
+/* Warns if some of the consumers included in the result watch a prefix that does not contain the
+ * changed key. These consumers count as having applied the change, although it does not affect
+ * them. */
 static void warn_of_other_prefixes(const struct consumer_states *states, struct ca *ca)
 {
     struct ca_page *page = NULL;

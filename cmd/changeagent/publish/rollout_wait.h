@@ -8,21 +8,22 @@
 #include <stdio.h>
 
 struct rollout_wait {
-    const char *writer; /* the command that has written the change; may be NULL */
+    const char *writer; /* the name of the command that wrote the change, or NULL */
     uint64_t change;
-    const char *pattern; /* NULL: all consumers */
-    /* Only consumers of this prefix are counted. If it is NULL, all consumers are counted, with a
-     * warning if the change is outside the prefix of some of them. */
+    const char *pattern; /* selects consumers by name; NULL selects all consumers */
+    /* Only consumers that watch this prefix are counted. If `prefix` is NULL, all consumers are
+     * counted, and a warning is printed if any consumer's prefix excludes the changed key. */
     const char *prefix;
     /* Comma-separated patterns of client names, or NULL. If the cluster has rejected the reports of
      * a matching client, the rollout ignores those rejections. */
     const char *ignored_clients;
-    uint64_t wait_s; /* how long to wait; 0 checks only once */
+    uint64_t wait_s; /* how long to wait; if 0, the consumers are checked only once */
     uint64_t expected, seen_within_s;
-    uint64_t undone_ns; /* with rollback --undo: the log time of the publish that is undone */
+    /* For rollback --undo, the log timestamp of the publish that is being undone; otherwise 0. */
+    uint64_t undone_ns;
 };
 
-/* Sets the members for which flags are given. Returns false after reporting an invalid flag. */
+/* Fills in `wait` from the command-line flags. Returns false after reporting an invalid flag. */
 bool rollout_wait_read_flags(struct rollout_wait *wait, const struct args *args,
                              const struct rollout_args *flags);
 

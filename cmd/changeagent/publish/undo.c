@@ -86,8 +86,8 @@ static struct span name_of_writer(struct caller *caller, struct ca_bytes writer)
     return writer_names_find(&caller->names, writer, SPAN_TEXT(caller->key_id));
 }
 
-/* Stores the client's name in `caller`. Returns false for an operator. A client without a key pair
- * counts as an operator. */
+/* Stores the name of the calling client in `caller`. Returns false if the client is an operator, or
+ * if its name cannot be determined. A client without a key pair counts as an operator. */
 static bool identify(const struct args *args, struct ca *ca, struct caller *caller)
 {
     const char *key_file = args->key_file != NULL ? args->key_file : getenv("CHANGEAGENT_KEY_FILE");
@@ -107,9 +107,10 @@ static bool is_caller(struct caller *caller, struct ca_bytes writer)
     return writer.size > 0 && span_is(name_of_writer(caller, writer), caller->name);
 }
 
-/* Sets `*result` to true if the calling client has written keys under the prefix, and none of them
- * is among the keys that `put` changed. Keys written by rollbacks are ignored, so that an on-call
- * engineer can undo several publishes of other clients in a row. */
+/* Sets `*result` to true if the calling client has written keys under the prefix, but none of the
+ * keys that `put` changed. Writes made by rollbacks are ignored. Otherwise an on-call engineer's
+ * first undo would count as such a write, and could block undoing further publishes of other
+ * clients. */
 static enum ca_code writes_other_keys(const struct publication *target, struct caller *caller,
                                       const struct put_summary *put, bool *result)
 {
@@ -134,9 +135,9 @@ static enum ca_code writes_other_keys(const struct publication *target, struct c
     return code;
 }
 
-/* Rejects the undo if the caller has written keys under the prefix, but none that `put` changed.
- * This protects the publishes of other clients that share the prefix: a publish with nothing to
- * write prints the newest id of the log, and passing that id to --undo could select another
+/* Rejects the undo if the calling client has written keys under the prefix, but none of the keys
+ * that `put` changed. This protects other clients that share the prefix. A publish with nothing to
+ * write prints the newest id of the log, so passing the printed id to --undo could select another
  * client's publish. */
 static int check_writer(const struct args *args, const struct publication *target,
                         const struct put_summary *put)
@@ -176,8 +177,8 @@ static bool may_continue(const struct publication *target, const struct put_summ
 }
 
 /* Rejects the undo if `put` could be the second or a subsequent put of a publish with --in-parts.
- * The log does not record which puts belong to one run, so the user has to choose the point. `put`
- * must be the last result of put_history_next. */
+ * The log does not record which puts belong to the same publish, so the user has to choose the
+ * rollback point with --to. `put` must be the last result of put_history_next on `history`. */
 static int check_parts(const struct publication *target, struct put_history *history,
                        const struct put_summary *put)
 {
@@ -202,9 +203,9 @@ static int check_parts(const struct publication *target, struct put_history *his
 
 /* ---- what an id stands for ------------------------------------------------------------------- */
 
-/* Finds the publish at or before `change`. Fails if any write other than an earlier run of the same
- * undo has followed it. `args` is NULL for a release, whose id is unambiguous; check_writer and
- * check_parts are then skipped. */
+/* Finds the last publish at or before `change`. Fails if the prefix was written after that publish,
+ * except by an earlier run of the same undo. If the user gave a release id, `args` is NULL: a
+ * release id is unambiguous, so check_writer and check_parts are skipped. */
 static int find_publish(const struct args *args, const struct publication *target, const char *id,
                         uint64_t change, struct undo *undo)
 {

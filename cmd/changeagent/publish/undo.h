@@ -1,5 +1,5 @@
 /* undo.h - finds out what `rollback --undo ID` has to do. The command is safe to repeat, because
- * the rollback or abort that it writes records which publish was undone.
+ * each run records in the log which publish it has undone.
  *
  * undo_find and undo_abort return EXIT_OK, or an exit code after reporting an error. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_UNDO_H
@@ -29,7 +29,7 @@ int undo_find(const struct args *args, const struct publication *target, struct 
 /* Aborts the open release `id`. Call it when undo_find has chosen UNDO_ABORT. */
 int undo_abort(const struct publication *target, const char *id);
 
-/* Says on stderr which publish is live, and how to undo it. */
+/* Prints on stderr which publish produced the current state of the prefix, and how to undo it. */
 void undo_print_live(const struct publication *target);
 
 #endif

@@ -160,8 +160,9 @@ static bool can_share_journal(const struct state_dir *state)
     return geteuid() == 0 || private_group_owns(&info);
 }
 
-/* Checks the target and opens its state directory. An existing directory that sync does not manage
- * is rejected before anything is created next to it. */
+/* Checks the target (the directory or SQLite file to keep up to date), and opens sync's state
+ * directory next to it. If the target is an existing directory that sync does not manage, it is
+ * rejected before anything is created next to it. */
 static enum err open_target(const struct args *args, struct state_dir *state,
                             struct directory *directory, struct failure *failure)
 {
@@ -332,8 +333,8 @@ static int check_and_run(const struct args *args)
         exit = check_urls(args);
     if (exit != EXIT_OK || group_exit != EXIT_OK)
         return revert_and_fail(args, &settings, EXIT_USAGE);
-    /* A trailing dot suggests that $HOSTNAME was empty, as it is in sh. Warn about it, because
-     * machines that end up with the same name count as one machine in a rollout. */
+    /* A trailing dot suggests a name like web.$HOSTNAME in a shell that does not set HOSTNAME, such
+     * as sh. Warn, because machines with the same name count as one machine in a rollout. */
     if (flags->consumer != NULL && flags->consumer[strlen(flags->consumer) - 1] == '.')
         print_stderr("sync: warning: the consumer name '%s' ends in a dot; if the host name is "
                      "missing, use $(hostname)",
@@ -347,9 +348,10 @@ static int check_and_run(const struct args *args)
     return exit;
 }
 
-/* Replaces %H in --consumer with the host name, and runs sync. When started by the systemd unit,
- * sync also waits for the servers' names to resolve instead of failing. Both are needed because the
- * unit may start before the machine has its host name, or before DNS knows the servers. */
+/* Replaces %H in --consumer with the host name, and runs sync. The replacement is done here because
+ * the systemd unit may start before the machine has its host name. The unit may also start before
+ * DNS knows the servers, so under the unit, sync waits for their names to resolve instead of
+ * failing. */
 int verb_sync(const struct args *args)
 {
     struct args own = *args;
