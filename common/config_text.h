@@ -1,7 +1,9 @@
-/* config_text.h - normalizes a configuration file for the ZPL parser.
+/* config_text.h - normalizes a configuration file for the parser of ZPL, ZeroMQ's configuration
+ * format.
  *
  * The file can have a byte-order mark, CR LF, trailing whitespace, indented comments, and any
- * indentation that is the same for all options of a section. Line numbers do not change. */
+ * indentation that is the same for all options of a section. Normalization preserves line
+ * numbers. */
 #ifndef COMMON_CONFIG_TEXT_H
 #define COMMON_CONFIG_TEXT_H
 
@@ -9,7 +11,7 @@
 
 struct config_text_fault {
     unsigned line;
-    char name[64]; /* section or option in this line; can be empty */
+    char name[64]; /* the name of the section or option on the invalid line; may be empty */
     char advice[160];
 };
 

@@ -20,7 +20,8 @@ bool cpu_activity_has_other(const struct cpu_activity *activity, uintptr_t clien
     return now_ms < (client == activity->client ? activity->other_until_ms : activity->until_ms);
 }
 
-/* The cost is capped, so that the pause after one long piece of work causes no timeout. */
+/* The client has to pause in proportion to the cost of its work. The cost is capped, so that one
+ * long piece of work cannot cause a pause long enough for a request to time out. */
 void cpu_share_charge(struct cpu_share *share, uint64_t cost_us, uint64_t percent, uint64_t now_us)
 {
     if (percent >= CPU_UNLIMITED_PERCENT)
@@ -66,9 +67,9 @@ uint64_t cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, ui
     uint64_t wait_ms = cpu_stalls_wait_ms(stalls, now_ms);
     if (wait_ms == 0 || !has_backlog)
         return cost_us;
+    /* Keep the client over budget, because its waiting queries may also be long. */
     if (now_ms < stalls->held_until_ms)
-        stalls->paid_ms +=
-            sub_or_zero(BACKLOG_MS, wait_ms); /* stay over budget; waiting queries may be long */
+        stalls->paid_ms += sub_or_zero(BACKLOG_MS, wait_ms);
     return cost_us * BACKLOG_FACTOR;
 }
 

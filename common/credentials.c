@@ -17,7 +17,7 @@ enum { FILE_BYTES_MAX = 16384, HOST_MAX = 256 };
 struct place {
     const char *path;
     char *wrong;
-    unsigned line; /* 0: the file as a whole */
+    unsigned line; /* 0 if the error concerns the whole file */
 };
 
 static enum err fail(const struct place *place, enum err err, const char *cause, const char *remedy)

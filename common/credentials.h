@@ -5,12 +5,15 @@
  *       version = 1
  *       role = "client"                     server, client or operator
  *       name = "billing"
- *       public-key = "…"                    CURVE keys in Z85, the rest in base64url
+ *       public-key = "…"                    in Z85, like all CURVE keys in this file
  *       secret-key = "…"                    absent if the key was generated elsewhere
- *       certificate = "…"                   protocol/log/certificate.h
- *       server-key = "…"                    the cluster's public key; two during a rotation
- *       authority = "…"                     public key of the signer; two during a rotation
+ *       certificate = "…"                   see protocol/log/certificate.h
+ *       server-key = "…"                    the cluster's public key
+ *       authority = "…"                     the public key of the certificate authority
  *       cluster-secret = "…"                servers only: the secret of the first server-key
+ *
+ * The certificate and the authority keys are in base64url. During a key rotation, server-key and
+ * authority may each appear twice.
  *
  * `changeagent authority` writes these files. Whether a certificate is valid is decided elsewhere.
  */

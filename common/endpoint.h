@@ -12,9 +12,9 @@
 
 /* Users may abbreviate an endpoint to just its host. */
 
-/* Returns a copy of `given` with tcp:// and the port 7600 added if they are missing, as in
- * 10.0.0.1, localhost:7600, [::1] or ::1. The result is not validated. The caller frees it with
- * bytes_free. */
+/* Returns a copy of `given` with tcp:// and the port 7600 added if they are missing. Examples of
+ * abbreviated endpoints are 10.0.0.1, localhost:7600, [::1] and ::1. The result is not validated.
+ * The caller frees it with bytes_free. */
 char *endpoint_text_complete(const char *given, size_t size);
 
 /* Returns true for a host, with or without tcp://, that has no port. */
@@ -67,25 +67,25 @@ bool server_address_is_own(const char *endpoint);
 /* True if this machine has an IPv6 address that is neither loopback nor link-local. */
 bool server_address_has_own_ipv6(void);
 
-/* Finds this machine's only address that is neither loopback nor link-local. Returns ERR_CONFIG if
- * there is no such address, or if there are several, which are then listed in `all`. */
+/* Finds this machine's only address that is neither loopback nor link-local. Returns ERR_CONFIG
+ * unless there is exactly one such address. If there are several, they are listed in `all`. */
 MUST_USE enum err server_address_find_own(char host[SERVER_ADDRESS_MAX],
                                           char all[SERVER_ADDRESS_LIST_MAX]);
 
-/* Prints tcp://HOST:PORT, with brackets around an IPv6 address. */
+/* Writes tcp://HOST:PORT to `endpoint`, with brackets around an IPv6 address. */
 void server_address_print(const char *host, const char *port, char endpoint[SERVER_ADDRESS_MAX]);
 
 /* True if the endpoint is tcp://HOST:PORT and HOST is a name, not an IP address. */
 bool endpoint_has_name(const char *endpoint);
 
-/* Prints the endpoint with another host. Returns false if it is not tcp://HOST:PORT, or if the
- * host is too long. */
+/* Copies `endpoint` to `out`, with its host replaced by `host`. Returns false if `endpoint` is not
+ * tcp://HOST:PORT, or if the host is too long. */
 bool endpoint_replace_host(const char *endpoint, const char *host, char out[SERVER_ADDRESS_MAX]);
 
 /* ---- entries of a list of servers ------------------------------------------------------------ */
 
-/* Reads a line that names a server: its endpoint, and optionally its public key
- * and a comment, separated by spaces or tabs.
+/* Each line of a server list has the endpoint of a server, and optionally its public key and a
+ * comment, separated by spaces or tabs.
  *
  *   tcp://10.0.0.1:7602   rq:rM>}U?@Lns47E1%kR.o@n%FcmmsL/@{H8]yf7   # first rack */
 
@@ -94,7 +94,8 @@ struct server_entry {
     struct span endpoint, key;
 };
 
-/* Returns false if the line is invalid, and sets `*reason` to a static message. */
+/* Parses one line of a server list. If the line is invalid, returns false and sets `*reason` to a
+ * static message. */
 bool server_entry_parse(struct span line, struct server_entry *entry, const char **reason);
 
 #endif

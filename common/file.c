@@ -112,7 +112,7 @@ ssize_t file_read_start(const char *path, char *text, size_t capacity)
 
 static bool create(const char *path, struct span data, mode_t mode, bool syncs)
 {
-    (void)unlink(path); /* a file left by a crash may have another mode */
+    (void)unlink(path); /* remove any file left by a crash, because its mode may differ */
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (fd < 0)
         return false;
@@ -165,9 +165,9 @@ bool file_sync(const char *path)
 }
 
 /* Removes one entry of the walk, and returns 0 or an errno. A directory is entered only if rmdir
- * reports that it is not empty; for a mount point, rmdir reports EBUSY. Device numbers cannot
- * identify mount points: a bind mount may have the same device as its parent, and files in an
- * overlay report the devices of their layers. */
+ * reports that it is not empty. This keeps the walk out of mount points, for which rmdir reports
+ * EBUSY. Comparing device numbers would not work: a bind mount may have the same device as its
+ * parent, and files in an overlay report the devices of their layers. */
 static int remove_entry(FTS *walk, FTSENT *entry)
 {
     if (entry->fts_info == FTS_NS || entry->fts_info == FTS_ERR || entry->fts_info == FTS_DNR)

@@ -14,8 +14,9 @@ enum file_flag {
      * owned by root may also be readable by its group, which is how Kubernetes mounts a secret.
      * Symbolic links are followed, and the file that was opened is checked. */
     FILE_SECRET = 1,
-    /* With FILE_SECRET: remove the permissions of the group instead of failing, and log a warning.
-     * Kubernetes adds them to all files of a writable volume each time it is mounted (fsGroup). */
+    /* With FILE_SECRET: remove the group's permissions instead of failing, and log a warning. This
+     * is needed because Kubernetes (fsGroup) adds group permissions to all files of a writable
+     * volume on every mount. */
     FILE_REPAIR_MODE = 2,
     /* With FILE_SECRET: the file may belong to another user, if this process can open it. */
     FILE_ANY_OWNER = 4,
@@ -25,11 +26,12 @@ enum file_flag {
     FILE_NO_SYNC = 16,
 };
 
-/* Appends the content to `out`, which may have `soft` set (bytes.h) so that running out of memory
- * is not fatal. Memory is allocated once, so file_wipe leaves no copy behind. After an error,
- * `*reason` is a constant string with the cause and, if there is one, the remedy. Returns
- * ERR_NOT_FOUND, ERR_DENIED if the owner or the mode is wrong, ERR_LIMIT if the file has more than
- * `max` bytes (`out` then has the first max + 1), ERR_IO or ERR_NOMEM. */
+/* Appends the file's content to `out`. If `out->soft` is set (bytes.h), running out of memory is
+ * not fatal. The buffer is not reallocated while reading, so file_wipe erases the only copy.
+ *
+ * Returns ERR_NOT_FOUND, ERR_DENIED if the owner or the mode is wrong, ERR_LIMIT if the file has
+ * more than `max` bytes, ERR_IO or ERR_NOMEM. After ERR_LIMIT, `out` has the first `max` + 1 bytes.
+ * After any error, `*reason` is a constant string with the cause and, if known, the remedy. */
 MUST_USE enum err file_read(const char *path, size_t max, unsigned flags, struct bytes *out,
                             const char **reason);
 

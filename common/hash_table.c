@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-enum { BUCKETS_MIN = 64 }; /* a power of two */
+enum { BUCKETS_MIN = 64 }; /* must be a power of two */
 
 static struct hash_link **bucket_of(const struct hash_table *table, uint64_t hash)
 {

@@ -37,7 +37,8 @@ void *hash_table_find(const struct hash_table *table, struct span key);
 /* Returns the owner of the next older entry that has the key of `link`, or NULL. */
 void *hash_table_find_next(const struct hash_link *link);
 
-/* These two iterate over the owners of all entries, and return NULL at the end. */
+/* These functions iterate over all entries from the oldest to the newest. Each returns the owner of
+ * an entry, or NULL at the end. */
 void *hash_table_oldest(const struct hash_table *table);
 void *hash_table_newer(const struct hash_link *link);
 

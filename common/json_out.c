@@ -45,7 +45,8 @@ static void add_escape(struct json_out *json, uint8_t code)
     bytes_append(buffer_of(json), escape, is_short ? 2 : 6);
 }
 
-/* Quotes valid UTF-8. The parts between escapes are copied as a whole. */
+/* Appends `text`, which must be valid UTF-8, as a JSON string. Each run of characters that need no
+ * escaping is copied in one step. */
 static void add_utf8(struct json_out *json, struct span text)
 {
     struct bytes *out = buffer_of(json);
@@ -57,7 +58,7 @@ static void add_utf8(struct json_out *json, struct span text)
             (byte == 0xc2 && text.data[at + 1] >= 0xa0))
             continue;
         bytes_append(out, text.data + from, at - from);
-        at += byte == 0xc2; /* the second byte equals the code point */
+        at += byte == 0xc2; /* skip 0xc2: the byte after it equals the code point */
         add_escape(json, text.data[at]);
         from = at + 1;
     }
@@ -66,8 +67,8 @@ static void add_utf8(struct json_out *json, struct span text)
     add_byte(out, '"');
 }
 
-/* The fast path for names and most strings. Returns false unless the text is ASCII and needs no
- * escapes. */
+/* Appends `text` as a JSON string if it is ASCII and needs no escapes. Otherwise appends nothing
+ * and returns false. This is the fast path for names and most strings. */
 static bool add_plain(struct bytes *out, struct span text)
 {
     uint8_t *to = bytes_reserve(out, text.size + 2);

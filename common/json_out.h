@@ -1,8 +1,8 @@
-/* json_out.h - writes JSON: one line, or an indented document.
+/* json_out.h - writes JSON, either on one line or as an indented document.
  *
  * Every string in the output is valid UTF-8: an invalid byte becomes U+FFFD. Control characters are
- * escaped, including U+007F to U+009F, which terminals interpret. Numbers are unsigned, up to 2^64
- * - 1. The caller is responsible for matching brackets. JSON is read in json_scan.h. */
+ * escaped, including U+007F to U+009F, which terminals interpret. Numbers are unsigned 64-bit
+ * integers. The caller is responsible for matching brackets. To read JSON, see json_scan.h. */
 #ifndef COMMON_JSON_OUT_H
 #define COMMON_JSON_OUT_H
 
@@ -16,9 +16,12 @@ struct json_out {
     bool indented;        /* one item per line */
     bool spaced;          /* a space after each colon and comma */
     bool minimal_escapes; /* escape only what JSON requires, and always as \u00XX */
-    const char *gap;      /* if set, the whitespace before the next item only */
-    bool has_items;       /* the next item needs a comma; set it to continue an object or array */
-    bool has_name;        /* json_out_name has begun the next item */
+    /* If not NULL, `gap` replaces the usual whitespace before the next item, and is then reset. */
+    const char *gap;
+    /* True if a comma must precede the next item. A caller sets this member to continue an object
+     * or array that already has items. */
+    bool has_items;
+    bool has_name; /* json_out_name has written the name of the next item */
     uint32_t depth;
 };
 
@@ -41,8 +44,8 @@ void json_out_hex(struct json_out *json, const char *name, struct span bytes);
 void json_out_data(struct json_out *json, const char *name, const char *base64_name,
                    struct span data);
 
-/* Writes a time twice: as nanoseconds since 1970 under `name`, and as a string under `text_name`,
- * for readers that would round such a large number. */
+/* Writes a time twice: as nanoseconds since 1970 under `name`, and as a string under `text_name`.
+ * The string is for JSON parsers that would round a number as large as `ns`. */
 void json_out_time(struct json_out *json, const char *name, const char *text_name, uint64_t ns);
 
 /* Writes the name of the next item, for a name that is not a C string. */
@@ -54,7 +57,8 @@ struct bytes *json_out_value(struct json_out *json, const char *name);
 /* Ends the outermost object or array, and the line. */
 void json_out_end_line(struct json_out *json, char bracket);
 
-/* Writes `text` and a newline to stdout, and frees it. The writer can then be used again. */
+/* Writes the buffer `json->text` and a newline to stdout, and frees the buffer. The writer can then
+ * be used again. */
 void json_out_print(struct json_out *json);
 
 #endif

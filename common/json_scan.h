@@ -22,9 +22,9 @@ bool json_check(struct span text, struct json_fault *fault);
 /* Returns the value without surrounding whitespace. Its first byte identifies its type. */
 struct span json_trim(struct span text);
 
-/* Return the next item of an array, or the next name (with its quotes) and value of an object. The
- * results are borrowed from the text. Initialize `*rest` to the whole array or object. Both return
- * false at the end. */
+/* json_next_item reads the next item of an array. json_next_member reads the next name (with its
+ * quotes) and value of an object. Initialize `*rest` to the whole array or object. The results are
+ * borrowed from the JSON text. Both functions return false at the end. */
 bool json_next_item(struct span *rest, struct span *value);
 bool json_next_member(struct span *rest, struct span *name, struct span *value);
 

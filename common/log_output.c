@@ -41,7 +41,7 @@ void log_output_open(int fd)
         way = own >= 0 ? WAY_WRITE : WAY_POLL;
         output = own >= 0 ? own : fd;
     } else {
-        output = fd; /* a file does not make its writers wait for a reader */
+        output = fd; /* a write to a file never waits for a reader, so use `fd` as it is */
     }
 }
 

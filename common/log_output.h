@@ -8,7 +8,7 @@
 
 #include "common/bytes.h"
 
-/* Writes of at most PIPE_BUF bytes to a pipe are atomic, so a line is never split. */
+/* The maximum length of a line is below PIPE_BUF, so writing a line to a pipe is atomic. */
 enum { LOG_LINE_MAX = 2048 };
 
 /* Directs the output to `fd` (stderr, except in tests), and chooses a non-blocking way to write to

@@ -29,7 +29,8 @@ static bool start_thread(struct lookup *lookup)
 
 void *lookup_open(const struct lookup *query, size_t size)
 {
-    struct bytes memory = {.soft = true}; /* the client library must not exit */
+    /* `soft` makes a failed allocation non-fatal, because the client library must not exit. */
+    struct bytes memory = {.soft = true};
     bytes_append(&memory, query, size);
     struct lookup *lookup = (void *)memory.data;
     if (lookup == NULL)
