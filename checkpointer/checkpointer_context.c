@@ -52,8 +52,8 @@ static void remove_unfinished(const struct checkpointer_context *context)
     }
 }
 
-/* Loads the table of sent files. A corrupt table is not fatal: at worst, old files remain in the
- * store. */
+/* Loads the table that tracks uploaded checkpoint files (sent_files.h). A corrupt table is not
+ * fatal: at worst, old files remain in the store. */
 static enum err load_sent(struct checkpointer_context *context)
 {
     SCOPED(bytes) text = {0};

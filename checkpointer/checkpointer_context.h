@@ -1,10 +1,10 @@
-/* checkpointer_context.h - the state that all parts of the checkpointer share: the cluster, the
- * store, and the directory `work`.
+/* checkpointer_context.h - the state that all parts of the checkpointer share: the connection to
+ * the cluster, the store for checkpoint files, and the local working directory `work`.
  *
  * `work` contains the file `lock`, the unfinished files `draft.sqlite` and `packed.sqlite`, the
- * table `sent` (sent_files.h), and `verified`, which records the last check of the files in the
- * cluster's list of checkpoints. A subdirectory named after the cluster id holds the newest file of
- * each scope, under the same path as in the store. */
+ * table `sent` (sent_files.h), and the file `verified`, which records when the cluster's checkpoint
+ * files were last checked. A subdirectory named after the cluster id holds the newest file of each
+ * scope, under the same path as in the store. */
 #ifndef CHECKPOINTER_CHECKPOINTER_CONTEXT_H
 #define CHECKPOINTER_CHECKPOINTER_CONTEXT_H
 
@@ -21,7 +21,8 @@ struct checkpointer_context {
     struct sent_files sent;
     uint8_t cluster[CLUSTER_ID_SIZE];
     uint64_t history;
-    char prefix[2 * CLUSTER_ID_SIZE + 2]; /* common prefix of this cluster's paths */
+    /* Prefix of the paths of this cluster's files: the cluster id in hex, and a slash. */
+    char prefix[2 * CLUSTER_ID_SIZE + 2];
     /* Set at startup if the file `sent` does not exist in `work`. Cleared once the cluster's list
      * of checkpoints has been read. */
     bool is_new;
@@ -29,25 +30,25 @@ struct checkpointer_context {
 };
 
 /* Creates the directory `work` if necessary, locks it, and loads its state. Returns ERR_LOCKED if
- * another process uses it, or ERR_IO or ERR_NOSPACE on a disk error. */
+ * another process is using the directory, or ERR_IO or ERR_NOSPACE on a disk error. */
 MUST_USE enum err checkpointer_context_open(struct checkpointer_context *context,
                                             const struct checkpointer_options *options);
 void checkpointer_context_close(struct checkpointer_context *context);
 
-/* Sets the cluster id and the history from a cursor of the connected cluster. Returns
+/* Sets the cluster id and the log's history id from a cursor of the connected cluster. Returns
  * ERR_BAD_REQUEST if the cursor is malformed. */
 MUST_USE enum err checkpointer_context_set_cluster(struct checkpointer_context *context,
                                                    const char *cursor);
 
-/* Stores the full path of the file `name` in `work` into `full`. */
+/* Writes the absolute path WORK/NAME to `full`, where WORK is the directory `work`. */
 void checkpointer_context_path(const struct checkpointer_context *context, const char *name,
                                char full[LOCAL_PATH_MAX]);
 
 /* Makes the table of sent files durable, if it has changed. Can fail with ERR_IO or ERR_NOSPACE. */
 MUST_USE enum err checkpointer_context_save(struct checkpointer_context *context);
 
-/* Stores the path of a listed file, relative to its store, in `path`. Returns false if the file is
- * not in this checkpointer's store. */
+/* Sets `path` to the store-relative path of the file of `listed`, an entry in the cluster's list of
+ * checkpoints. Returns false if the file is not in this checkpointer's store. */
 bool checkpointer_context_path_of(const struct checkpointer_context *context,
                                   const struct ca_checkpoint *listed,
                                   char path[CHECKPOINT_PATH_MAX]);

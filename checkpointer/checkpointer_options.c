@@ -89,7 +89,7 @@ static bool is_http(const char *text)
 }
 
 /* Returns why the URL is not acceptable, or NULL. Passwords are rejected, because they would appear
- * in the log and in the list that all consumers read. */
+ * in log messages and in the cluster's list of checkpoints, which all consumers read. */
 static const char *find_fault(const char *url)
 {
     const char *host = strstr(url, "://") + 3;

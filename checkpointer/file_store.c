@@ -31,8 +31,9 @@ static enum err fail(struct file_store *store, enum err err, const char *reason)
 
 /* ---- a directory ---------------------------------------------------------------------------- */
 
-/* Removes the unfinished files left by killed checkpointers, which are not recorded anywhere. A
- * file that is still being written is spared, because it was modified recently. */
+/* Removes the unfinished files that killed checkpointers left in `directory`. These files are not
+ * recorded anywhere, so they are found by name. Recently modified files are kept, because they may
+ * still be being written. */
 static void remove_stale(const struct file_store *store, const char *directory)
 {
     uint64_t now_s = clock_wall_ns(NULL) / 1000000000;
@@ -66,7 +67,8 @@ static bool is_open_to_all(const char *directory)
 
 /* Returns the mode for a new file. Access for other users is removed only if the file may contain
  * private values and every user can enter the directory. If a directory already keeps other users
- * out, the file stays world-readable, because a web server relies on that to read it. */
+ * out, the file stays world-readable, because a web server may need that permission to serve the
+ * file. */
 static mode_t choose_mode(const char *directory, const char *from)
 {
     if (!is_open_to_all(directory) || !checkpoint_file_may_be_private(from))
@@ -156,7 +158,7 @@ enum err file_store_compare(struct file_store *store, const char *url, const cha
 struct download {
     struct sha256_state state;
     uint64_t bytes, bytes_max;
-    FILE *to; /* NULL: only the digest is needed */
+    FILE *to; /* output file, or NULL if only the digest is needed */
     bool refused;
 };
 

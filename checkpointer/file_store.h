@@ -1,8 +1,8 @@
 /* file_store.h - the store for checkpoint files: a directory, or an HTTP server that accepts PUT
  * and DELETE, such as nginx with WebDAV or S3.
  *
- * Files are named by their path relative to the store (checkpoint_path). Consumers read them by
- * URL, and so does this program when it checks them. */
+ * Files are named by their path relative to the store (checkpoint_path). Consumers read the files
+ * by URL. The checkpointer uses the same URLs to verify the files. */
 #ifndef CHECKPOINTER_FILE_STORE_H
 #define CHECKPOINTER_FILE_STORE_H
 
@@ -17,8 +17,8 @@ struct file_store {
     const char *url;   /* the URL under which consumers read the store */
     const char *maker; /* this checkpointer's name, used in the names of unfinished files */
     uint32_t stale_s;  /* age at which unfinished files of other checkpointers are removed */
-    /* The umask that the process was started with, which is used for files in the store. At other
-     * times the process uses a stricter umask, to protect the work directory. */
+    /* The original umask of the process. It is restored while files are created in the store. At
+     * all other times the process uses a stricter umask, to protect the work directory. */
     mode_t umask;
     struct url_transfer transfer;
 };

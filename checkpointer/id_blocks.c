@@ -20,7 +20,7 @@ bool id_blocks_next(struct id_blocks *blocks)
 }
 
 /* The block size shrinks if a block did not fit into one page, and doubles if a block had few rows.
- * For a scope with few changes, the blocks therefore soon cover the whole log. */
+ * So if few changes match the query, a small number of blocks covers the whole log. */
 void id_blocks_note(struct id_blocks *blocks, uint32_t rows, uint64_t scanned_to, bool at_end)
 {
     bool is_first = blocks->at == blocks->from;

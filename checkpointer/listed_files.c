@@ -18,9 +18,9 @@ static void listed_paths_close(struct listed_paths *paths)
     bytes_free(paths->at);
 }
 
-/* Collects the paths of all listed files. Files that other checkpointers have put into this store
- * are tracked too, and are deleted by the first checkpointer that notices that they are no longer
- * needed. */
+/* Collects the paths of all files in the cluster's list of checkpoints. Each file that is in our
+ * store is also added to the table of sent files, even if another checkpointer uploaded it. Any
+ * checkpointer that uses the store can therefore delete the file once it has left the list. */
 static void find_paths(struct checkpointer_context *context, const struct ca_checkpoints *listed,
                        uint64_t now, struct listed_paths *paths)
 {
@@ -79,7 +79,7 @@ static bool is_lost(enum err err)
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT;
 }
 
-/* Uploads a listed file again if `work` has an intact copy. Returns true on success. */
+/* Uploads a listed file again if the work directory has an intact copy. Returns true on success. */
 static bool send_again(struct checkpointer_context *context, const struct ca_checkpoint *listed)
 {
     char path[CHECKPOINT_PATH_MAX], from[LOCAL_PATH_MAX];
@@ -139,8 +139,8 @@ bool listed_files_verify(struct checkpointer_context *context, const struct ca_c
     return fine;
 }
 
-/* Checks whether a file was listed again while it was being deleted, and if so, verifies and
- * repairs it. */
+/* Called after the file at `path` was deleted. If the file was added to the list of checkpoints
+ * again in the meantime, verifies and repairs it. */
 static void verify_if_listed(struct checkpointer_context *context, const char *path)
 {
     struct ca_checkpoints listed;

@@ -23,8 +23,9 @@ enum err local_file_failed(const char *path)
                                                   : ERR_IO;
 }
 
-/* Copies a file inside the kernel, which shares the blocks if the file system supports that, and
- * falls back to read and write. Returns false with errno set on failure. */
+/* Copies a file with copy_file_range, so that the two files share blocks if the file system
+ * supports sharing. Falls back to read and write if copy_file_range is not supported. Returns false
+ * with errno set on failure. */
 static bool copy_all(int from, int to)
 {
     ssize_t copied;

@@ -115,8 +115,8 @@ static enum err send_end(const struct checkpointer_context *context, const char 
                : record_failed(context, scope, "end");
 }
 
-/* Removes the scope's other files from `work`. The newest file stays as the base of the next
- * checkpoint. */
+/* Removes all checkpoint files of this scope from the work directory, except the new file `made`.
+ * The new file is kept because the next checkpoint is built from it. */
 static void forget_others(const struct checkpointer_context *context, const struct made_file *made)
 {
     char directory[LOCAL_PATH_MAX];

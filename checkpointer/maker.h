@@ -5,7 +5,8 @@
  * the end record adds the checkpoint to the cluster's list.
  *
  * schedule.h decides when a checkpoint is due. After a failure, a later run resumes the work: a
- * finished file is kept until it is listed, or until another checkpointer finishes first. */
+ * finished file is kept until its checkpoint is in the cluster's list, or until another
+ * checkpointer finishes first. */
 #ifndef CHECKPOINTER_MAKER_H
 #define CHECKPOINTER_MAKER_H
 
@@ -14,23 +15,24 @@
 struct maker {
     const char *scope;
     struct made_file made;
-    /* The write id shared by all attempts of the end record; zeroed if there is none. */
+    /* The write id that every attempt to send the end record uses, so that the record takes effect
+     * only once. Zeroed until the first attempt. */
     struct ca_write record;
-    uint64_t after;             /* id of the newest checkpoint when this one was begun */
+    uint64_t after;             /* id of the newest checkpoint when this build started */
     uint64_t begun_ms;          /* start time, from clock_now_ms */
     uint32_t failures;          /* number of consecutive failures */
     uint64_t retry_at, renewed; /* see struct schedule_scope */
 };
 
-/* Creates a checkpoint as of the current head. `listed` is the cluster's list of checkpoints.
- * Returns ERR_PRECONDITION if another checkpointer is building one or has finished first, or
- * ERR_UNSUPPORTED if some servers do not support checkpoints yet. Other errors are logged; retry
- * later. */
+/* Creates a checkpoint as of the newest change in the log. `listed` is the cluster's list of
+ * checkpoints. Returns ERR_PRECONDITION if another checkpointer is building a checkpoint of this
+ * scope or has finished first, or ERR_UNSUPPORTED if some servers do not support checkpoints yet.
+ * Other errors are logged; retry later. */
 MUST_USE enum err maker_run(struct maker *maker, struct checkpointer_context *context,
                             const struct ca_checkpoints *listed);
 
-/* Sends the end record of the newest checkpoint again, which extends the retention of the log after
- * it. */
+/* Sends the end record of the newest checkpoint again. This extends the time for which the cluster
+ * retains the changes that follow the checkpoint. */
 MUST_USE enum err maker_renew(struct checkpointer_context *context,
                               const struct ca_checkpoint *newest);
 

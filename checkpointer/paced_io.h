@@ -1,9 +1,10 @@
 /* paced_io.h - writes and frees large files in chunks, and pauses after each chunk for as long as
  * the chunk took.
  *
- * Otherwise the file system writes or frees a whole file in one operation, which blocks every other
- * sync on that disk, including the syncs of a node. ext4 also writes out unsynced data whenever it
- * commits its journal, so temporary databases, which need no sync, are flushed in chunks too. */
+ * Without this pacing, the file system writes or frees a whole file in one operation, which blocks
+ * every other sync on that disk, including the syncs of a node. ext4 also writes out unsynced data
+ * whenever it commits its journal. Temporary databases are therefore flushed in chunks too,
+ * although they need not be durable. */
 #ifndef CHECKPOINTER_PACED_IO_H
 #define CHECKPOINTER_PACED_IO_H
 

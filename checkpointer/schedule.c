@@ -23,15 +23,15 @@ uint64_t schedule_hold_s(const struct schedule_settings *settings)
     return settings->every_s + settings->hold_s;
 }
 
-/* Milliseconds from `now` until this time, rounded up. */
+/* Returns the milliseconds from `now` until `time`, rounded up, or 0 if `time` has passed. */
 static uint64_t ms_until(uint64_t now, uint64_t time)
 {
     return time > now ? (time - now + 999999) / 1000000 : 0;
 }
 
-/* Handles the case that nothing was written since the newest checkpoint: the cluster retains the
- * log after a checkpoint only for a limited time, so the retention is renewed once half of that
- * time has passed. */
+/* Decides what to do if nothing was written since the newest checkpoint. The cluster retains the
+ * changes that follow a checkpoint only for a limited period, so this returns SCHEDULE_RENEW once
+ * half of the period has passed. */
 static enum schedule_action keep_hold(const struct schedule_settings *settings,
                                       const struct schedule_scope *scope, uint64_t *wait_ms)
 {

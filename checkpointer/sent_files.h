@@ -1,9 +1,9 @@
 /* sent_files.h - PURE: tracks the files that this program has put into the store or has seen there,
  * so that they can be deleted when they are no longer in the cluster's list of checkpoints.
  *
- * The table is saved as text, with one line per file: the log time since which the file has been
- * unlisted (0 if it is listed), and its path relative to the store. Paths begin with the cluster
- * id; files of other clusters are left alone. */
+ * The table is saved as text, with one line per file. A line holds `unlisted_since` and the file's
+ * path relative to the store. Paths begin with the cluster id; files of other clusters are left
+ * alone. */
 #ifndef CHECKPOINTER_SENT_FILES_H
 #define CHECKPOINTER_SENT_FILES_H
 
@@ -15,10 +15,12 @@ enum { SENT_FILES_MAX = 4096 };
 
 struct sent_file {
     char path[CHECKPOINT_PATH_MAX];
-    uint64_t unlisted_since; /* log time; 0 while the file is listed */
+    /* The cluster's time (ca_log_time) since which the file has been absent from the list of
+     * checkpoints, or 0 while the file is in the list. */
+    uint64_t unlisted_since;
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is an empty table. */
 struct sent_files {
     struct sent_file *at;
     uint32_t count;
@@ -33,8 +35,8 @@ void sent_files_close(struct sent_files *files);
 MUST_USE enum err sent_files_add(struct sent_files *files, const char *path, uint64_t now);
 void sent_files_remove(struct sent_files *files, const char *path);
 
-/* Marks each file whose path starts with the cluster's `prefix` as listed or unlisted. Only paths
- * are compared, not the URLs of the stores. */
+/* Marks each file whose path starts with the cluster's `prefix` as listed if its path is in
+ * `listed`, and as unlisted otherwise. Only paths are compared, not the URLs of the stores. */
 void sent_files_update(struct sent_files *files, const char *prefix, const char *const *listed,
                        uint32_t count, uint64_t now);
 

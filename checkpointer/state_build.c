@@ -42,7 +42,7 @@ static void name_after_head(struct build *build)
     snprintf(made->url, sizeof made->url, "%s", build->context->options->store_url);
 }
 
-/* Writes the final file, and moves it to its place in `work`. */
+/* Writes the final file, and moves it to its permanent path in the work directory. */
 static enum err finish(struct build *build)
 {
     struct made_file *made = build->made;
@@ -78,8 +78,9 @@ static enum err build_on(struct build *build, const char *base)
 
 /* ---- from a listed checkpoint --------------------------------------------------------------- */
 
-/* Stores the path of an intact local copy of a listed file in `copy`. Sets *was_read if the file
- * had to be downloaded; success then shows that consumers can read it too. */
+/* Finds or downloads an intact local copy of the file of the checkpoint `listed`, and writes its
+ * path to `copy`. Sets *was_read if the file had to be downloaded. A successful download shows that
+ * consumers can read the file too. */
 static enum err find_copy(struct build *build, const struct ca_checkpoint *listed,
                           char copy[LOCAL_PATH_MAX], bool *was_read)
 {
@@ -102,9 +103,9 @@ static enum err find_copy(struct build *build, const struct ca_checkpoint *liste
     return ERR_NONE;
 }
 
-/* Reuses the listed file for the new checkpoint, because nothing has changed in the scope.
- * `is_stored` is true if consumers can already read the file. Otherwise the file is later uploaded
- * to this checkpointer's store. */
+/* Reuses the file of the earlier checkpoint `listed` for the new checkpoint, because nothing has
+ * changed in the scope. `is_stored` is true if consumers can already read the file. Otherwise the
+ * file is later uploaded to this checkpointer's store. */
 static void use_again(struct build *build, const struct ca_checkpoint *listed, bool is_stored)
 {
     struct made_file *made = build->made, own;
@@ -154,8 +155,8 @@ static enum err build_from_log(struct build *build)
     return build_on(build, NULL);
 }
 
-/* Reads the head until its id is at least `least`. The reply may come from a node that lags behind
- * the node that served the earlier reads. */
+/* Requests the head of the log repeatedly until its id is at least `least`, because a reply may
+ * come from a node that lags behind the node that served the earlier reads. */
 static enum err read_head(struct build *build, uint64_t least)
 {
     do {
@@ -167,8 +168,8 @@ static enum err read_head(struct build *build, uint64_t least)
     return ERR_NONE;
 }
 
-/* Builds the file from a scan of the current keys. The result is exact for the scope `*`. For a
- * tag, it lacks the keys whose newest change no longer has that tag. */
+/* Builds the file from a scan of the current keys. The result is exact for the scope `*`. If the
+ * scope is a tag, the file omits the keys whose newest change no longer has that tag. */
 static enum err build_from_keys(struct build *build)
 {
     char draft[LOCAL_PATH_MAX];

@@ -7,23 +7,26 @@
 
 /* A finished file. */
 struct made_file {
-    /* See struct ca_checkpoint_end; `id` is 0 if there is no file. */
+    /* These members have the same meaning as in struct ca_checkpoint_end. `id` is 0 if no file has
+     * been built. */
     uint64_t id, newest, bytes, rows;
     uint8_t sha256[32], hash[HASH_SIZE];
     char history[20], by[40], url[CHECKPOINT_URL_MAX + 1];
-    char path[CHECKPOINT_PATH_MAX]; /* relative to both the store and `work` */
-    bool is_stored;                 /* the file is in the store, and consumers can read it */
+    /* Relative path, the same in the store and in the work directory. */
+    char path[CHECKPOINT_PATH_MAX];
+    bool is_stored; /* the file is in the store, and consumers can read it */
 };
 
-/* Fills `made` from a listed checkpoint, except for its log position: `id`, `hash` and
- * `history`. */
+/* Fills `made` from an entry in the cluster's list of checkpoints. The members `id`, `hash` and
+ * `history`, which identify the log position, are left zeroed. */
 void made_file_of(const struct checkpointer_context *context, const struct ca_checkpoint *listed,
                   struct made_file *made);
 
-/* Builds the state of a scope as of `head` or a slightly later change. If the scope has no new
- * change, `made` describes the newest listed file. If an earlier checkpoint is needed as the base
- * but is unreachable, the build fails if `patient` is true, and skips that checkpoint otherwise.
- * Can fail with ERR_UNREACHABLE, ERR_NOSPACE, ERR_IO or a node's error; the cause is logged. */
+/* Builds the checkpoint file of a scope as of `head` or a slightly later change. If nothing in the
+ * scope has changed since its newest checkpoint, `made` describes that checkpoint's existing file.
+ * If an earlier checkpoint is needed as the base but is unreachable, the build fails if `patient`
+ * is true, and skips that checkpoint otherwise. Can fail with ERR_UNREACHABLE, ERR_NOSPACE, ERR_IO
+ * or a node's error; the cause is logged. */
 MUST_USE enum err state_build(struct checkpointer_context *context, const char *scope,
                               const struct ca_checkpoints *listed, const struct ca_head *head,
                               bool patient, struct made_file *made);

@@ -32,8 +32,8 @@ static void note_newest(const struct state_reader *reader, const struct ca_row *
 
 /* ---- the log -------------------------------------------------------------------------------- */
 
-/* Returns true if the cursor `text` belongs to the history that is being read. The cluster may have
- * been restored since the last page. */
+/* Returns true if the cursor `text` has the history id with which the read started. The id differs
+ * if the cluster was restored from a backup in the meantime. */
 static bool is_same_log(const struct state_reader *reader, const char *text)
 {
     struct cursor cursor;
@@ -127,8 +127,8 @@ static enum err add_keys(const struct state_reader *reader, const struct ca_page
     return ERR_NONE;
 }
 
-/* Each page reflects a different moment. The caller reads from the log what has changed since the
- * earliest page. */
+/* Each page of the scan shows the keys at a different point in the log. To get a consistent state,
+ * the caller must also apply the changes after *since, the earliest of these points. */
 enum err state_reader_copy_keys(struct state_reader *reader, struct checkpoint_writer *file,
                                 uint64_t *since, uint64_t *until)
 {

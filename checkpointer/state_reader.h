@@ -21,9 +21,9 @@ struct state_reader {
 };
 
 /* Starts to read the scope's changes after `since`, backwards from `head`. Sets *found if there is
- * at least one such change. Returns ERR_TRUNCATED if the log was trimmed, or ERR_HISTORY if it was
- * replaced, in which case the caller must read the head again. Other errors mean that no node
- * replied, or that a node rejected the request. */
+ * at least one such change. Returns ERR_TRUNCATED if the log was trimmed, or ERR_HISTORY if the
+ * cluster was restored from a backup. After ERR_HISTORY, the caller must read the head again. Other
+ * errors mean that no node replied, or that a node rejected the request. */
 MUST_USE enum err state_reader_open(struct state_reader *reader, const struct ca_head *head,
                                     uint64_t since, bool *found);
 

@@ -105,7 +105,8 @@ static void perform(struct url_transfer *transfer, struct request *request)
 
 /* Converts the result of a request into an error and a reason. An HTTP error status takes
  * precedence over libcurl's error, because a server that rejects an upload may close the connection
- * early. `advice` is set only for unsigned requests. */
+ * early. `advice` is appended to the reason if access was denied; it is NULL for signed
+ * requests. */
 static enum err finish(struct url_transfer *transfer, const struct request *request,
                        const char *advice)
 {
@@ -133,7 +134,7 @@ static enum err finish(struct url_transfer *transfer, const struct request *requ
 
 /* ---- reads ---------------------------------------------------------------------------------- */
 
-/* Without a sink, only the headers are requested. */
+/* Reads `url`. If the request has no sink (`call` is NULL), sends HEAD instead of GET. */
 static enum err read_url(struct url_transfer *transfer, const char *url, struct request *request)
 {
     struct s3_read read;
