@@ -36,8 +36,8 @@ static enum ca_code put_record(struct ca *ca, const struct ca_write *write,
     return put_table(ca, write, &checkpoints_table, &body, result);
 }
 
-/* Fails a call whose id is 0, because a record without an id would remove all checkpoints of the
- * scope. */
+/* Rejects a start or end record whose change id is 0, because a record without an id would remove
+ * all checkpoints of the scope. */
 static enum ca_code refuse_zero(struct ca *ca, struct ca_result *result)
 {
     return put_wait(

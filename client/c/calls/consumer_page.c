@@ -131,8 +131,8 @@ static void keep_requested(struct ca_consumer_page *page, const struct ca_consum
 }
 
 /* Fallback for nodes that do not support pages: reads the whole list and filters it locally. One
- * request is enough: as long as a cluster has such an old node, all its consumers fit into one
- * reply. */
+ * request is enough: as long as a cluster contains a node without paging, the whole list of
+ * consumers fits into one reply. */
 static enum ca_code read_unpaged(struct ca *ca, const struct ca_consumer_query *query,
                                  struct ca_consumer_page *page)
 {

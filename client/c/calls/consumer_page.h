@@ -1,4 +1,5 @@
-/* consumer_page.h - reads a page of consumers, for requests that run in the background. */
+/* consumer_page.h - decodes a reply that holds a page of consumers. It is declared here for code
+ * that requests such pages in the background. */
 #ifndef CLIENT_C_CALLS_CONSUMER_PAGE_H
 #define CLIENT_C_CALLS_CONSUMER_PAGE_H
 

@@ -1,4 +1,4 @@
-/* presence_page.c - lists the named watchers that one node has heard from, a page at a time. */
+/* presence_page.c - lists the named watchers that have contacted a given node, a page at a time. */
 #include "client/c/handle/client.h"
 
 #include "client/c/calls/reply_rows.h"

@@ -1,4 +1,5 @@
-/* private.c - the small calls of client/private.h, which adjust a handle or one of its puts. */
+/* private.c - the small functions of client/private.h that change settings of a handle or of a
+ * pending put. */
 #include "client/private.h"
 
 #include "client/c/handle/client.h"

@@ -35,8 +35,8 @@ static bool has_tag(const struct texts *tags, struct span tag)
     return false;
 }
 
-/* Copies the tags of a change, and returns false if there are too many. A repeated tag counts once,
- * as it does at the node. */
+/* Copies the tags of a change, and returns false if there are too many. A repeated tag counts only
+ * once towards the limit, as it does on the server. */
 static bool copy_tags(const struct ca_change *change, struct texts *tags)
 {
     if (change->tag_count > 4 * TEXTS_MAX)
@@ -210,7 +210,8 @@ enum ca_code put_check(struct ca *ca, struct span body, enum change_form form)
     char text[LIMIT_TEXT_MAX];
     uint32_t count;
     struct change_limits limits = change_limits_default;
-    /* Allow these features here; the server decides whether its cluster supports them. */
+    /* Accept conditions and the other optional features in this client-side check; the server
+     * decides whether its cluster supports them. */
     limits.conditional = limits.data_apart = true;
     limits.feature_level = form == CHANGE_IMPORT ? UINT64_MAX : CONDITIONS_LEVEL_CURSORS;
     enum err err = change_body_check(body, form, &limits, &count, &detail);

@@ -18,7 +18,7 @@ struct reply_column {
     {(name), (kind), offsetof(struct row, member), sizeof(((struct row *)0)->member)}
 
 /* The destination of the rows; `at` must point to zeroed memory. Fields that neither `columns` nor
- * `copy` handles come from later versions, and are ignored. */
+ * `copy` handles are ignored, because newer servers may add fields. */
 struct reply_rows {
     void *at;
     size_t size; /* size of one row in bytes */

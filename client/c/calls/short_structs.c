@@ -46,7 +46,8 @@ enum ca_code ca_members(struct ca *ca, const char *const *wishes, size_t count, 
                         uint64_t since, struct ca_members *members);
 enum ca_code ca_validators(struct ca *ca, struct ca_validators *validators);
 
-/* Copies `member` and all later members, for which both structs have the same layout. */
+/* Copies the struct members from `member` to the end. Both structs must have the same layout from
+ * `member` onwards. */
 #define COPY_REST(to, from, member)                                      \
     memcpy((char *)(to) + offsetof(__typeof__(*(to)), member),           \
            (const char *)(from) + offsetof(__typeof__(*(from)), member), \

@@ -170,8 +170,8 @@ static enum err receive(struct checkpoint_fetch *fetch, uint32_t wait_ms)
 
 /* ---- both ------------------------------------------------------------------------------------ */
 
-/* Hashes the next part of the downloaded data by reading it back from the local file. Data that was
- * just written is still in the page cache. */
+/* Hashes the next part of the downloaded data by reading it back from the local file. This is
+ * cheap, because data that was just written is still in the page cache. */
 static enum err hash_slice(struct checkpoint_fetch *fetch)
 {
     uint8_t buffer[BUFFER];

@@ -44,7 +44,7 @@ struct checkpoint_file {
     struct ca_row row;
     struct ca_bytes row_tags[TEXTS_MAX];
     struct texts texts;         /* the same tags as `row_tags`, as spans */
-    struct bytes text, headers; /* decoded from JSON */
+    struct bytes text, headers; /* buffers for the row's tags and headers, decoded from JSON */
     char reason[100];
 };
 
@@ -63,8 +63,8 @@ static struct ca_bytes bytes_of(struct span span)
 }
 
 /* Points `*json` at a column, which must be JSON that begins with `bracket`. Reserves room in `out`
- * for all its decoded strings, so that they are not moved by a reallocation. Can fail with
- * ERR_CORRUPT or ERR_NOMEM. */
+ * for all strings in the JSON, so that decoding a string cannot reallocate `out` and move the
+ * earlier strings. Can fail with ERR_CORRUPT or ERR_NOMEM. */
 static enum err read_json(struct checkpoint_file *file, sqlite3_stmt *statement, int number,
                           uint8_t bracket, struct span *json, struct bytes *out)
 {
@@ -103,8 +103,8 @@ static enum err read_tags(struct checkpoint_file *file, sqlite3_stmt *statement,
     return ERR_NONE;
 }
 
-/* Sets the row's headers as msgpack. The column holds either JSON, which is converted, or
- * msgpack. */
+/* Sets the row's headers, in msgpack format. A text column holds JSON and is converted; a blob
+ * column already holds msgpack. */
 static enum err read_headers(struct checkpoint_file *file, int number)
 {
     SCOPED(bytes) pairs = {.soft = true};
@@ -176,8 +176,8 @@ enum err checkpoint_file_next(struct checkpoint_file *file, const struct ca_row 
     return ERR_BUSY;
 }
 
-/* Scans backwards. Knowing the last id in advance lets the caller recognize the last change when it
- * receives it. */
+/* Scans the file backwards. The last id is found in advance so that the caller can tell whether a
+ * change from checkpoint_file_next is the final change. */
 enum err checkpoint_file_find_last(struct checkpoint_file *file)
 {
     for (int i = 0; i < STEP_ROWS; i++) {

@@ -1,6 +1,7 @@
 /* checkpoint_file.h - reads the changes of a checkpoint, in the order of the log, from its file.
  *
- * Uses SQLite, which is loaded by checkpoint_file_open. The file must have been verified. */
+ * Uses SQLite, which is loaded by checkpoint_file_open. The caller must have verified the file's
+ * SHA-256. */
 #ifndef CLIENT_C_CHECKPOINT_CHECKPOINT_FILE_H
 #define CLIENT_C_CHECKPOINT_CHECKPOINT_FILE_H
 

@@ -49,10 +49,10 @@ struct checkpoint_http {
     struct s3_curl request;
     struct s3_reply reply;
     uint64_t offset;
-    uint64_t reply_offset; /* from Content-Range */
+    uint64_t reply_offset; /* file offset at which the response starts, from Content-Range */
     checkpoint_http_sink *sink;
     void *owner;      /* passed to the sink */
-    enum err failure; /* the sink's error, or ERR_GAP */
+    enum err failure; /* the sink's error, or ERR_GAP if the response starts at the wrong offset */
     char reason[CURL_ERROR_SIZE];
 };
 

@@ -21,10 +21,10 @@ MUST_USE enum err checkpoint_http_open(struct checkpoint_http **gives, const cha
 /* Continues the transfer, and waits up to wait_ms for data. Returns ERR_BUSY while it is in
  * progress, and ERR_NONE once the whole response was read.
  *
- * Fails with ERR_NOT_FOUND if the file does not exist, ERR_DENIED if the server rejects the request
- * or its credentials or if credential_process failed, ERR_GAP if the server cannot resume at the
- * offset, or with the sink's error. Other transfer failures return ERR_UNREACHABLE; resuming later
- * may help. */
+ * Fails with ERR_NOT_FOUND if the file does not exist, ERR_DENIED if the server denies access or
+ * the AWS credential_process command fails, ERR_GAP if the server cannot resume at the offset, or
+ * with the sink's error. Other transfer failures return ERR_UNREACHABLE; resuming later may
+ * help. */
 MUST_USE enum err checkpoint_http_step(struct checkpoint_http *http, uint32_t wait_ms);
 
 /* Returns true while the transfer waits for AWS credentials from the credential_process command,

@@ -68,8 +68,8 @@ static size_t host_size(const char *host)
     return host[size] == ']' ? size + 1 : 0;
 }
 
-/* Parses the scheme, host and port of a URL. Accepts only the plain form, in which every URL parser
- * finds the same host. */
+/* Parses the scheme, host and port of a URL. Accepts only the form http(s)://HOST[:PORT][/PATH], so
+ * that no other URL parser can find a different host in the same URL. */
 static bool parse_origin(const char *url, struct origin *origin)
 {
     if (url == NULL || strpbrk(url, "?#") != NULL)

@@ -15,18 +15,21 @@ struct s3_curl {
     CURL *easy;
     CURLcode (*setopt)(CURL *easy, CURLoption option, ...);
     CURLcode (*getinfo)(CURL *easy, CURLINFO info, ...);
-    /* The HTTP method for the signature; the caller sets the libcurl options that select it. */
+    /* The HTTP method, used only to compute the signature. The caller must set the libcurl options
+     * that select the same method. */
     const char *method;
     struct s3_signature signature;
     struct curl_slist headers[S3_HEADERS_MAX];
 };
 
-/* Prepares a request that follows no redirect. It is signed for `region` unless that is NULL, and
- * the settings must then have valid AWS credentials. Returns false if libcurl rejects an option. */
+/* Prepares a request that does not follow redirects. If `region` is not NULL, the request is signed
+ * for that region, and `settings` must have valid AWS credentials. Returns false if libcurl rejects
+ * an option. */
 bool s3_curl_prepare(struct s3_curl *curl, const struct s3_settings *settings, const char *url,
                      const char *region);
 
-/* Prepares the next request of a read. Only an unsigned request follows redirects. */
+/* Prepares the next HTTP request of the download `read`. Only an unsigned request follows
+ * redirects. */
 bool s3_curl_prepare_read(struct s3_curl *curl, const struct s3_settings *settings,
                           const struct s3_read *read);
 

@@ -23,7 +23,8 @@ static enum err fail(struct s3_process *process, const char *what, int error)
     return ERR_DENIED;
 }
 
-/* Returns 0 or an errno. In glibc, only the calls whose result is used can fail. */
+/* Starts the command `words`, and returns 0 or an errno value. The results of some setup calls are
+ * ignored, because those calls cannot fail in glibc. */
 static int spawn(char *const *words, int output, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
@@ -47,7 +48,8 @@ static int spawn(char *const *words, int output, pid_t *pid)
     return rc;
 }
 
-/* The writing end of the pipe stays open, so that only output or the exit ends a poll. */
+/* Starts the command `line`. The parent keeps the write end of the pipe open, so that poll() never
+ * reports end-of-file, and wakes up only when the child writes output or exits. */
 static enum err start(struct s3_process *process, const char *line)
 {
     struct s3_command command;
@@ -68,8 +70,8 @@ static enum err start(struct s3_process *process, const char *line)
     return ERR_NONE;
 }
 
-/* Returns true if the program has exited. A pidfd is preferred, because the pid can be reused once
- * the host program has reaped it. */
+/* Returns true if the child has exited. Waits on the pidfd if available, because the application
+ * that uses this library may have reaped the child already, and the pid may have been reused. */
 static bool reap(const struct s3_process *process, int flags, siginfo_t *info)
 {
     int rc;

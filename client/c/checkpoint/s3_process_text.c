@@ -6,7 +6,8 @@
 #include "common/time_parse.h"
 #include "common/utf8.h"
 
-/* Returns the rest of the line, or NULL if the word is incomplete. */
+/* Copies the next shell word to `word`, without its quotes and escapes. Returns the rest of the
+ * line, or NULL if the line ends inside quotes or after a backslash. */
 static const char *copy_word(const char *at, char *word)
 {
     char quote = '\0';
@@ -36,7 +37,8 @@ static struct span find_member(struct span object, const char *wanted)
     return found;
 }
 
-/* Accepts a string of printable ASCII. A member that is missing or null leaves `text` unchanged. */
+/* Copies the JSON member `name` to `text`. If the member is missing or null, leaves `text`
+ * unchanged and returns true. Any other value must be a printable ASCII string that fits. */
 static bool copy_member(struct span object, const char *name, char *text, size_t capacity)
 {
     SCOPED(bytes) decoded = {.soft = true};
@@ -51,7 +53,8 @@ static bool copy_member(struct span object, const char *name, char *text, size_t
     return span_to_string(text, capacity, bytes_span(&decoded));
 }
 
-/* A year such as 9999 does not fit into nanoseconds, and counts as no expiry. */
+/* Parses an expiry time. An empty string means that the credentials never expire. A year after 2200
+ * means the same, because a year such as 9999 overflows a 64-bit count of nanoseconds. */
 static bool parse_expiration(const char *text, uint64_t *ns)
 {
     char wrong[TIME_PARSE_WRONG_MAX];

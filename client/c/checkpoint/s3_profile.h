@@ -1,4 +1,4 @@
-/* s3_profile.h - the credentials of a profile in the files of the AWS tools.
+/* s3_profile.h - reads the credentials of an AWS profile from the files that the AWS tools use.
  *
  * Keys are read from the credentials file, and credential_process from either the credentials file
  * or the config file. No other setting is used, and no program is run here. */

@@ -25,7 +25,8 @@ static char take_character(const char **at)
     return character;
 }
 
-/* Copies the text that follows a start tag, truncated if necessary; empty if there is none. */
+/* Copies the text that follows the XML start tag `tag`, truncated if necessary. The result is empty
+ * if the body does not contain the tag. */
 static void copy_element(const struct s3_reply *reply, const char *tag, char *text, size_t capacity)
 {
     const char *at = strstr(reply->body, tag);

@@ -24,15 +24,16 @@ bool s3_reply_append(struct s3_reply *reply, struct span data);
 /* Returns true for the statuses 401 and 403. */
 bool s3_reply_is_denial(const struct s3_reply *reply);
 
-/* Returns true if a signature may help an unsigned request: after a denial, and after the status
- * 400, with which some stores report that the signature is missing. */
+/* Returns true if an unsigned request that got this reply might succeed with a signature. This
+ * holds for the statuses 401 and 403, and also for 400, because some stores report a missing
+ * signature with 400. */
 bool s3_reply_may_need_signature(const struct s3_reply *reply);
 
-/* Copies the region that the store names. Returns false if there is no valid one. */
+/* Copies the Region element of the error body. Returns false if it is missing or invalid. */
 bool s3_reply_region(const struct s3_reply *reply, char region[S3_REGION_MAX]);
 
-/* Writes the status, the error of the store and `advice`, which may be NULL, as one line of
- * printable ASCII. */
+/* Formats the HTTP status, the S3 error and `advice` as one line of printable ASCII. `advice` may
+ * be NULL. */
 void s3_reply_describe(const struct s3_reply *reply, const char *advice, char *text,
                        size_t capacity);
 

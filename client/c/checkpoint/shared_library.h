@@ -1,8 +1,9 @@
-/* shared_library.h - loads a library of the system when it is first needed, so that programs which
- * never need it are not linked with it.
+/* shared_library.h - loads a system library with dlopen on first use, so that programs need not be
+ * linked with a library that they never use.
  *
- * A static program must not load libraries, because they would bring another version of the C
- * library. The static build therefore has SQLite linked in, and cannot use libcurl. */
+ * A statically linked program must not load shared libraries, because they would pull in another
+ * version of the C library. The static build therefore has SQLite linked in, and cannot use
+ * libcurl. */
 #ifndef CLIENT_C_CHECKPOINT_SHARED_LIBRARY_H
 #define CLIENT_C_CHECKPOINT_SHARED_LIBRARY_H
 
@@ -17,16 +18,19 @@
 #define NO_CURL_TEXT     "libcurl.so.4 is missing"
 #endif
 
-/* Where the address of a function goes in the caller's struct of pointers. */
+/* A function to look up. Its address is stored at `offset` in the caller's struct of function
+ * pointers. */
 struct shared_function {
     const char *name;
     size_t offset;
-    void (*linked)(void); /* LINKED(the function), or NULL if a static program lacks it */
+    /* The address to use in a static build: LINKED(function), or NULL if the function is not linked
+     * in. */
+    void (*linked)(void);
 };
 
 /* Loads the library and stores the addresses of its functions in `pointers`. The library is never
- * unloaded, because other code may use it too. Returns ERR_UNSUPPORTED if it is not installed, or
- * is too old. */
+ * unloaded, because other code may use it too. Returns ERR_UNSUPPORTED if the library is not
+ * installed, or is too old. */
 MUST_USE enum err shared_library_load(const char *file, const struct shared_function *functions,
                                       size_t count, void *pointers);
 

@@ -27,8 +27,8 @@ enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *opti
                            "a follower that starts from a checkpoint accepts a cursor and tags, "
                            "but not since, now, all_tags or no_tags");
     if (own.cursor != NULL && own.cursor[0] == '\0')
-        /* Treat an empty cursor as none: the program saved it before it had received the complete
-         * state. */
+        /* Treat an empty cursor like a missing cursor. A program gets an empty cursor if it saves
+         * its cursor before it has received the complete state. */
         own.cursor = NULL;
     enum ca_code code = ca_follow_open(ca, &own, follow);
     if (code == CA_OK)
@@ -48,7 +48,7 @@ enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *opti
 struct target {
     const char *path;
     char *part;
-    int fd; /* -1: not open */
+    int fd; /* descriptor of PATH.part, or -1 if it is not open */
 };
 
 static enum ca_code fail_about(struct ca *ca, const char *path, enum err err, const char *reason)
@@ -70,14 +70,14 @@ static enum ca_code target_open(struct target *target, struct ca *ca, const char
         return fail_about(ca, target->part, ERR_IO, strerror(errno));
     if (flock(target->fd, LOCK_EX | LOCK_NB) != 0)
         return client_fail(ca, CA_REFUSED, ERR_LOCKED, "another process is loading this file");
-    /* The file may have existed with another mode; errors are ignored because some file systems
-     * have no modes. */
+    /* Restrict the mode, because the file may already have existed with a wider mode. Errors are
+     * ignored because some file systems do not support modes. */
     (void)fchmod(target->fd, 0600);
     return CA_OK;
 }
 
-/* Gives the file the mode that a new file would get. The mode is found by creating a probe file,
- * because only a new file shows the effect of a default ACL, and a library must not touch the
+/* Gives the file the mode that a new file would get. The mode is found by creating a probe file.
+ * Calling umask() instead would miss the effect of a default ACL, and a library must not change the
  * umask. */
 static void target_widen_mode(const struct target *target)
 {
@@ -127,8 +127,9 @@ static enum ca_code give_up(struct target *target, struct ca *ca, enum err err, 
     return client_fail(ca, checkpoint_loader_code(err), err, reason);
 }
 
-/* Rejects a file that is corrupt or has a later format, and then returns ERR_BUSY so that another
- * checkpoint is tried. If SQLite is not available, the file is accepted without this check. */
+/* Checks the downloaded file. If it is corrupt or has an unsupported format version, marks the
+ * checkpoint as unusable and returns ERR_BUSY, so that the loader tries another checkpoint. If
+ * SQLite is not available, the file is accepted without this check. */
 static enum err check_format(struct checkpoint_loader *loader, const char *path)
 {
     static const struct texts all;

@@ -68,16 +68,17 @@ static bool is_wanted(const struct checkpoint_loader *loader, const char *scope)
     return covers(scope, uses_permissions ? &own.read.list : loader->tags);
 }
 
-/* Returns a rank that is higher for narrower scopes. Scopes that cover the same tag are nested: the
- * tag itself is the narrowest, followed by ever shorter paths. */
+/* Returns a rank that is higher for narrower scopes. Scopes that cover the same tag are nested. The
+ * exact tag is the narrowest scope. Among scopes that end in a wildcard, a longer path is
+ * narrower. */
 static size_t narrowness(const char *scope)
 {
     size_t size = strlen(scope);
     return size > 0 && scope[size - 1] == '*' ? size : SIZE_MAX;
 }
 
-/* Returns the newest usable checkpoint of the narrowest suitable scope, or NULL. The list has the
- * newest checkpoint of each scope first. */
+/* Returns the newest usable checkpoint of the narrowest suitable scope, or NULL. This relies on the
+ * checkpoints of each scope being listed newest first. */
 static struct ca_checkpoint *choose_next(struct checkpoint_loader *loader)
 {
     struct ca_checkpoint *best = NULL;

@@ -1,4 +1,5 @@
-/* checkpoint_loader.h - downloads the newest intact checkpoint of a scope. */
+/* checkpoint_loader.h - downloads the newest intact checkpoint of a scope. A scope is the set of
+ * changes that a checkpoint covers: everything, one tag, or all tags under a path. */
 #ifndef CLIENT_C_FOLLOW_CHECKPOINT_LOADER_H
 #define CLIENT_C_FOLLOW_CHECKPOINT_LOADER_H
 
@@ -16,14 +17,14 @@ struct checkpoint_loader {
     struct ca_checkpoints list;       /* rejected checkpoints have `usable` cleared */
     struct ca_checkpoint *checkpoint; /* the checkpoint being loaded or already loaded, or NULL */
     struct checkpoint_fetch fetch;
-    enum err failure; /* why the last checkpoint or the list request failed */
+    enum err failure; /* error of the last failed download, or of the request for the list */
     char reason[512];
 };
 
-/* Prepares to load a checkpoint into `fd`. Pass either a scope, or the tags of a follower. For
- * tags, the scopes that cover all of them are tried, the narrowest first. An empty list of tags
- * selects everything that the client may read. `node` is the endpoint to ask first, or
- * CLIENT_ANY. */
+/* Prepares to load a checkpoint into `fd`. Pass either `scope`, or the `tags` that the caller wants
+ * to read. With `tags`, the loader tries each scope that covers all the tags, narrowest scope
+ * first. An empty list of tags selects everything that the client may read. `node` is the endpoint
+ * to ask first, or CLIENT_ANY. */
 void checkpoint_loader_open(struct checkpoint_loader *loader, struct ca *ca, const char *scope,
                             const struct texts *tags, int fd, uint32_t node);
 

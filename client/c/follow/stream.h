@@ -19,20 +19,24 @@ struct ca_follow {
     bool has_had_page;
     struct position position;
     struct sub_socket socket;
-    /* The node that the socket is connected to (or CLIENT_ANY), and the node that was tried
-     * last. */
+    /* Endpoint indexes. `slot` is the node that the socket is connected to, or CLIENT_ANY if it is
+     * not connected. `tried` is the node that was tried last. */
     uint32_t slot, tried;
     uint64_t moved_ms;
     uint64_t sampled_ms; /* when the socket was last checked for incoming bytes */
-    uint32_t page_bytes; /* see page_size.h */
-    bool from_now;       /* the head of the log must be requested before anything else */
+    uint32_t page_bytes; /* size of the next page to request; see page_size.h */
+    /* The follower starts after the newest change, and must first request that change's id. */
+    bool from_now;
     /* The follower starts at the oldest change in the log. If the log is trimmed before the first
      * page arrives, the starting point moves forward instead of causing an error. */
     bool from_oldest;
-    /* The follower was opened by ca_follow_state without a cursor, so it must begin with a reset
-     * (stream_state.h), unless it is a named consumer with a stored position. */
+    /* The follower was opened by ca_follow_state without a cursor, so it must begin with a reset,
+     * which loads the state from a checkpoint (stream_state.h). Cleared if the follower turns out
+     * to be a named consumer with a stored position. */
     bool needs_reset;
-    bool is_held_back; /* changes may be waiting, but a position must be stored first */
+    /* No changes are returned to the program for now, because the named consumer's position must
+     * first be read from the cluster or updated there. */
+    bool is_held_back;
     /* The follower has stopped, because all endpoints belong to another cluster. */
     bool has_lost_cluster;
     bool was_denied; /* the last read was denied */
@@ -42,18 +46,20 @@ struct ca_follow {
     uint64_t pause_ms;     /* earliest time for the next request */
     uint64_t ahead_due_ms; /* deadline for lagging nodes to catch up; 0 if no node lags */
     struct ca_error error; /* the error that stopped the follower */
-    /* The error that will stop the follower if a change that matches its topics was trimmed. */
+    /* A saved CA_TRUNCATED error. It is copied to `error` only if a trimmed change turns out to
+     * match the follower's topics. */
     struct ca_error truncated;
     struct ca_row row; /* the current change from the live stream */
     struct ca_bytes row_tags[TEXTS_MAX];
     struct stream_state *state; /* set by ca_follow_state; NULL if only the log is followed */
     struct stream_place *place; /* the stored position of a named consumer, or NULL */
     void (*tick)(struct ca_follow *follow, uint64_t now); /* called periodically; may be NULL */
-    uint32_t busy_ms; /* the library must be called again within this time; 0: no limit */
+    uint32_t busy_ms; /* maximum time until the next poll of the handle; 0 for no limit */
 };
 
-/* Returns false while the id to start at is not known. A follower opened with ca_follow_state has
- * no such id until it is reset, unless it was given a cursor. */
+/* Returns true once the change id at which the follower starts is known. A follower from
+ * ca_follow_state that has neither a cursor nor a stored position does not know the id before its
+ * first reset. */
 static inline bool stream_has_start(const struct ca_follow *follow)
 {
     return !follow->from_now && !follow->from_oldest && !follow->needs_reset;

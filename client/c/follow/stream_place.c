@@ -14,7 +14,9 @@ enum place_phase {
     PLACE_READING,     /* the stored position is not known yet */
     PLACE_REGISTERING, /* no position was stored, so the start position is being stored */
     PLACE_RUNNING,
-    PLACE_REMOVING,  /* the stored position is being removed before a reset */
+    /* The stored position is being removed before a reset, in which the program discards its data
+     * and reloads it (stream_state.h). */
+    PLACE_REMOVING,
     PLACE_SUSPENDED, /* no position is stored during a reset */
 };
 
@@ -31,9 +33,10 @@ struct stream_place {
      * position last sent to the cluster, and `sent` is the position that the cluster has
      * confirmed. */
     uint64_t done, sending, sent;
-    /* The earliest time for the next request, and when the hold must be renewed. */
+    /* `due_ms` is the earliest time for the next request. At `renew_ms`, the position is sent even
+     * if it is unchanged, to restart the retention period `hold_s`. */
     uint64_t due_ms, renew_ms;
-    uint64_t acked;    /* log time at which our last position report was stored; 0 if unknown */
+    uint64_t acked;    /* cluster time at which our last position was stored; 0 if unknown */
     uint64_t check_ms; /* when to check next whether another process uses this consumer name */
     /* When control last returned to the program, and when to poll for replies next. */
     uint64_t left_ms, poll_ms;
@@ -94,8 +97,8 @@ static void start_at(struct ca_follow *follow, const struct row *row, uint64_t n
     place->done = place->sent = row->position;
 }
 
-/* Handles the reply with the stored position. If there is none, the consumer is new and starts
- * where its options say. */
+/* Handles the reply with the stored position. If no position is stored, the consumer is new, and
+ * starts at the position given in its options. */
 static void on_read(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct ca_follow *follow = request->owner;
@@ -115,8 +118,9 @@ static void on_read(struct ca *ca, struct client_request *request, const struct 
     }
 }
 
-/* Logs a warning if another process has changed the consumer's row. Each report sets the row's
- * `acked`, so a value that differs from ours reveals another writer. */
+/* Logs a warning if another process has changed the consumer's row in the cluster. The row's
+ * `acked` timestamp is updated whenever a position is stored. If it differs from the timestamp of
+ * our last write, another process has written the row. */
 static void on_checked(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct stream_place *place = ((struct ca_follow *)request->owner)->place;
@@ -161,7 +165,7 @@ static bool is_for_ever(const struct ca_error *error)
 }
 
 /* Handles the reply to a position report. If the cluster rejects the start position, the follower
- * continues to its first read, which reports what is wrong. */
+ * still proceeds to its first read of the log, and that read reports the error to the program. */
 static void on_sent(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct ca_follow *follow = request->owner;
@@ -309,10 +313,11 @@ bool stream_place_holds_back(struct ca_follow *follow, uint64_t now)
     return now < place->wait_until_ms;
 }
 
-/* If the program spent a long time outside the library, the next change is held back briefly so
- * that the position can be stored. The node may have closed the connection meanwhile, and the
- * program could leave again before a new connection is open, so the position would never arrive. A
- * change that was already held back does not wait again. */
+/* If the program spent a long time outside the library, delays the next change briefly so that the
+ * position can be stored first. The node may have closed the connection in the meantime, and
+ * reconnecting makes progress only inside library calls. Without the delay, each call could return
+ * before the connection is open, and the position would never be sent. A change that was already
+ * delayed is not delayed again. */
 void stream_place_enter(struct ca_follow *follow, uint64_t now)
 {
     struct stream_place *place = follow->place;

@@ -1,4 +1,5 @@
-/* stream_place.h - the stored position of a follower that is a named consumer.
+/* stream_place.h - stores a follower's log position in the cluster. This applies only to a follower
+ * (a client-side reader of the log) that has a consumer name.
  *
  * The follower starts at the position stored in the cluster. A new consumer stores its starting
  * position before it returns a change, so that a restart cannot begin at a later change. A change
@@ -9,12 +10,12 @@
 
 #include "client/c/follow/stream.h"
 
-/* Makes the follower a named consumer if the options ask for that. Fails with CA_USAGE if the name
+/* Makes the follower a named consumer if options->consumer is set. Fails with CA_USAGE if the name
  * or `hold_s` is invalid, or with CA_NOMEM. */
 enum ca_code stream_place_open(struct ca_follow *follow, const struct ca_follow_options *options);
 
-/* Returns false until the stored position was read. The follower must send no other request until
- * then. */
+/* Returns false while a named consumer's position has not yet been read from the cluster. During
+ * that time, the follower must send no other request. */
 bool stream_place_is_known(const struct ca_follow *follow);
 
 /* Returns true if no change may be returned yet, because a position must be stored first. Also
@@ -30,13 +31,14 @@ void stream_place_leave(struct ca_follow *follow);
 /* Marks all changes returned so far as processed. */
 void stream_place_done(struct ca_follow *follow);
 
-/* stream_place_suspend stops storing positions when a reset begins, and stream_place_resume starts
- * again once the program has received the complete state. If `forget` is true, the stored position
- * is also removed, so that the consumer does not resume at that position after a crash. */
+/* Positions are not stored during a reset, in which the program discards its data and reloads it
+ * (stream_state.h). Call stream_place_suspend when the reset begins, and stream_place_resume once
+ * the program has received the complete state. If `forget` is true, the stored position is also
+ * removed, so that the consumer does not resume at that position after a crash. */
 void stream_place_suspend(struct ca_follow *follow, bool forget);
 void stream_place_resume(struct ca_follow *follow);
 
-/* Sends the last position, and waits a moment for the reply. */
+/* Sends the last position, and waits briefly for the reply. */
 void stream_place_close(struct ca_follow *follow);
 
 #endif

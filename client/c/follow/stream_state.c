@@ -13,18 +13,23 @@
 enum { PAUSE_MS = 1000, PAUSE_MS_MAX = 30000, BUSY_MS = 1, IDLE_MS = 100 };
 
 enum phase {
-    PHASE_LOG,        /* the log is read; errors may lead to a reset */
-    PHASE_LOAD,       /* finds and copies a checkpoint; the caller still has its old rows */
-    PHASE_FIRST_PAGE, /* there is no checkpoint; the first page of the log triggers the reset */
+    /* The log is being read. Some errors lead to a reset, in which the caller discards its data and
+     * receives the whole state again. */
+    PHASE_LOG,
+    PHASE_LOAD,       /* a checkpoint is being downloaded; the caller still has its old data */
+    PHASE_FIRST_PAGE, /* no checkpoint exists; CA_RESET is returned after the first log page */
     PHASE_ROWS,       /* returns the rows of the checkpoint */
     PHASE_END,        /* the follower has stopped; follow->error says why */
 };
 
 struct stream_state {
     enum phase phase;
-    struct texts tags;     /* the requested tags, borrowed from follow->topics */
-    struct ca_error cause; /* the error that caused the reset; zeroed if there was no cursor */
-    /* Remove the named consumer's stored position once a checkpoint is available for the reset. */
+    struct texts tags; /* the requested tags, borrowed from follow->topics */
+    /* The error that caused the reset. Zeroed for the initial reset of a follower without a
+     * cursor. */
+    struct ca_error cause;
+    /* True if the named consumer's stored position must be removed as soon as a checkpoint has been
+     * downloaded. */
     bool forgets_position;
     struct temporary_file copy;
     struct checkpoint_loader loader;
@@ -96,14 +101,15 @@ static enum ca_code begin_load(struct ca_follow *follow)
         client_log(follow->ca, "checkpoint loaded too late:",
                    "the changes after it were trimmed in the meantime; every_s of the checkpointer "
                    "is too short");
-    /* The cluster no longer has the history that we followed, so other reads must not wait for its
-     * change ids. */
+    /* The cluster no longer has the log that we followed, for example after a restore. Forget the
+     * highest change id seen, so that other reads do not wait for an id from the old log. */
     if (state->cause.code == CA_REFUSED)
         follow->ca->seen = 0;
     stream_place_suspend(follow, state->cause.code == CA_REFUSED);
     /* If the follower reads only some tags, its stored position must be removed before the reset.
-     * Otherwise, after a restart, another node might find that no matching change was trimmed, and
-     * let the consumer resume at that position with a half-loaded state. */
+     * Otherwise the program could restart during the reset, and reach another node that finds that
+     * no change with those tags was trimmed. That node would accept the old position, and the
+     * program would continue with a half-loaded state. */
     state->forgets_position = follow->place != NULL && state->cause.code == CA_TRUNCATED &&
                               (state->tags.count > 0 || follow->ca->reads_some);
     leave_log(follow);
@@ -127,8 +133,8 @@ static void close_copy(struct stream_state *state)
 }
 
 /* Starts to read the log from its first change, because there is no checkpoint. CA_RESET makes the
- * caller discard its data, so it is returned only after the first page has shown that no matching
- * change was trimmed. */
+ * caller discard its data, so CA_RESET is returned only after the first page has shown that no
+ * matching change was trimmed. */
 static enum ca_code start_without(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;
@@ -154,8 +160,8 @@ static enum ca_code reset_to_start(struct ca_follow *follow)
     return CA_RESET;
 }
 
-/* Moves the follower's position to the checkpoint's cursor. This happens only at the last row;
- * until then, the follower's cursor stays empty. */
+/* Moves the follower's position to the checkpoint's cursor. This happens only when the checkpoint's
+ * last row is returned; until then, the follower's cursor stays empty. */
 static void go_on_behind(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;
@@ -222,7 +228,8 @@ static bool may_pass(enum err err)
            (err_retryable(err) && err != ERR_NOSPACE && err != ERR_NOMEM && err != ERR_SYSTEM);
 }
 
-/* Schedules a retry with backoff at the next node, which may have a newer list of checkpoints. */
+/* Schedules a retry with exponential backoff. The retry goes to the next node, because that node
+ * may have a newer list of checkpoints. */
 static enum ca_code pause(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;
@@ -266,8 +273,8 @@ static enum ca_code load(struct ca_follow *follow, uint32_t wait_ms)
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-/* Returns the next row of the checkpoint. The last row must stay valid until the next call, so only
- * that call closes the file. */
+/* Returns the next row of the checkpoint. A returned row points into the open file and must stay
+ * valid until the next call. The file is therefore closed one call after the last row. */
 static enum ca_code next_row(struct ca_follow *follow, const struct ca_row **row)
 {
     struct stream_state *state = follow->state;

@@ -1,15 +1,16 @@
 /* stream_state.h - loads the state from a checkpoint for a follower opened with ca_follow_state.
  *
- * In a "reset", the follower returns CA_RESET, which tells the program to discard its data. It then
- * returns the rows of a checkpoint, and continues with the changes in the log. */
+ * In a "reset", the follower returns CA_RESET, which tells the program to discard its data. The
+ * follower then returns the rows of a checkpoint, and continues with the changes in the log. */
 #ifndef CLIENT_C_FOLLOW_STREAM_STATE_H
 #define CLIENT_C_FOLLOW_STREAM_STATE_H
 
 #include "client/c/follow/stream.h"
 
-/* Makes an open follower load its state from checkpoints. It begins with a reset unless
- * `has_cursor` is true, or it is a consumer with a stored position. Fails with CA_NOMEM, or with
- * CA_REFUSED if the temporary file for a checkpoint cannot be created. */
+/* Makes an open follower load its state from checkpoints. The follower begins with a reset, unless
+ * `has_cursor` is true or the follower is a named consumer with a position stored in the cluster.
+ * Fails with CA_NOMEM, or with CA_REFUSED if the temporary file for a checkpoint cannot be
+ * created. */
 enum ca_code stream_state_open(struct ca_follow *follow, bool has_cursor);
 
 /* Returns true if stream_state_next has something to do before the log is read. */

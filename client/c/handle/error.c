@@ -1,4 +1,4 @@
-/* error.c - reports failures to the program, through the error of the last call and through its log
+/* error.c - reports failures to the program, through ca_last_error and through the program's log
  * callback. */
 #include "client/c/handle/client.h"
 

@@ -1,6 +1,6 @@
-/* page_size.h - how many bytes a watch or a follower asks for. If the connection breaks during a
- * page, the whole page is lost, so pages must be small enough to get through between two
- * disconnects. Pure. */
+/* page_size.h - chooses how many bytes a watch or a log follower requests per page. If the
+ * connection breaks during a page, the whole page is lost, so pages must be small enough to get
+ * through between two disconnects. These functions have no side effects. */
 #ifndef CLIENT_C_HANDLE_PAGE_SIZE_H
 #define CLIENT_C_HANDLE_PAGE_SIZE_H
 
@@ -8,8 +8,9 @@
 
 enum { PAGE_SIZE_MIN = 32 << 10, PAGE_SIZE_MAX = 1 << 20, PAGE_SIZE_QUICK_MS = 2000 };
 
-/* These functions return the next page size, after an interrupted and after a complete page. In
- * both the argument and the result, 0 stands for the full size. */
+/* Both functions return the size of the next page. Call page_size_after_cut if a disconnect
+ * interrupted the last page, and page_size_after_page if it arrived completely. In both `bytes` and
+ * the result, 0 stands for PAGE_SIZE_MAX. */
 static inline uint32_t page_size_after_cut(uint32_t bytes)
 {
     uint32_t smaller = (bytes != 0 ? bytes : PAGE_SIZE_MAX) / 4;

@@ -2,9 +2,9 @@
  * transit.
  *
  * The traffic on a connection may be this request or its reply, or may belong only to other
- * requests. A PING distinguishes the two cases: its PONG arrives after the node has read the
- * request, and after each reply that the node had sent by then. So traffic cannot keep a lost
- * request waiting forever. Pure. */
+ * requests. A PING distinguishes the two cases. When the PONG arrives, the node has read the
+ * request, and every reply sent before the PONG has been received. Unrelated traffic therefore
+ * cannot keep a lost request waiting forever. This module performs no I/O and reads no clock. */
 #ifndef CLIENT_C_HANDLE_PATIENCE_H
 #define CLIENT_C_HANDLE_PATIENCE_H
 
@@ -14,7 +14,7 @@
 /* The state of one transmission of a request. To initialize it, zero it and set `sent_ms`. */
 struct patience {
     uint64_t sent_ms;
-    uint64_t probe_ms; /* when the PING was sent; 0: none */
+    uint64_t probe_ms; /* when the PING was sent, or 0 if no PING was sent */
     bool has_arrived;  /* an earlier PING has shown that the node has the request */
 };
 
@@ -26,8 +26,8 @@ struct patience_link {
 
 enum patience_verdict {
     PATIENCE_OVERDUE,
-    PATIENCE_PROBE,   /* send a PING, set probe_ms, and ask again soon */
-    PATIENCE_WAIT,    /* ask again soon */
+    PATIENCE_PROBE,   /* send a PING, set probe_ms, and call patience_check again soon */
+    PATIENCE_WAIT,    /* call patience_check again soon */
     PATIENCE_RESTART, /* the request may only just have arrived, so restart its timer */
 };
 

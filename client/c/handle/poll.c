@@ -9,15 +9,17 @@
 
 enum {
     TICK_MS = 10,
-    SLOW_TICK_MS = 50, /* the longest wait while the next step depends on both a reply and timers */
+    SLOW_TICK_MS = 50, /* the longest wait while both replies and timers must be checked */
     WAITING_MS = 250,  /* the longest wait while a request is in flight */
-    /* If the current node has not reported the log time after this long, all nodes are asked for
-     * it. */
+    /* A put needs the cluster's current time (the log time, or `born`), which nodes report in reply
+     * to a hello request. If the current node has not reported the time after this delay, all nodes
+     * are asked. */
     BORN_ELSEWHERE_MS = 200,
     QUIET_MS = 1000, /* the longest wait when nothing is in progress */
     BORN_MS = 50,    /* interval between hellos while a put needs the log time */
     DENIED_COUNT = 7,
-    /* Denied hellos before giving up; the second is sent after rereading the credentials file. */
+    /* A node counts as denying access after it has rejected this many hellos in a row. The
+     * credentials file is reloaded before the second hello. */
     HELLO_DENIED_COUNT = 2,
 };
 
@@ -51,8 +53,8 @@ static void send_hellos(struct ca *ca, uint64_t now)
         ca->born_due_ms = now + BORN_MS;
 }
 
-/* Periodically sends a hello to learn the current members and their addresses. Nodes report them
- * only to clients that authenticate with a key. */
+/* Periodically sends a hello to learn the current members and their addresses. Nodes report the
+ * members only to clients that authenticate with a key. */
 static void refresh_members(struct ca *ca, uint64_t now)
 {
     uint32_t slot;
@@ -88,8 +90,8 @@ static void on_lost(const struct ca *ca, struct client_request *request)
 }
 
 /* Returns how long to sleep while a request is still unsent. A request that waits for a handshake
- * or a hello is sent as soon as the reply arrives. That reply wakes the handle, so the sleep can be
- * long. A long sleep keeps a large number of clients from spinning while they wait for busy
+ * or a hello is sent as soon as the node responds. The response wakes the handle, so the sleep can
+ * be long. A long sleep keeps a large number of clients from spinning while they wait for busy
  * nodes. */
 static uint64_t unsent_wait_ms(const struct ca *ca, uint64_t now)
 {
@@ -144,7 +146,8 @@ static void tick_request(struct ca *ca, struct client_request *request, const bo
 /* Returns true if every node has rejected this client several times in a row. A few rejections are
  * tolerated, because a node that is starting does not know its clients yet. Repeatedly rejected
  * handshakes mean that the client key or the server key is wrong. All nodes validate a certificate
- * in the same way, so once one node has rejected the certificate, unreachable nodes are ignored. */
+ * in the same way, so once one node has rejected the certificate, unreachable nodes are assumed to
+ * reject it too. */
 static bool is_denied(const struct ca *ca)
 {
     uint32_t denying = 0, unreachable = 0;
@@ -175,8 +178,8 @@ static void deny(struct ca *ca, struct client_request *request)
     requests_finish(ca, request, NULL);
 }
 
-/* Ticks every request. The table is mostly empty, so the scan starts where it found the first
- * request last time. */
+/* Handles the timeouts and retries of every request. The table is mostly empty, so the scan starts
+ * at the index where the previous scan found its first request. */
 static void tick_requests(struct ca *ca, const bool *disconnected, uint64_t now)
 {
     uint64_t count = ca->request_count, seen = 0, end = ca->first_place + ca->table_size;
@@ -213,7 +216,8 @@ static void tick(struct ca *ca)
     ca->denied = is_denied(ca);
     find_disconnected(ca, disconnected, now);
     tick_requests(ca, disconnected, now);
-    /* Choose the node again now, before the requests that need another node are resent. */
+    /* The call above may have found that the current node is unusable. Choose a node again before
+     * the affected requests are resent. */
     home_tick(ca, now);
     wait_log_tick(ca, now);
     pipeline_tick(ca);
@@ -285,8 +289,8 @@ uint32_t ca_poll(struct ca *ca, uint32_t wait_ms)
     return client_poll(ca, wait_ms) + ready_readers(ca);
 }
 
-/* Caps the wait for followers that are loading a checkpoint, because ca_fd does not signal the
- * progress of that work. */
+/* Shortens `wait_ms` if a follower is loading a checkpoint, because ca_fd does not signal the
+ * progress of the load. */
 static uint32_t shortest_wait_of_followers(const struct ca *ca, uint32_t wait_ms)
 {
     for (const struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next)
@@ -304,8 +308,9 @@ static bool is_long_polling(const struct ca *ca, const struct client_request *re
            ca->nodes[request->slot].conn.up && now + QUIET_MS <= request->attempt.due_ms;
 }
 
-/* Caps the wait for pending fallback endpoints and due hellos. A connection that is not up has its
- * own timers, and wakes the handle when it comes up. */
+/* Shortens `wait_ms` if a node with a fallback endpoint (fallback.h) is still connecting, or if a
+ * hello is due soon. A hello counts only if its connection is up; any other connection has its own
+ * timers, and wakes the handle when it comes up. */
 static uint32_t shortest_wait_of_nodes(const struct ca *ca, uint64_t wait_ms, uint64_t now)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {

@@ -20,8 +20,8 @@ static void note_born(struct ca *ca, uint64_t born)
         ca->born_ms = ca->received_ms;
 }
 
-/* Records the log time from a hello. An older server reports 0, which is ignored if another server
- * has recently reported a time. */
+/* Records the cluster's current time (the log time) from a hello reply. Older servers report 0. A 0
+ * is ignored if another server has recently reported a time. */
 static void note_log_now(struct ca *ca, uint64_t log_now)
 {
     enum { RECENT_MS = 10000 };
@@ -74,8 +74,9 @@ static uint64_t *min_id_of(struct message *request)
     }
 }
 
-/* Clears the highest seen id, including in pending requests, so that reads do not wait for ids of
- * another history. */
+/* Forgets the highest change id that the handle has seen, and clears `min_id` in pending requests.
+ * Called when the log's history id changes, as it does after a restore, so that reads do not wait
+ * for change ids from the old log. */
 static void forget_seen(struct ca *ca)
 {
     ca->seen = 0;
@@ -149,17 +150,17 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
     note_born(ca, hello->born);
     note_log_now(ca, hello->now);
     if (cluster[0] == 0 && ca->cluster[0] != 0)
-        /* The node may still bootstrap another cluster, so it needs another hello before it is
-         * used. */
+        /* The node belongs to no cluster yet, and may still bootstrap a different cluster than
+         * ours. Do not use it until a later hello reports its cluster. */
         return;
     uint32_t current = ca->endpoints.current;
     endpoints_ready(&ca->endpoints, slot);
-    if (ca->home.is_on) /* home_tick decides whether to move */
+    if (ca->home.is_on) /* in single-node mode, home_tick chooses the current node */
         ca->endpoints.current = current;
 }
 
-/* After a denied hello, requests a reload of the credentials file. It may have a new certificate by
- * now, which the next hello presents. */
+/* After a denied hello, requests a reload of the credentials file. If the file has a new
+ * certificate, the next hello presents that certificate. */
 static void on_hello_failed(struct ca *ca, uint32_t slot, const struct message_failed *failed)
 {
     if (!span_is(failed->error, err_name(ERR_DENIED)))
@@ -179,7 +180,8 @@ static enum err_outcome outcome_by_name(struct span name, enum err error)
     return span_is(name, "none") ? ERR_OUTCOME_NONE : err_outcome(error);
 }
 
-/* Returns true if the caller named a position that the log may never have reached. */
+/* Returns true if the request refers to a log position that the handle has not seen itself, and
+ * that may therefore not exist. */
 static bool may_not_exist(const struct ca *ca, const struct message *request)
 {
     switch (request->type) {
@@ -206,17 +208,17 @@ static bool is_lag(const struct ca *ca, const struct message *request, enum err 
 }
 
 /* Returns true if a read that failed with a disk error or corruption should be retried, because
- * another node may have intact data. Each node is asked once: waiting does not help if all are
- * corrupt. */
+ * another node may have intact data. Each node is tried only once, because further retries do not
+ * help if all nodes are corrupt. */
 static bool is_damage(const struct ca *ca, const struct client_request *request, enum err err)
 {
     return (err == ERR_CORRUPT || err == ERR_IO) && request->message.type != MESSAGE_PUT &&
            !request->pinned && request->attempt.count < ca->endpoints.count;
 }
 
-/* Returns true if a failed request should be retried. An outcome request that gets E_OPEN is
- * retried only if it aborts the write. If a server is too old to know the request type, each server
- * is tried once. */
+/* Returns true if a failed request should be retried. A query for the outcome of a write can fail
+ * with E_OPEN (outcome not yet known); the query is retried only if it also asks to abort the
+ * write. If a server is too old to know the request type, each server is tried once. */
 static bool is_worth_retry(const struct ca *ca, const struct client_request *request,
                            const struct message_failed *failed, enum err err)
 {
@@ -229,9 +231,9 @@ static bool is_worth_retry(const struct ca *ca, const struct client_request *req
     return failed->retryable || is_lag(ca, message, err) || is_damage(ca, request, err);
 }
 
-/* After E_DENIED, arranges to reload and present the certificate again, because the node may have
- * restarted or the certificate may have been renewed. Returns true if the request should be
- * retried, which happens only once. */
+/* After E_DENIED, arranges to reload the certificate and present it again, because the node may
+ * have restarted or the certificate may have been renewed. Returns true if the request should be
+ * retried. A request is retried at most once for this reason. */
 static bool can_renew(struct ca *ca, struct client_request *request, enum err err)
 {
     if (err != ERR_DENIED || ca->renewal == NULL || request->renewed ||
@@ -243,10 +245,10 @@ static bool can_renew(struct ca *ca, struct client_request *request, enum err er
     return true;
 }
 
-/* Returns true if a denied put should be retried with a new txid. This happens if a node accepted
- * the write before it learned that the key was revoked. The log then rejects the txid permanently,
- * although the credentials file may have another key by now. The txid is replaced only once, and
- * never if the caller chose it. */
+/* Returns true if a denied put should be retried with a new transaction id (txid). A node can
+ * accept a write before it learns that the client's key was revoked. The cluster then records a
+ * permanent denial for that txid. The credentials file may have a valid key by now, but only a new
+ * txid can succeed. The txid is replaced at most once, and never if the caller chose it. */
 static bool can_rename(const struct ca *ca, const struct client_request *request, enum err err,
                        enum err_outcome outcome)
 {
@@ -266,7 +268,7 @@ static void rename_write(struct ca *ca, struct client_request *request)
 
 /* Returns true if the only attempt of a put was rejected as too old, and the library chose its
  * txid. No other attempt can exist, so the write has not taken effect. It can safely be retried
- * with a newer creation time (`born`), which the reply has provided. */
+ * with a newer creation time (`born`), taken from the reply. */
 static bool was_born_too_early(const struct client_request *request, enum err err)
 {
     return err == ERR_OUTCOME_EXPIRED && request->message.type == MESSAGE_PUT && !request->named &&
@@ -282,10 +284,10 @@ static void renew_born(struct ca *ca, struct client_request *request)
     pipeline_refused(ca, request);
 }
 
-/* Retries a write that failed only because a validator had rejected the same txid before the
- * program's current call began. The call is a new attempt, so the write's creation time (`born`) is
- * advanced to the time of that rejection. Replies to earlier transmissions are then ignored,
- * because they say nothing about transmissions with the newer `born`. */
+/* Retries a write that got an old rejection: a validator had rejected the same txid before the
+ * program's current API call began. The current call counts as a new attempt, so the write's
+ * creation time (`born`) is advanced to `rejected_at` to get past the old rejection. Replies to
+ * earlier transmissions are ignored from now on, because they apply only to the old `born`. */
 static void pass_rejection(struct ca *ca, struct client_request *request, uint64_t rejected_at)
 {
     if (request->message.put.born < rejected_at)
@@ -329,7 +331,7 @@ static void on_failed(struct ca *ca, struct client_request *request, uint32_t se
     error->current = failed->current;
     if (checkpoint_reply_copy_one(failed->checkpoint, &ca->checkpoint))
         error->checkpoint = &ca->checkpoint;
-    /* Delay the retry until the credentials file has been reloaded, so that it uses the new
+    /* Delay the retry until the credentials file has been reloaded, so that the retry uses the new
      * certificate. */
     if (err == ERR_DENIED)
         refusal.retry_after_ms = credentials_renewal_wait_ms(ca, clock_now_ms());
@@ -382,8 +384,9 @@ static void note_progress(struct ca *ca, const struct message *reply)
     }
 }
 
-/* Delivers a pushed page, and returns true if the request stays open for more. Replies to earlier
- * sends are ignored from then on, because they are older than the position of the watch. */
+/* Delivers a watch page if the node has announced that more pages will follow for the same request.
+ * Returns true if the request stays open for those pages. Replies to earlier transmissions of the
+ * request are ignored from now on, because the watch has moved past them. */
 static bool accept_push(struct ca *ca, struct client_request *request, uint32_t send,
                         const struct message *reply)
 {
@@ -419,8 +422,8 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
     struct client_request *request = requests_find(ca, reply.request >> 8);
     if (request == NULL)
         return; /* the request has finished; this reply was late */
-    /* The reply carries only the low byte of the send number. Find the latest send with that low
-     * byte. */
+    /* The transmissions of a request are numbered, but the reply carries only the low byte of that
+     * number. Find the latest transmission whose number has this low byte. */
     uint32_t send = (request->attempt.count & ~0xffu) | (reply.request & 0xff);
     if (send > request->attempt.count)
         send -= 256;

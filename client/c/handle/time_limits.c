@@ -4,10 +4,11 @@
 
 enum {
     HOLD_MS = 50, /* interval between checks of a request that has reached its time limit */
-    /* Replaces HOLD_MS for an unsent request if the caller has set no timeout. */
+    /* Used instead of HOLD_MS for an unsent request whose timeout can be extended, such as a
+     * background request or a request with the default timeout. */
     LONG_HOLD_MS = 1000,
-    CONNECTING_MAX_MS = 20000, /* the most that handshakes can add to a timeout */
-    STALL_MS = 4500,           /* how long retransmissions may stall a long message */
+    CONNECTING_MAX_MS = 20000, /* maximum extension of a timeout while handshakes are running */
+    STALL_MS = 4500,           /* how long TCP retransmissions may stall a large message */
     WORKING_MAX_MS = 60000,
 };
 
@@ -38,7 +39,7 @@ static void tick_sent(struct ca *ca, struct client_request *request, uint64_t no
 }
 
 /* Returns true if the handshake or hello with a node is making progress. The kernel of a frozen
- * node still accepts connections, so the node gets extra time only after it has sent its
+ * node still accepts connections, so the node gets extra time only after it has sent its ZMTP
  * greeting. */
 static bool is_connecting(const struct ca *ca, const struct node *node, uint64_t now_ms)
 {
@@ -50,9 +51,9 @@ static bool is_connecting(const struct ca *ca, const struct node *node, uint64_t
     return now_ms < (conn->up ? node->hello_ms : conn->heard_ms) + silence_ms(ca, node);
 }
 
-/* Returns true if the request is delayed only by a busy connection. A put waits for a hello (which
- * provides the log time) or for earlier puts, and the hello or those puts are themselves waiting
- * for the connection, which is still transferring data. */
+/* Returns true if an unsent request is only queued behind other traffic. Two conditions must hold.
+ * First, the request is waiting for a hello reply (which gives a put the cluster's time) or for
+ * earlier pipelined puts. Second, the node's connection is still transferring data. */
 static bool is_in_line(const struct ca *ca, const struct client_request *request,
                        const struct node *node, uint64_t now_ms)
 {
@@ -76,7 +77,8 @@ static void tick_unsent(struct ca *ca, struct client_request *request, uint64_t 
             (may_connect && is_connecting(ca, node, now_ms)))
             request->is_held = true;
     }
-    /* If the wait has just ended, extend the limit once more so that the request can be sent. */
+    /* Extend the limit while the request is waiting for a connection, and once more after the wait
+     * ends, so that there is time to send the request. */
     if (request->is_held || was_held)
         attempt_hold(&request->attempt,
                      now_ms + (request->attempt.counts_silence ? LONG_HOLD_MS : HOLD_MS));

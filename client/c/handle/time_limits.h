@@ -5,14 +5,15 @@
 
 #include "client/c/handle/client.h"
 
-/* Extends a time limit that has been reached if the request is making progress. Call this before
- * attempt_tick. */
+/* If the request has reached a time limit but is still making progress, extends the limit. Call
+ * this before attempt_tick. */
 void time_limits_tick(struct ca *ca, struct client_request *request, uint64_t now_ms);
 
 /* Marks the request as sent to request->slot. */
 void time_limits_on_sent(struct ca *ca, struct client_request *request, uint64_t now_ms);
 
-/* Handles a `working` notice from the node in `slot`. */
+/* Handles a `working` message, by which the node in `slot` reports that it is still processing a
+ * request. Extends the time limit of `request`, which may be NULL. */
 void time_limits_on_working(struct ca *ca, uint32_t slot, struct client_request *request,
                             const struct message *working);
 

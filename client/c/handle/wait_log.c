@@ -49,8 +49,8 @@ void wait_log_note(struct ca *ca, const struct client_request *request)
                    SPAN_TEXT(has_detail ? said->detail : ""));
 }
 
-/* Returns true if there are followers but no node is ready. Followers need this separate check,
- * because they read a stream and normally have no request in flight. */
+/* Returns true if the handle has followers (readers of the log) but no node is ready. Followers
+ * need this separate check, because they read a stream and normally have no request in flight. */
 static bool has_lost_followers(const struct ca *ca)
 {
     uint32_t slot;

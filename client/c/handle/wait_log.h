@@ -11,9 +11,10 @@ struct client_request;
 struct wait_log {
     uint64_t since_ms; /* when the wait began; 0 if the handle is not waiting */
     bool logged;
-    bool has_news; /* an endpoint has turned out to belong to another cluster */
-    /* The last request timed out. A logged wait then continues even though no request is
-     * pending. */
+    /* An endpoint was found to belong to another cluster, so the wait must be logged again. */
+    bool has_news;
+    /* True if the last request timed out. If the wait was already logged, it is not reported as
+     * over, even though no request is pending. */
     bool has_timed_out;
     bool is_stuck;    /* a request was found stuck since the last tick */
     enum err error;   /* the stuck request's last error */
@@ -23,7 +24,8 @@ struct wait_log {
 /* Records whether an unfinished request is stuck. Call this for each request in a tick. */
 void wait_log_note(struct ca *ca, const struct client_request *request);
 
-/* Logs a line if one is due. Call this after the tick's calls to wait_log_note. */
+/* Logs the start or the end of a wait, if either is due. Call this after the tick's calls to
+ * wait_log_note. */
 void wait_log_tick(struct ca *ca, uint64_t now_ms);
 
 /* Ends the wait. Call this when a request gets its reply. */

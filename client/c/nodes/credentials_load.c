@@ -72,8 +72,9 @@ static void renew(const char *path, struct credentials *last, char wrong[CREDENT
 
 /* ---- KEYFILE.cred ---------------------------------------------------------------------------- */
 
-/* Saves the credentials in KEYFILE.cred. Several processes may share the key. If another process
- * holds the lock, the write is skipped, because that process is writing the same file. */
+/* Saves the credentials in KEYFILE.cred. Several processes may share the key file, so it is locked
+ * during the write. If another process holds the lock, the write is skipped, because that process
+ * is already writing KEYFILE.cred. */
 static void save(const struct credentials *credentials, const char *key_file, const char *path,
                  char wrong[CREDENTIALS_WRONG_MAX])
 {

@@ -90,8 +90,8 @@ void credentials_read_again(struct ca *ca)
 }
 
 /* Only a warning about the credentials file counts as a rejection; a warning about the saved copy,
- * KEYFILE.cred, does not. They are told apart by the path at the start of the warning, which is
- * truncated to 200 bytes. */
+ * KEYFILE.cred, does not. Each warning starts with the path of its file, truncated to 200 bytes, so
+ * the path tells the two cases apart. */
 bool credentials_rejection(const struct ca *ca, char text[CREDENTIALS_REJECTION_MAX])
 {
     const struct credentials_renewal *renewal = ca->renewal;
@@ -163,8 +163,8 @@ static void connect_again(struct ca *ca, uint64_t now_ms)
     }
 }
 
-/* Schedules a new hello on every connection, because a connection keeps the certificate that it
- * last presented. */
+/* Schedules a new hello on every connection, to present the new certificate. A node keeps using the
+ * certificate from a connection's last hello. */
 static void greet_again(struct ca *ca, uint64_t now_ms)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {

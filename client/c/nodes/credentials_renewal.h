@@ -1,4 +1,5 @@
-/* credentials_renewal.h - the credentials file of a handle: its keys and its certificate.
+/* credentials_renewal.h - reloads the credentials file, which holds a handle's keys and
+ * certificate.
  *
  * The file is read again when a node denies a request, because the certificate may have been
  * renewed or the key replaced. If the secret key is in a separate key file, the credentials file is
@@ -31,15 +32,16 @@ void credentials_renewal_warn(struct ca *ca, const char warning[CREDENTIALS_WRON
 /* Requests a reload of the file. Call this when a node denies access. */
 void credentials_renewal_request(struct ca *ca);
 
-/* Returns the milliseconds until a requested reload will have happened, or 0 if none is
+/* Returns how many milliseconds to wait for a requested reload to complete, or 0 if no reload was
  * requested. */
 uint64_t credentials_renewal_wait_ms(const struct ca *ca, uint64_t now_ms);
 
 /* Reloads the file if that is due. If the client's key has changed, reopens all connections. */
 void credentials_renewal_tick(struct ca *ca, uint64_t now_ms);
 
-/* Switches `server_key` to the other server key in the file. Call this when a server does not have
- * the expected key, which can happen while the cluster rotates its key. */
+/* Switches `server_key` to the alternative server key listed in the credentials file. Call this
+ * when a server does not have the expected key, which can happen while the cluster rotates its
+ * key. */
 void credentials_renewal_switch_server_key(struct ca *ca, uint8_t server_key[KEY_SIZE]);
 
 void credentials_renewal_close(struct ca *ca);

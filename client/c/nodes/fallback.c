@@ -9,8 +9,8 @@
 
 enum { HEAD_START_MS = 250 };
 
-/* Makes the fallback endpoint the node's endpoint. A connection cannot be moved in memory, so the
- * node opens a new one. */
+/* Makes the fallback endpoint the node's endpoint. A connection cannot be moved in memory, so a new
+ * connection is opened instead of reusing the fallback connection. */
 static void adopt(struct ca *ca, struct node *node)
 {
     const struct fallback *fallback = node->fallback;

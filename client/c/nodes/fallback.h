@@ -13,7 +13,7 @@ struct node;
 struct fallback {
     struct conn conn; /* used only for the handshake; it carries no requests */
     char endpoint[ADDRESS_TEXT_MAX];
-    uint64_t due_ms; /* when to connect at the latest */
+    uint64_t due_ms; /* when to try this endpoint, even if the first has not failed yet */
 };
 
 void fallback_tick(struct ca *ca, uint64_t now_ms);

@@ -38,8 +38,8 @@ static uint64_t allowance_ms(const struct ca *ca)
     return client_allowance_ms(&ca->nodes[ca->endpoints.current]);
 }
 
-/* Starts a survey of the endpoints other than `except`. Returns false if the handle has too many
- * requests to ask any endpoint. */
+/* Starts a survey of the endpoints other than `except`. Returns false if no request could be
+ * allocated, for example because too many requests are pending. */
 static bool begin(struct ca *ca, uint32_t except, uint64_t now_ms)
 {
     ca->survey = (struct history_survey){.began_ms = now_ms};
@@ -100,7 +100,7 @@ bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint
     uint32_t other = find_slot(ca, present);
     if (other != CLIENT_ANY) {
         client_log(ca, "watch ignores a node with another history:", ca->nodes[slot].endpoint);
-        ca->endpoints.current = other; /* the watch's reports must go to that node too */
+        ca->endpoints.current = other; /* send the watch's progress reports to that node too */
         repeat_at(request, send, other, 0);
         return true;
     }
@@ -124,8 +124,8 @@ static void log_histories(struct ca *ca, const struct node *a, const struct node
     client_log(ca, "warning: the cluster has two histories:", text);
 }
 
-/* The warning is skipped if another ready node has the same history as this node, so that it is not
- * repeated for each node that shares a history. */
+/* The warning about two histories is skipped if another ready node has the same history as this
+ * node. Otherwise it would be repeated for every node with that history. */
 void history_survey_on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello)
 {
     struct node *node = &ca->nodes[slot];

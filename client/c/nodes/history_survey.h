@@ -1,11 +1,12 @@
-/* history_survey.h - decides whether a watch may follow a node into another history.
+/* history_survey.h - decides whether a watch may accept data from a node whose log has a different
+ * history id.
  *
- * Restoring from a backup starts a new history of the log, with a new history id. A single node
- * that was restored by mistake looks like a restored cluster. So before a watch accepts a page of
- * another history, the handle asks its other endpoints for a linearizable read of the log's head,
- * which only a node with a leader can serve. This is the "survey". If one of those nodes still has
- * the watch's history, the watch continues at that node. All watches of a handle share one
- * survey. */
+ * Restoring from a backup starts a new history of the log, with a new history id. To a client, a
+ * single node that was restored by mistake looks like a restored cluster. So before a watch accepts
+ * a page of another history, the handle asks its other endpoints for a linearizable read of the
+ * log's head. This round of requests is the "survey". Only nodes that have a leader can answer it.
+ * If a node that answers still has the watch's history, the watch continues at that node. All
+ * watches of a handle share one survey. */
 #ifndef CLIENT_C_NODES_HISTORY_SURVEY_H
 #define CLIENT_C_NODES_HISTORY_SURVEY_H
 
@@ -21,7 +22,8 @@ struct history_survey {
     uint64_t histories[ENDPOINTS_MAX];
     uint32_t pending; /* requests in flight */
     uint64_t began_ms;
-    uint64_t expires_ms; /* the result applies to requests that were sent before this time */
+    /* The survey's result is reused for watch requests that were sent before this time. */
+    uint64_t expires_ms;
 };
 
 /* Looks at each reply before it is used. Returns true if the reply must be ignored, because the

@@ -7,19 +7,22 @@ enum {
     /* How long to wait for a node that has sent its ZMTP greeting but is not ready yet. Such a node
      * is alive but busy, and more handshakes would only add to its work. */
     BUSY_MS = 10000,
-    /* Delay between connection attempts that get no reply, not even from the kernel. */
+    /* How long a search for a usable node waits for a TCP connection to be established before it
+     * also tries the next node. */
     NEXT_MS = 100,
-    /* Delay before moving from one stale node to the next. A machine that is testing a release (a
-     * release trial) may be out of contact with the cluster only for a limited time, and 16 moves
-     * must fit into that time. */
+    /* Delay before moving on from a stale node (a node whose data may be out of date) to the next
+     * node. The delay must be short: a client machine that is testing a new release may be out of
+     * contact with the cluster only for a limited time, and must be able to try 16 nodes in that
+     * time. */
     STALE_FIRST_MS = 1000,
-    STALE_AGAIN_MS = 10000, /* the same delay once all nodes have been tried */
+    STALE_AGAIN_MS = 10000, /* replaces STALE_FIRST_MS once all nodes have been tried */
     STALE_UNUSED_MS = 2000,
     UNUSED_MS = 10000,
     AVOID_MS = 10000,
     PROBES = 5,
     PROBE_MS = 200,
-    /* Interval between visits to preferred nodes, plus a random delay of up to the same length. */
+    /* Interval between visits, in which the handle probes the nodes that it may prefer to its
+     * current node. A random delay of up to RETURN_MS is added. */
     RETURN_MS = 300000,
 };
 
@@ -91,9 +94,10 @@ static uint64_t busy_ms(const struct ca *ca)
     return max_u64(min_u64(BUSY_MS, ca->options.timeout_ms / 3), ca->options.patience_ms);
 }
 
-/* Returns how long to wait for a connection before trying another node. An attempt that has not
- * reached a node puts no load on it, and a firewall may hide most nodes. So a search waits the full
- * time for a TCP connection only on the handle's first attempt, when no round trip is known yet. */
+/* Returns how long to wait for a connection before trying another node. A search normally waits
+ * only NEXT_MS for the TCP connection, because a firewall may block most nodes, and an attempt that
+ * does not reach a node causes no load. The handle's first attempt waits longer, because no
+ * round-trip time is known yet. */
 static uint64_t patience_ms(const struct ca *ca, const struct conn *conn)
 {
     if (conn->state == CONN_OPEN && conn->zmtp.step != ZMTP_GREETING)
@@ -209,8 +213,8 @@ static bool measure_again(struct ca *ca, struct conn *conn, uint64_t now_ms)
     return true;
 }
 
-/* Returns true if the visit is over. A long TCP round trip can end the visit before the handshake
- * completes. */
+/* Returns true if the visit is over. If the TCP round-trip time already shows that the node is too
+ * far away, the visit ends without waiting for the handshake. */
 static bool advance_visit(struct ca *ca, uint32_t slot, uint64_t now_ms)
 {
     struct node *node = &ca->nodes[slot];
@@ -250,8 +254,9 @@ static void visit(struct ca *ca, uint64_t now_ms)
     }
 }
 
-/* Ends the search, and plans visits to other nodes if the chosen node is far away. Only the TCP
- * round trip is used for this, because every node replies slowly while a fleet connects. */
+/* Ends the search, and plans visits to other nodes if the chosen node is far away. The distance is
+ * judged by the kernel's TCP round-trip time rather than by reply times, because even a nearby node
+ * replies slowly while many clients are connecting. */
 static void end_search(struct ca *ca, uint64_t now_ms)
 {
     ca->home.is_searching = false;
@@ -360,9 +365,10 @@ void home_on_fresh_page(struct ca *ca)
     ca->home.pause_ms = 0;
 }
 
-/* Counts a move to another node, and sets the pause before the next move. Without a leader all
- * nodes are stale, and a fleet that connected to each of them would hinder the recovery. Only a
- * handle that has no current data yet tries them all without a pause. */
+/* Counts a move to another node, and sets the pause before the next move. The pause is needed
+ * because all nodes are stale while the cluster has no leader, and many clients connecting to every
+ * node would slow its recovery. A handle that has never received up-to-date data tries each node
+ * once before it pauses. */
 static void note_move(struct ca *ca)
 {
     struct home *home = &ca->home;
@@ -372,8 +378,9 @@ static void note_move(struct ca *ca)
         home->pause_ms = clock_now_ms() + STALE_FIRST_MS;
 }
 
-/* Background requests get a grace period before their node is avoided. A report that fails during
- * an election, or a late reply from a busy node, must not make a whole fleet move. */
+/* If a background request must be retried, the handle leaves the node only after a grace period.
+ * Otherwise a progress report that fails during an election, or a late reply from a busy node,
+ * would make all clients switch nodes together. */
 void home_on_retry(struct ca *ca, struct client_request *request, uint64_t now_ms)
 {
     struct attempt *attempt = &request->attempt;
@@ -402,8 +409,8 @@ bool home_delays(const struct ca *ca, const struct client_request *request)
 }
 
 /* Disables long polling for a watch's first request to a node, and for a retry after a lost reply.
- * The immediate reply shows whether the node is stale. It also tells a machine that is testing a
- * release that it has contact with the cluster. */
+ * The immediate reply shows whether the node is stale. A client machine that is testing a new
+ * release also needs the reply as proof of contact with the cluster. */
 void home_on_send(struct ca *ca, struct client_request *request, uint32_t slot)
 {
     struct node *node = &ca->nodes[slot];

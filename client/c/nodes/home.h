@@ -3,9 +3,13 @@
  * A handle whose first use is a watch connects to one node at a time, until the program uses the
  * handle to write or to follow the log. Each handle tries the endpoints in its own order
  * (endpoints.h), so that the clients spread over the members. While the handle has no usable node,
- * it "searches": it opens one connection after another, and keeps slow connections open, so that a
- * distant node is still reached. Every few minutes it "visits" (probes) the nodes that it would
- * prefer, and moves only after such a node has answered. */
+ * it "searches": it opens one connection after another. Slow connection attempts are left running,
+ * so that a distant node can still be reached. Every few minutes, the handle "visits" (probes) the
+ * nodes that may be nearer than its current node or that come earlier in its order. It switches to
+ * a visited node only after that node has answered.
+ *
+ * A node is "stale" if its data may be out of date, for example because it has no contact with a
+ * leader. A stale node sets a flag in each page that it sends to a watch. */
 #ifndef CLIENT_C_NODES_HOME_H
 #define CLIENT_C_NODES_HOME_H
 
@@ -18,24 +22,25 @@ struct client_request;
 struct home {
     bool is_on;
     bool is_searching;
-    /* Visits may return to a preferred node; if false, they only look for a nearer node. */
+    /* If true, a visit may also switch to a node because it comes earlier in the handle's order. If
+     * false, a visit switches only to a nearer node. */
     bool is_returning;
     uint64_t tried;     /* nodes tried in this round of the search */
-    uint64_t unvisited; /* nodes that may be better than the current one */
+    uint64_t unvisited; /* nodes that remain to be considered for a visit */
     uint32_t visited;   /* the slot that is being visited, or CLIENT_ANY */
     uint32_t probes;    /* number of probes sent during the current visit */
-    bool was_served;    /* the handle has received a page that was not stale */
-    /* How often the watch has started on a new connection since the last page that was not
-     * stale. */
+    bool was_served;    /* the handle has received at least one up-to-date page */
+    /* Number of times that the watch has moved to a new connection since its last up-to-date
+     * page. */
     uint32_t moves;
-    /* Until this time, a stale node does not cause a connection to another node. */
+    /* While a stale node is connected, the search opens no further connection before this time. */
     uint64_t pause_ms;
     uint64_t return_ms;
     uint64_t due_ms; /* when home_tick must be called next */
 };
 
-/* Switches the handle to using one node at a time. Does nothing if the handle has been used for
- * something else. */
+/* Switches the handle to using one node at a time. Does nothing if the handle has already been used
+ * for anything other than a watch. */
 void home_begin(struct ca *ca);
 
 /* Leaves the single-node mode, and connects to all nodes. */
@@ -55,11 +60,11 @@ void home_need(struct ca *ca, uint32_t slot, uint64_t now_ms);
 /* Looks for another node, because the node in `slot` cannot serve the handle at present. */
 void home_avoid(struct ca *ca, uint32_t slot, uint64_t now_ms);
 
-/* Call this for each page of a watch that is not stale. */
+/* Call this whenever a watch receives a page that is not marked as stale. */
 void home_on_fresh_page(struct ca *ca);
 
-/* Call this when a request must be sent again. Decides whether that is a reason to switch to
- * another node. */
+/* Call this when a request must be sent again. Decides whether the handle should switch to another
+ * node. */
 void home_on_retry(struct ca *ca, struct client_request *request, uint64_t now_ms);
 
 /* Returns true if the retry of a request should wait for the connection that is being opened. */

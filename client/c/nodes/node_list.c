@@ -10,8 +10,8 @@
 
 /* ---- adding nodes ---------------------------------------------------------------------------- */
 
-/* Sets up a node in `slot`, which must be the first unused slot or the slot of an obsolete node,
- * and starts to connect to `endpoint`. */
+/* Sets up a node at index `slot` of ca->nodes, and starts to connect to `endpoint`. `slot` must be
+ * the first unused index, or the index of a node for which is_obsolete() is true. */
 static enum err connect_node(struct ca *ca, uint32_t slot, const char *endpoint)
 {
     struct node *node = &ca->nodes[slot];
