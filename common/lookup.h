@@ -1,7 +1,8 @@
-/* lookup.h - runs a blocking call of the resolver in a thread of its own.
+/* lookup.h - runs a blocking call to the DNS resolver in a thread of its own.
  *
- * The resolver cannot be interrupted, so a lookup that is closed early continues, and its thread
- * frees it. Host names are looked up in address.h, and SRV records in protocol/net/srv_lookup.h. */
+ * The resolver cannot be interrupted. If a lookup is closed early, its thread keeps running, and
+ * frees the lookup when the call returns. Host names are looked up in address.h, and SRV records in
+ * protocol/net/srv_lookup.h. */
 #ifndef COMMON_LOOKUP_H
 #define COMMON_LOOKUP_H
 

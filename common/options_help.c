@@ -11,7 +11,8 @@ enum { COLUMNS = 100, INDENT = 30, LABEL_BYTES_MAX = 96 };
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* Placeholder names for the values of options whose kind is not descriptive enough. */
+/* The placeholder that --help shows for an option's value, where the generic TEXT or PATH would say
+ * too little. */
 static const struct {
     const char *option, *value;
 } value_names[] = {

@@ -5,7 +5,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* Both return -1 and set errno on failure. */
+/* Both functions return -1 and set errno on failure. */
 static inline int pidfd_for(pid_t pid)
 {
     return (int)syscall(SYS_pidfd_open, pid, 0);

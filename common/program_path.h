@@ -10,8 +10,9 @@ enum { PROGRAM_PATH_MAX = PATH_MAX + 64 };
 
 /* Looks for a program in the directory of the running executable, and then in
  * ../libexec/changeagent, where `make install` puts the programs that users do not start directly.
- * If it is in neither, `path` is set to the first location. Returns ERR_SYSTEM, with errno set, if
- * the path of the running executable cannot be determined. */
+ * If the program is in neither directory, `path` is set as if it were next to the running
+ * executable. Returns ERR_SYSTEM, with errno set, if the path of the running executable cannot be
+ * determined. */
 MUST_USE enum err program_path(const char *name, char path[PROGRAM_PATH_MAX]);
 
 #endif

@@ -9,7 +9,7 @@
 
 static const struct {
     bool is_duration;
-    uint64_t scale; /* in nanoseconds or bytes; 0: there are no suffixes */
+    uint64_t scale; /* nanoseconds or bytes per unit; 0 if suffixes are not accepted */
     const char *description;
 } units[] = {
     [UNIT_NONE] = {false, 0, "a whole number"},
@@ -72,8 +72,8 @@ static struct span take_range(struct span *rest, uint8_t first, uint8_t last)
 }
 
 /* Multiplies 0.DIGITS by `scale`, starting at the last digit. Returns false if the product is not
- * an integer. If it is an integer, so is every intermediate result, so the loop can stop at the
- * first remainder. */
+ * an integer. The product is an integer only if every intermediate result is, so the loop stops at
+ * the first division that leaves a remainder. */
 static bool scale_fraction(struct span digits, uint64_t scale, uint64_t *product)
 {
     *product = 0;
@@ -86,7 +86,8 @@ static bool scale_fraction(struct span digits, uint64_t scale, uint64_t *product
     return true;
 }
 
-/* Removes one number with its suffix, and adds it to `total`. */
+/* Consumes one number and its suffix from `rest`, and adds the value, in nanoseconds or bytes, to
+ * `total`. */
 static bool add_part(struct span *rest, bool is_duration, uint64_t *total)
 {
     uint64_t whole, fraction;

@@ -25,7 +25,8 @@ bool quantity_parse_suffixed(struct span text, enum unit unit, uint64_t *value);
  * in _ms, _s or _mib. The caller must not pass a name in which _s means "per second". */
 enum unit unit_of_name(const char *name);
 
-/* Returns what a unit accepts, for messages: "a whole number of seconds (such as 90 or 7d)". */
+/* Describes the values that are valid for `unit`, for use in error messages. An example is "a whole
+ * number of seconds (such as 90 or 7d)". */
 const char *unit_describe(enum unit unit);
 
 #endif

@@ -1,6 +1,8 @@
-/* secret_mask.h - PURE: hides the parts of a message that also occur in secret data, because a
- * program that rejects its input often quotes it. Every sequence of six or more bytes that occurs
- * in both is replaced with asterisks. */
+/* secret_mask.h - PURE: hides the parts of a message that also occur in secret data.
+ *
+ * A program that rejects its input often quotes that input in its error message. Every sequence of
+ * six or more bytes that occurs in both the message and the secret data is replaced with
+ * asterisks. */
 #ifndef COMMON_SECRET_MASK_H
 #define COMMON_SECRET_MASK_H
 
@@ -9,7 +11,7 @@
 enum { SECRET_MASK_TEXT_MAX = 1000 };
 
 struct secret_mask {
-    char text[SECRET_MASK_TEXT_MAX]; /* the result so far */
+    char text[SECRET_MASK_TEXT_MAX]; /* the message as masked so far */
     struct span original;
     uint64_t window;              /* the last six bytes of the secret data */
     bool has_run[UINT16_MAX + 1]; /* set for the hash of each six-byte run in `original` */

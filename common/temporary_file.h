@@ -6,7 +6,7 @@
 #include "common/err.h"
 
 struct temporary_file {
-    int fd; /* -1: not open */
+    int fd; /* -1 if the file is not open */
     bool has_name;
     char path[512];
 };

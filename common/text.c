@@ -100,8 +100,9 @@ void base64_encode(struct span data, struct bytes *out)
         encode(SPAN(data.data + whole, data.size - whole), sodium_base64_VARIANT_ORIGINAL, out);
 }
 
-/* libsodium rejects unused bits that are not zero, which other encoders may leave. The last group
- * is therefore decoded with digits in place of its padding, and the extra bytes are dropped. */
+/* Other encoders may leave nonzero unused bits before the padding, and libsodium rejects such
+ * input. To accept it, this function replaces each padding character with 'A' before decoding, and
+ * then drops the extra bytes. */
 bool base64_decode(struct span text, struct bytes *out)
 {
     enum { UNPADDED = sodium_base64_VARIANT_ORIGINAL_NO_PADDING };

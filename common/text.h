@@ -42,14 +42,14 @@ bool parse_u64(struct span text, uint64_t *number);
 /* Copies the text and adds a NUL. If it does not fit, truncates it and returns false. */
 bool span_to_string(char *to, size_t capacity, struct span text);
 
-/* Removes the first line from `rest`, which is not empty, and returns it without its newline. The
- * last line does not have to end with a newline. */
+/* Removes the first line from `rest`, which must not be empty, and returns the line without its
+ * newline. The last line does not have to end with a newline. */
 struct span span_take_line(struct span *rest);
 
 bool string_starts_with(const char *text, const char *prefix);
 
-/* Returns a copy, which the caller frees with bytes_free. Exits if memory runs out, so it is not
- * for the client library. */
+/* Returns a copy, which the caller frees with bytes_free. Exits if memory runs out, so the client
+ * library must not call this function. */
 char *string_copy(const char *text);
 
 /* Writes DIRECTORY/NAME, truncated if it does not fit, and returns `path`. */

@@ -11,7 +11,7 @@
 
 enum { TIME_TEXT_SIZE = 32 };
 
-/* Writes the text of a time in nanoseconds since 1970, and a NUL. */
+/* Formats `ns`, a time in nanoseconds since 1970, as a NUL-terminated string. */
 void time_text(uint64_t ns, char text[TIME_TEXT_SIZE]);
 
 #endif

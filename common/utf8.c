@@ -28,7 +28,7 @@ bool utf8_is_valid(struct span text)
     const uint8_t *at = text.data, *end = at + text.size;
     while (at < end) {
         if (end - at >= 8 && (load_u64(at) & 0x8080808080808080u) == 0) {
-            at += 8; /* ASCII */
+            at += 8; /* all eight bytes are ASCII */
             continue;
         }
         size_t size = first_size(at, end);
