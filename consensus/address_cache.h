@@ -1,9 +1,9 @@
 /* address_cache.h - the IP address at which each member was last reached.
  *
  * After a restart, DNS may still return the former address of a member that has moved, or nothing.
- * The cache is kept in identity/peer-addresses so that this server finds the member anyway. It is
- * only a suggestion: the file is not synced, and a peer must authenticate with its key pair
- * wherever it is reached. */
+ * The cache is kept in identity/peer-addresses so that this server finds the member anyway. A
+ * cached address is only a hint: the file is not synced, and a peer must authenticate with its key
+ * pair wherever it is reached. */
 #ifndef CONSENSUS_ADDRESS_CACHE_H
 #define CONSENSUS_ADDRESS_CACHE_H
 
@@ -14,7 +14,7 @@ struct address_cache {
     const char *data;
     uint32_t count;
     struct address_cache_entry {
-        char endpoint[RAFT_ENDPOINT_MAX]; /* as in the list of members */
+        char endpoint[RAFT_ENDPOINT_MAX]; /* the member's endpoint in the Raft configuration */
         char address[RAFT_ENDPOINT_MAX];  /* tcp://IP:PORT */
     } at[RAFT_PEERS_MAX];                 /* oldest first */
 };

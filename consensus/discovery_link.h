@@ -33,8 +33,8 @@ void discovery_link_on_down(struct discovery_link *discovery, uint32_t neighbour
  * discovery is waiting for to `status->waits_for`. */
 void discovery_link_on_status(struct discovery_link *discovery, struct raft_status *status);
 
-/* Sends the reply to HINTS again if its field `was_member` or `unsettled` has changed. A server is
- * unsettled while it has no leader, or is disconnected from a member. */
+/* Resends the reply to HINTS if the reply's `was_member` or `unsettled` field has changed since it
+ * was last sent. A server is unsettled while it has no leader, or is disconnected from a member. */
 void discovery_link_tick(struct discovery_link *discovery, const struct raft_status *status);
 
 #endif

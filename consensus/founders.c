@@ -74,7 +74,8 @@ enum err founders_find_host(const struct service_base *base, char host[SERVER_AD
     return ERR_CONFIG;
 }
 
-/* Counts the names in a list separated by commas or spaces. Returns true if it contains `own`. */
+/* Counts the names in a list separated by commas or spaces. Returns true if the list contains the
+ * name `own`. */
 static bool count_names(const char *list, const char *own, uint64_t *count)
 {
     bool found = false;

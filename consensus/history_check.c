@@ -25,8 +25,9 @@ static void on_down(void *owner, uint32_t slot)
 }
 
 /* Sends MEET, whose reply carries the history id, to each member that has not replied yet. After
- * the timeout, a member that still accepts connections counts as a conflict: members do not reply
- * to an unknown public key, such as the key of a node with a new disk. */
+ * the timeout, a member that still accepts connections counts as a conflict. Its silence does not
+ * show that it is down, because members ignore unknown public keys, such as the key of a node with
+ * a new disk. */
 static void step(void *owner)
 {
     struct history_check *check = owner;

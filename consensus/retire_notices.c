@@ -4,8 +4,8 @@
 #include "protocol/net/handshakes.h"
 
 enum {
-    /* The event loop has room for this many connections. If there are more members, they take
-     * turns. */
+    /* The event loop has room for this many connections. If more members were removed, they are
+     * contacted in groups of this size, each group for TURN_MS at a time. */
     OPEN_MAX = 8,
     TURN_MS = 10000,
 };
@@ -50,8 +50,8 @@ static void on_ping(void *owner)
 {
 }
 
-/* Retries are frequent, so that a site that comes back gets the notice before it elects a
- * leader. */
+/* Connection attempts are frequent, so that removed members that come back online receive RETIRE
+ * before they elect a leader among themselves. */
 static const struct dialer_options dialer_options = {.up = send_notice,
                                                      .down = on_down,
                                                      .message = on_reply,

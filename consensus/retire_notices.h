@@ -1,5 +1,6 @@
-/* retire_notices.h - after force-new-cluster was run on this node, sends RETIRE to each member that
- * it removed, until the member replies or joins the new cluster.
+/* retire_notices.h - after force-new-cluster was run on this node, tells each member that the
+ * command removed to stop serving the old cluster. The message, RETIRE, is repeated until the
+ * member replies or joins the new cluster.
  *
  * The removed members are not peers of the Raft core. This node opens a separate connection to the
  * peer port of each member, and ignores everything on it except the reply. */
@@ -18,7 +19,7 @@ struct retire_notice {
     bool has_reply;
 };
 
-/* A zeroed struct is closed. */
+/* It is safe to close a zeroed struct. */
 struct retire_notices {
     struct loop *loop;
     const struct keys *keys;
@@ -31,11 +32,13 @@ void retire_notices_open(struct retire_notices *notices, struct loop *loop, cons
                          const struct raft *raft, const char *data);
 void retire_notices_close(struct retire_notices *notices);
 
-/* Call it a few times per second, with the status of the core. */
+/* Connects to the removed members and sends RETIRE. Call a few times per second, with the status of
+ * the Raft core. */
 void retire_notices_tick(struct retire_notices *notices, const struct raft_status *status);
 
-/* Returns how many members force-new-cluster has removed on this node, or 0 if the node's history
- * id is no longer the one that force-new-cluster created. */
+/* Returns the number of members that force-new-cluster removed when it was run on this node.
+ * Returns 0 if the node's history id, which identifies the lineage of its log, has changed since
+ * that run. */
 uint32_t retire_notices_count(const struct retire_notices *notices, const struct raft *raft);
 
 #endif

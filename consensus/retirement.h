@@ -7,7 +7,7 @@
  *
  * A block-level copy of a member, such as a clone of its virtual machine, has that member's key
  * pair. If force-new-cluster is run on such a copy while the original member keeps running, no node
- * is retired. retirement_link.h has the messages and the file. */
+ * is retired. retirement_link.h handles the messages and stores the state on disk. */
 #ifndef CONSENSUS_RETIREMENT_H
 #define CONSENSUS_RETIREMENT_H
 
@@ -22,7 +22,8 @@ enum {
 
 /* The state that survives a restart. A zeroed record means that no notice has been received. */
 struct retirement_record {
-    /* The record applies only while this node has this history and this incarnation. */
+    /* This node's history id, and its incarnation, which identifies one lifetime of its data
+     * directory. The record is discarded if either changes. */
     uint64_t history, incarnation;
     uint64_t successor; /* the history that replaced ours; 0 if not retired */
     uint64_t sender;    /* incarnation of the member that sent the notice */
@@ -31,8 +32,8 @@ struct retirement_record {
 
 struct retirement {
     struct retirement_record record;
-    /* The successor and the sender from a notice that cannot be accepted yet, because its sender
-     * was still sending claims for our history. */
+    /* The `successor` and `sender` of a notice on which the decision was postponed, because the
+     * sender had recently sent a claim for our history. */
     uint64_t pending, pending_sender;
     uint64_t claimed_since_ms; /* time of the sender's first claim after its notice, or 0 */
 };
@@ -44,7 +45,8 @@ struct retirement_notice {
 
 enum retirement_verdict { RETIREMENT_UNDECIDED, RETIREMENT_ACCEPTED, RETIREMENT_DISMISSED };
 
-/* Resets the state unless the record is for this history and this incarnation. */
+/* Sets this node's current history id and incarnation. Resets all other state if they differ from
+ * the values in the record. */
 void retirement_set_self(struct retirement *retirement, uint64_t history, uint64_t incarnation);
 
 /* Handles a member's notice that it has replaced our history. The member repeats the notice while

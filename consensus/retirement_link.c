@@ -64,8 +64,9 @@ static enum retirement_verdict judge(struct retirement_link *link, uint32_t slot
     return retirement_on_notice(&link->state, &notice, link->peers->loop->now_ms);
 }
 
-/* Replies only once the notice is decided and, if accepted, saved. The sender repeats the notice
- * until it gets a reply, so a failed save is retried. */
+/* Handles a RETIRE message. Replies only after the message has been dismissed, or has been accepted
+ * and saved to disk. The sender repeats RETIRE until it gets a reply, so a failed save is
+ * retried. */
 static void on_retire(struct retirement_link *link, uint32_t slot, const struct message *message)
 {
     struct raft_status status;

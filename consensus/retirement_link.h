@@ -17,11 +17,11 @@ struct retirement_link {
     struct peer_link *peers;
     const char *data; /* the data directory */
     struct retirement state;
-    struct retirement_record saved; /* as in the file */
+    struct retirement_record saved; /* the record that is currently stored on disk */
     uint64_t claimed_ms[RAFT_PEERS_MAX];
 };
 
-/* Reads the file. All arguments are borrowed. */
+/* Loads the state from identity/retired. All arguments are borrowed. */
 void retirement_link_open(struct retirement_link *link, const struct raft *raft,
                           struct peer_link *peers, const char *data);
 
@@ -38,8 +38,8 @@ bool retirement_link_blocks(const struct retirement_link *link, const struct mes
 bool retirement_link_on_message(struct retirement_link *link, uint32_t slot,
                                 const struct message *message);
 
-/* Call it with each status of the Raft core. If the node is retired, it changes `status` to show
- * the role "retired" and no leader. */
+/* Call whenever a status is read from the Raft core. If the node is retired, changes `status` to
+ * show the role "retired" and no leader. */
 void retirement_link_on_status(struct retirement_link *link, struct raft_status *status);
 
 /* Returns a retired node to service. Returns ERR_IO if the file cannot be written; the node then

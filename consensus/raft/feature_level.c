@@ -32,8 +32,8 @@ void feature_level_flush(struct raft *raft)
 }
 
 /* Returns true if this node is the leader and the cluster's level is lower than this build
- * supports. The applied level is only known to be current once the first entry of this term and
- * this leader's last level proposal have been applied. */
+ * supports. Returns false while `raft->feature_level` may be out of date, that is, until the leader
+ * has applied both the first entry of its term and its own latest proposal of a level. */
 static bool is_lower(const struct raft *raft)
 {
     return raft->role == ROLE_LEADER && raft->applied >= raft->term_first &&

@@ -8,7 +8,8 @@
 
 #include "consensus/raft/core.h"
 
-/* In a new cluster, proposes the initial level, so that it is stored together with entry 1. */
+/* In a new cluster, proposes the initial level, so that the proposal is stored together with the
+ * first log entry. */
 void feature_level_flush(struct raft *raft);
 void feature_level_tick(struct raft *raft);
 

@@ -30,9 +30,9 @@ static struct forwarded *find(struct forwards *forwards, struct span record)
     return NULL;
 }
 
-/* Forgets the forwarded writes that have timed out or are committed. If `raft->epoch` has changed,
- * because the leader changed or the link to it broke, forgets all writes: messages may have been
- * lost, so the api process proposes everything again.
+/* Forgets the forwarded writes that have timed out or are committed. Forgets all writes if
+ * `raft->epoch` has changed, which means that the leader changed or the link to the leader broke.
+ * In that case messages may have been lost, and the api process proposes its pending writes again.
  *
  * A write is forgotten as soon as it is committed, without waiting for it to be applied. If its
  * entry turns out to be stale (see may_follow_stale), the api retries the write, and that retry can
@@ -67,9 +67,10 @@ bool forwards_admit(struct raft *raft, struct span record)
 }
 
 /* Returns the first log index at which to search for an earlier copy of a write from the sender at
- * `slot`. An entry can still tell the sender the outcome if it is uncommitted, or if the sender had
- * not stored it when it forwarded the write. A peer sends its writes and its acknowledgements on
- * one connection, so the latter holds for all entries after its match index. */
+ * `slot`. Only entries from which the sender can still learn the outcome are searched: uncommitted
+ * entries, and entries that the sender had not yet stored when it forwarded the write. The second
+ * group starts after the sender's match index, because writes and acknowledgements arrive in order
+ * on one connection. */
 static uint64_t first_unanswered(const struct raft *raft, uint32_t slot)
 {
     bool is_known =
@@ -83,10 +84,11 @@ static struct span body_of(struct span record)
 }
 
 /* Returns true if `record` may be a necessary retry, sent because `entry` turned out to be stale.
- * An entry is stale if what it inherits from existing keys (inheritance.h) is out of date when it
- * is applied; it then does not complete the write. The peer can apply such an entry and forward the
- * write again before sending its acknowledgement. That retry has an `inherit` field or a different
- * body. */
+ *
+ * A write can inherit tags and the private flag from existing keys (inheritance.h). Its entry is
+ * stale if these values are out of date at apply time, and the write must then be retried. A peer
+ * can apply the stale entry and forward the retry before it acknowledges the entry. The retry is
+ * recognized by its `inherit` field, or by a body that differs from the entry's. */
 static bool may_follow_stale(struct span entry, struct span record)
 {
     struct inheritance mark;
@@ -110,7 +112,8 @@ bool forwards_is_replicating(const struct raft *raft, uint32_t slot, struct span
     return false;
 }
 
-/* Small entries are looked up too, because a large write may end in a small ABORT entry. */
+/* Small entries are looked up too, because a large write that is aborted appears in the log as a
+ * small ABORT entry. */
 void forwards_on_append(struct raft *raft, struct span record)
 {
     struct forwarded *found = find(&raft->forwards, record);

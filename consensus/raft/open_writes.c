@@ -67,8 +67,9 @@ static bool same_sender(const struct refused_write *a, const struct refused_writ
            a->to_incarnation == b->to_incarnation;
 }
 
-/* Sends the queued rejections that have the same sender and error as the oldest one. The records
- * that identify the rejected writes need only their txids and scopes. */
+/* Sends the queued rejections that have the same sender and error as the oldest one. core_refuse
+ * takes log records, so a stub record is built for each rejected write. The stub needs only the
+ * fields that identify the write, `txid` and `scope`. */
 static void send_refusals(struct raft *raft)
 {
     struct bytes *all = &raft->open_writes.refused, records = {0};
@@ -100,7 +101,7 @@ void open_writes_after_step(struct raft *raft)
     }
     if (open->refused.size == 0)
         return;
-    if (raft->txids.size == 0) /* otherwise this step has already sent a rejection */
+    if (raft->txids.size == 0) /* this step of the Raft core has not sent a rejection yet */
         send_refusals(raft);
     else
         raft->dirty = true;

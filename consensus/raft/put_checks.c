@@ -50,9 +50,9 @@ static void remove_at(struct raft *raft, uint32_t place)
     memmove(check, check + 1, (--checks->count - place) * sizeof *check);
 }
 
-/* Records a verdict. A rejection is sent directly instead of through the queue of open_writes.h,
- * because queued rejections cannot carry the validator's message. That is safe because no other
- * write is rejected in this step. */
+/* Records the validators' verdict on a waiting put. A rejection is sent directly instead of through
+ * the queue of open_writes.h, because queued rejections cannot carry the validator's message.
+ * Sending directly is safe because no other write is rejected in this step of the Raft core. */
 void put_checks_on_checked(struct raft *raft, const struct raft_input *in)
 {
     const struct message_checked *checked = &in->message->checked;
@@ -66,7 +66,7 @@ void put_checks_on_checked(struct raft *raft, const struct raft_input *in)
     const struct peer_head head = {.from = check->to, .from_incarnation = check->to_incarnation};
     raft->dirty = true;
     if (checked->index < checks->after) {
-        check->ticket = 0; /* the verdict is outdated; the next flush asks again */
+        check->ticket = 0; /* validators changed meanwhile; put_checks_flush asks again */
         return;
     }
     if (checked->error.size == 0) {

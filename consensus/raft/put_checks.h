@@ -1,14 +1,16 @@
-/* put_checks.h - puts that wait at the leader for the verdict of validators.
+/* put_checks.h - holds puts (client writes) at the leader until the validators have accepted or
+ * rejected them. The validators' decision is called the verdict.
  *
  * A validator entry is a log entry that changes the table of validators. Every later put must be
  * validated against a table that includes that change, even after a change of leader. Each node
  * therefore tracks `put_checks.after`: initially the last index of the loaded log, then the index
- * of each validator entry that it appends. A put enters the log only when this node has applied
- * that index, and the verdict is based on that index or a later one. The code in validator/ decides
- * which validators are called, and how.
+ * of each validator entry that it appends. A put enters the log only if this node has applied the
+ * log up to `after`, and the put was validated against the table as of `after` or later. The code
+ * in validator/ decides which validators are called, and how.
  *
- * A put does not overtake an earlier put from the same sender. The index field of a proposal, which
- * the leader overwrites, identifies the sender; 0 means that the put needs no ordering. */
+ * A put does not overtake an earlier put from the same sender. Until the leader assigns a log
+ * index, the index field of a proposal holds an id of the sender, or 0 if the put needs no
+ * ordering. */
 #ifndef CONSENSUS_RAFT_PUT_CHECKS_H
 #define CONSENSUS_RAFT_PUT_CHECKS_H
 
@@ -53,6 +55,6 @@ void put_checks_finish(struct raft *raft, struct put_check *check);
 void put_checks_refuse(struct raft *raft, struct put_check *check, enum err err);
 
 raft_rule put_checks_on_checked; /* handles a verdict (the CHECKED message) */
-raft_rule put_checks_on_checker; /* the process that asks the validators was started or lost */
+raft_rule put_checks_on_checker; /* handles the start or loss of the validator process */
 
 #endif

@@ -1,4 +1,5 @@
-/* put_checks_append.c - requests verdicts and appends accepted puts; see put_checks.h. */
+/* put_checks_append.c - asks the validators for their verdicts on waiting puts, and appends the
+ * accepted puts to the log; see put_checks.h. */
 #include "consensus/raft/put_checks.h"
 
 #include "consensus/raft/cluster_clock.h"
@@ -40,9 +41,10 @@ static void ask(struct raft *raft, struct put_check *check)
         .ticket = check->ticket, .index = checks->after, .record = bytes_span(&check->record)};
 }
 
-/* Returns the cell of a hash set that holds this put's sender, or else a free cell, which contains
- * 0. Sender ids are already hashes, so they are not hashed again. A put that needs no ordering has
- * the sender 0, so it is never found. */
+/* Looks up the put's sender in the hash set `set`. Returns the cell that holds the sender's id, or
+ * a free cell (value 0) if the sender is not in the set. Sender ids are already hashes, so they are
+ * not hashed again. A put that needs no ordering has the sender id 0, and so always gets a free
+ * cell. */
 static uint64_t *find_sender(uint64_t *set, size_t size, const struct put_check *check)
 {
     uint64_t sender = entry_index_of(bytes_span(&check->record));

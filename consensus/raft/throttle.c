@@ -5,10 +5,11 @@ static bool is_catching_up(const struct raft *raft, const struct peer *peer)
     return peer->votes && peer->next < raft->log.held && raft->now_ms < peer->throttle.until_ms;
 }
 
-/* Adds `bytes` of credit, plus the credit that has accrued since the last call. */
+/* Adds `bytes` to a lagging voter's credit, which is the number of bytes that the leader may commit
+ * without delay. Also adds THROTTLE_BYTES_PER_MS for each millisecond since the last call. */
 static void add_credit(const struct raft *raft, struct throttle *throttle, int64_t bytes)
 {
-    /* Limit the debt to the size of the largest commit. */
+    /* The credit may become negative, but by no more than the size of the largest commit. */
     const int64_t min = -(int64_t)RAFT_WAITING_BYTES;
     int64_t passed_ms = (int64_t)(raft->now_ms - throttle->credited_ms);
     int64_t credit = throttle->credit + passed_ms * THROTTLE_BYTES_PER_MS + bytes;

@@ -3,9 +3,10 @@
  * A voter that receives old entries more slowly than new ones are written would never catch up, and
  * the cluster could not lose another voter without a long pause. So while such a voter is receiving
  * entries, the commit index advances by at most half as many bytes as the voter is sent, plus
- * THROTTLE_BYTES_PER_MS. Writers then get their replies later. To keep writers from timing out, a
- * commit is never delayed by more than THROTTLE_WAIT_MS. Committing later is always safe. A voter
- * that is down or stuck does not slow writers. */
+ * THROTTLE_BYTES_PER_MS. This byte allowance is called the voter's credit. Delaying commits delays
+ * the replies to writers. To keep writers from timing out, a commit is never delayed by more than
+ * THROTTLE_WAIT_MS. Committing later is always safe. A voter that is down or stuck does not slow
+ * writers. */
 #ifndef CONSENSUS_RAFT_THROTTLE_H
 #define CONSENSUS_RAFT_THROTTLE_H
 

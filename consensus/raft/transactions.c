@@ -5,10 +5,13 @@
 #include "consensus/raft/proposals.h"
 #include "consensus/raft/put_checks.h"
 
-/* Appends an ABORT for the write and rejects it. During a leadership transfer the log must not
- * grow, so the write is only rejected. Otherwise, a write that arrived after its deadline is not
- * rejected here, because it may be a retry of a write that succeeded: its sender learns the outcome
- * when the ABORT is applied. */
+/* Appends an ABORT entry for the write, and sends a rejection to the write's sender. There are two
+ * exceptions.
+ *
+ * During a leadership transfer the log must not grow, so only the rejection is sent.
+ *
+ * Outside a transfer, a write that arrived after its deadline gets only the ABORT, because it may
+ * be a retry of a write that succeeded. Its sender learns the outcome when the ABORT is applied. */
 static void abort_write(struct raft *raft, struct open_write *write)
 {
     struct entry entry;
@@ -40,7 +43,8 @@ static bool is_prepared(const struct raft *raft, const struct open_write *write)
     return write->prepared != 0 && write->prepared <= raft->commit;
 }
 
-/* Queues the write for validation again, because the validators have changed since its verdict. */
+/* Queues the write for validation again, because the validators have changed since the write was
+ * validated. */
 static void judge_again(struct raft *raft, struct open_write *write)
 {
     const struct peer_head head = {.from = write->to, .from_incarnation = write->to_incarnation};
@@ -71,9 +75,9 @@ static void commit_prepared(struct raft *raft)
     open->count = kept;
 }
 
-/* Assigns a PREPARE entry to the new writes. Any entry appended since the last flush will do,
- * because it was not sent before these writes arrived. If there is no such entry, appends a
- * no-op. */
+/* Assigns a PREPARE entry to the new writes. Any entry appended since the last transactions_flush
+ * can serve as the PREPARE, because it had not been sent to the followers when these writes
+ * arrived. If there is no such entry, appends a no-op. */
 static void prepare_new(struct raft *raft)
 {
     struct open_writes *open = &raft->open_writes;

@@ -3,9 +3,9 @@
  * Writes reach such a table through all nodes, so the per-client limits of a single node cannot
  * keep one writer from filling it. A writer may add a record only while it uses less space than
  * remains free, counted both in records and in bytes. One writer therefore gets half of the table,
- * two get a third each, and there is always room for another (the dynamic threshold of Choudhury
- * and Hahne). Writers without a public key count as a single writer. This is not replicated
- * state. */
+ * two get a third each, and there is always room for another writer (the dynamic threshold of
+ * Choudhury and Hahne). Writers without a public key count as a single writer. The accounting is
+ * local to the leader, and is not replicated. */
 #ifndef CONSENSUS_RAFT_WRITER_SHARES_H
 #define CONSENSUS_RAFT_WRITER_SHARES_H
 
