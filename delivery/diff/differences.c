@@ -140,7 +140,8 @@ enum ca_code differences_next_key(struct differences *differences, struct differ
     enum ca_code code = differences_peek(differences, &differences->from, &from);
     if (code != CA_OK)
         return code;
-    /* Read both points in the same history, so that a restore between the reads is noticed. */
+    /* Require the same history id (the lineage of the log) for both points, so that a restore from
+     * a backup between the two reads is detected. */
     memcpy(differences->to.point.history, differences->from.point.history,
            sizeof differences->to.point.history);
     code = differences_peek(differences, &differences->to, &to);

@@ -24,7 +24,8 @@ struct difference {
     const struct ca_row *from, *to; /* NULL: the key is absent at that point */
     /* The DIFFERENCE_ bits of the parts that differ; only DIFFERENCE_DATA if one row is NULL. */
     unsigned parts;
-    /* The key is private, and stays private although the row `to` is not marked as private. */
+    /* True if the key is already private and will stay private, even though the row `to` lacks the
+     * header that marks a value as private. */
     bool keeps_mark;
     bool may_be_private; /* the key is new, and may be a private file that was moved */
 };
@@ -33,15 +34,15 @@ struct differences_side {
     struct ca_point point;
     struct ca_page *page;
     uint32_t next;  /* index of the next row in `page` */
-    bool has_asked; /* with `is_key`: the key has already been read */
+    bool has_asked; /* true once the key has been read; used only if `is_key` is set */
 };
 
-/* Set the first four members and both points, and zero the rest. */
+/* The caller sets the first four members, `from.point` and `to.point`, and zeroes the rest. */
 struct differences {
     struct ca *ca;
     const char *prefix;
-    bool is_key;       /* `prefix` is exactly one key */
-    const char *after; /* only keys after this one; NULL: all */
+    bool is_key;       /* treat `prefix` as a single key instead of a prefix */
+    const char *after; /* if not NULL, compare only the keys that sort after this key */
     struct differences_side from, to;
     bool has_looked_ahead, deletes_private; /* see differences_check_move */
 };
@@ -60,8 +61,8 @@ unsigned differences_compare_except(const struct ca_row *from, const struct ca_r
 enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
                               const struct ca_row **row);
 
-/* Sets a point to the newest change. With a linearizable handle, that includes every write that the
- * cluster has acknowledged. */
+/* Sets `*point` to the newest change. If `ca` uses linearizable reads, the point includes every
+ * write that the cluster has acknowledged. */
 enum ca_code differences_find_head(struct ca *ca, struct ca_point *point);
 
 /* Returns the next difference, which is borrowed until the next call. Returns CA_AGAIN after the
@@ -73,12 +74,13 @@ enum ca_code differences_next(struct differences *differences, struct difference
 enum ca_code differences_next_key(struct differences *differences, struct difference *difference);
 
 /* Sets `may_be_private` for an added key if any private key is deleted, because the private file
- * may have been moved to the added key. Call it for each difference. For the first added key, it
- * may read the rest of the prefix. Returns an error of ca_scan_at. */
+ * may have been moved to the added key. Call this function for each difference. At the first added
+ * key, the function may scan the remaining keys under the prefix for deletions. Returns an error of
+ * ca_scan_at. */
 enum ca_code differences_check_move(struct differences *differences, struct difference *difference);
 void differences_close(struct differences *differences);
 
-/* Returns the name of the part 1 << bit. */
+/* Returns the name of the enum difference_part whose value is 1 << bit. */
 const char *difference_part_name(unsigned bit);
 
 /* Writes the names of the parts that differ as the array `differs`. */
@@ -91,7 +93,7 @@ struct span difference_data(const struct ca_row *row);
 bool difference_is_private(const struct difference *difference);
 
 /* Returns true if the key is or may be private, or if the data on either side contains a
- * cryptographic private key. The hunks must then not be shown unless the user asks for them. */
+ * cryptographic private key. The diff of a secret must not be shown unless the user asks for it. */
 bool difference_is_secret(const struct difference *difference);
 
 /* Appends the hunks of a unified diff of the data. Returns false if the data differs and is not

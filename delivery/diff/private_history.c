@@ -9,8 +9,8 @@
 
 /* A probe is a request about a single key. A complete listing of the prefix's past changes makes
  * probes unnecessary for keys that never existed, but the listing may be arbitrarily long. So one
- * page of the listing is read after every QUESTIONS_PER_PAGE probes, which together cost more than
- * the page. */
+ * page of the listing is read after every QUESTIONS_PER_PAGE probes. A page costs less than that
+ * many probes. */
 enum { QUESTIONS_PER_PAGE = 512, PAGE_ROWS = 4000 };
 
 enum mark { MARK_UNKNOWN, MARK_NONE, MARK_PRIVATE };
@@ -48,15 +48,17 @@ static bool needs_question(const struct private_history *history, struct span ke
             string_table_find(&history->listed, key) != STRING_TABLE_NONE);
 }
 
-/* Returns true if this row shows whether the key was private. A deletion without the private mark
- * shows nothing, because a deletion with explicit tags does not inherit the private mark. */
+/* Returns true if this row shows whether the key was private. A deletion that lacks the private
+ * mark (the header that makes a value private) is inconclusive, because a deletion with explicit
+ * tags does not inherit the private mark. */
 static bool decides_mark(const struct ca_row *row)
 {
     return !row->removes || row_is_private(row);
 }
 
-/* Returns the private mark that a probe found, and sets `*id` to the row that shows it, if any.
- * Returns MARK_UNKNOWN if the probe failed, or if its page ends before the key's last value. */
+/* Returns whether the probed key was private (MARK_PRIVATE) or not (MARK_NONE). Sets `*id` to the
+ * id of the row that the answer comes from, if there is such a row. Returns MARK_UNKNOWN if the
+ * probe failed, or if its page ends before the key's last value. */
 static enum mark mark_of(const struct key_probe *probe, uint64_t *id)
 {
     struct ca_page_info info;
@@ -82,11 +84,13 @@ static enum mark newer_mark(const struct key_probe *own, const struct key_probe 
     return own_id > index_id ? own_mark : index_mark;
 }
 
-/* Finds out, for each symbolic link target that is not cached yet, whether it is private. It reads
- * a target's current value instead of its history, because a node must read a whole put for each
- * row of a history. The target's index key (split_file.h), which rarely exists, is probed first. If
- * that probe fails, the value is not read, because a client limit that stopped the probe would stop
- * that read too. */
+/* Finds out, for each symbolic link target that is not cached yet, whether it is private. Reads the
+ * target's current value, because its history is more expensive: the server must read a whole put
+ * for each row of a history.
+ *
+ * The target's index key (split_file.h), which rarely exists, is probed first. If that probe fails,
+ * the value is not read, because a per-client limit that blocked the probe would also block the
+ * read. */
 static enum ca_code probe_targets(struct private_history *history, const char *const *keys,
                                   uint32_t count)
 {
@@ -136,7 +140,8 @@ static enum ca_code ask_together(struct private_history *history, const struct s
     return code;
 }
 
-/* If the key's last value is newer than change `*id`, updates `*id` and `*is_private` from it. */
+/* If the key's last value is newer than change `*id`, updates `*id` and `*is_private` from that
+ * value. */
 static enum ca_code take_newer_mark(struct ca *ca, struct span key, uint64_t *id, bool *is_private)
 {
     char name[CHANGE_KEY_MAX + 1];

@@ -11,24 +11,27 @@
 /* Sets `*is_private` from the last value of the key. Returns an error of ca_history. */
 enum ca_code private_history_of_key(struct ca *ca, struct span key, bool *is_private);
 
-/* Like private_history_of_key, for the file that a key under `prefix` belongs to. The file may or
- * may not have been split (split_file.h), so three keys are checked: `key`, the file's own key and
- * its index key. The newest value among them decides. */
+/* Like private_history_of_key, for the file that a key under `prefix` belongs to. A file is stored
+ * either under a single key, or split into parts that an index key describes (split_file.h). Three
+ * keys are therefore checked: `key`, the key of the unsplit file, and the index key. The result
+ * comes from whichever has the newest value. */
 enum ca_code private_history_of_file(struct ca *ca, const char *prefix, struct span key,
                                      bool *is_private);
 
 enum { PRIVATE_HISTORY_BATCH = 64 };
 
-/* A cache for checking many keys, most of which never existed. A zeroed struct is closed. */
+/* A cache for checking many keys, most of which never existed. It is safe to close a zeroed
+ * struct. */
 struct private_history {
     struct ca *ca;
     const char *prefix;
     struct string_table unmarked; /* keys whose history has shown that they were not private */
-    /* The deleted keys and the index keys of split files that the log has up to the change
-     * `listed_to`. */
+    /* Keys collected by listing the prefix's changes, page by page, up to the change id
+     * `listed_to`. Only deleted keys and the index keys of split files are collected. */
     struct string_table listed;
     struct string_table targets; /* the keys of symbolic link targets that have been looked up */
-    struct bytes target_marks;   /* one result byte for each entry of `targets` */
+    /* One byte per entry of `targets`: private, not private or unknown. */
+    struct bytes target_marks;
     uint64_t listed_to;
     bool is_list_complete;
     bool is_trimmed;         /* the log was trimmed, so `listed` can never be complete */

@@ -28,8 +28,8 @@ struct put {
  * (prefix_marker.h) exists. */
 struct put_group {
     uint64_t base; /* all puts of the publish come after this id */
-    /* True if every put of the publish changes `marker`. A subdirectory's marker is not changed by
-     * every put. */
+    /* True if `marker` is the marker of the published prefix itself, which every put of the publish
+     * changes. False for a subdirectory's marker, which only some of the puts change. */
     bool is_top;
     struct bytes marker, writer, token, message;
 };
@@ -94,8 +94,8 @@ static enum ca_code peek(struct put_history *history, struct put_reader *reader,
     }
 }
 
-/* Copies the first non-empty value into `kept`, and returns the copy. A copy is needed because a
- * put can continue on the next page. */
+/* Copies `value` into `kept` if `kept` is still empty, and returns the content of `kept`. A copy is
+ * needed because a put can continue on the next page. */
 static struct span keep_first(struct bytes *kept, struct span value)
 {
     if (kept->size == 0)
@@ -181,8 +181,8 @@ static bool is_in_group(const struct put_group *group, const struct put *put)
 }
 
 /* Reads the last two values of the marker, to set the group's `base` and `is_top`. `*has_base`
- * stays false if the marker has no base because its writer had only claimed the prefix, or if its
- * value was trimmed from the log. */
+ * stays false in two cases: the writer had created the marker but not yet recorded a base in it, or
+ * the marker's value was trimmed from the log. */
 static enum ca_code find_base(struct ca *ca, const struct put *put, struct put_group *group,
                               bool *has_base)
 {

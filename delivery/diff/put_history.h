@@ -1,7 +1,8 @@
 /* put_history.h - lists the puts that have changed keys under a prefix, newest first.
  *
- * All changes of a put have the same log time, which is unique to that put. Changes are found
- * through the key index and read without their data. The name of a writer comes from writer.h.
+ * A put is an atomic write of one or more changes. All its changes have the same log timestamp, and
+ * no other put has that timestamp. Changes are found through the key index and read without their
+ * data. The name of a writer comes from writer.h.
  *
  * A large publish, which is a series of puts by one writer while a marker key exists
  * (prefix_marker.h), is returned as a single summary. Interleaved puts by other writers are
@@ -37,18 +38,20 @@ struct put_reader {
     struct bytes writer, token, message, marker;
 };
 
-/* Set the first four members, and zero the rest. */
+/* The caller sets the first four members, and zeroes the rest. */
 struct put_history {
     struct ca *ca;
     const char *prefix;
-    uint64_t before;  /* 0: start with the newest put; else `first_id` of the last one seen */
+    /* To continue a listing, the `first_id` of the last put that was returned. 0 starts with the
+     * newest put. */
+    uint64_t before;
     bool skips_locks; /* leave out the puts that only take, renew or release locks */
 
     /* The first id in the log, set once a page has been read. If it is above 1, older puts may be
      * missing. */
     uint64_t first_id;
     struct put_reader reader;
-    struct put_group *groups; /* the large publishes that span the position of `reader` */
+    struct put_group *groups; /* large publishes that `reader` has entered but not yet passed */
     size_t group_count;
 };
 

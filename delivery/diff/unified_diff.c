@@ -148,7 +148,8 @@ static bool is_change(const struct lines *from, const struct lines *to, struct p
     return from->changed[at.from] || to->changed[at.to];
 }
 
-/* Changes whose context would touch belong to one hunk. */
+/* Returns the end of the hunk that contains the change at `at`. Changes whose context lines would
+ * touch or overlap are merged into one hunk. */
 static struct position find_hunk_end(const struct lines *from, const struct lines *to,
                                      struct position at)
 {

@@ -7,8 +7,8 @@
 
 enum { WRITER_KEY_ID_SIZE = 21 };
 
-/* The log keeps the first half of a writer's public key. This function formats it as a key id,
- * which is the first half of the key's Z85 encoding. */
+/* The log keeps the first half of a writer's public key. This function formats that half, `writer`,
+ * as a key id, which is the first half of the key's Z85 encoding. */
 void writer_key_id(struct ca_bytes writer, char key_id[WRITER_KEY_ID_SIZE]);
 
 enum { WRITER_CACHE_MAX = 64 };
@@ -19,8 +19,9 @@ struct writer_cache {
     struct {
         char key_id[WRITER_KEY_ID_SIZE], name[CA_WRITER_FULL_NAME_SIZE];
     } at[WRITER_CACHE_MAX];
-    uint32_t next;   /* the slot to replace */
-    bool has_failed; /* a lookup failed, so only `clients` is used from now on */
+    uint32_t next; /* index of the entry of `at` to overwrite next */
+    /* Set after a lookup fails. Later names are searched only in the client list, `clients`. */
+    bool has_failed;
     struct ca_clients clients;
 };
 

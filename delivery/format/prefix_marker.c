@@ -96,7 +96,8 @@ bool prefix_markers_note(struct prefix_markers *markers, struct span key, uint64
     return true;
 }
 
-/* Stops at a double slash, because the name before it is a split file and not a directory. */
+/* Stops at a double slash. In a key such as NAME//0, NAME is not a directory, but a large file that
+ * is stored in several keys (split_file.h). */
 void prefix_markers_cover(struct prefix_markers *markers, struct span key)
 {
     for (size_t at = directory_of(markers, 0).size; at + 1 < key.size; at++) {

@@ -1,9 +1,9 @@
 /* prefix_marker.h - PURE: marker keys, which show that a directory is being changed in several
  * puts.
  *
- * The marker of web/ is web//incomplete. Its value is {} (a claim) while a writer has reserved the
- * prefix but changed no key, and {"base":ID,"tree":"…"} once keys may have changed. The order of
- * the puts is in prefix_steps.h. */
+ * The marker of web/ is web//incomplete. While a writer has reserved the prefix but changed no key,
+ * the marker's value is {}, which is called a claim. Once keys may have changed, the value is
+ * {"base":ID,"tree":"…"}. The order of the puts is in prefix_steps.h. */
 #ifndef DELIVERY_FORMAT_PREFIX_MARKER_H
 #define DELIVERY_FORMAT_PREFIX_MARKER_H
 
@@ -28,7 +28,7 @@ bool prefix_marker_is_key(struct span key);
 
 void prefix_marker_encode(const struct prefix_marker *marker, struct bytes *json);
 
-/* A value without a valid `base` counts as a claim. */
+/* Decodes a marker's value. A value without a valid `base` is treated as a claim. */
 struct prefix_marker prefix_marker_decode(struct span json);
 
 /* ---- the markers under a prefix -------------------------------------------------------------- */
@@ -49,7 +49,8 @@ struct prefix_markers {
 void prefix_markers_open(struct prefix_markers *markers, const char *prefix);
 void prefix_markers_close(struct prefix_markers *markers);
 
-/* Call this for each key under the prefix. Returns true, and records it, if it is a marker. */
+/* Call this for each key under the prefix. If the key is a marker, records the marker and returns
+ * true. */
 bool prefix_markers_note(struct prefix_markers *markers, struct span key, uint64_t id,
                          struct span value);
 
@@ -59,12 +60,12 @@ void prefix_markers_cover(struct prefix_markers *markers, struct span key);
 
 /* Returns the index in `keys` of a marker that has a base and was written for a tree other than
  * `tree`, or STRING_TABLE_NONE. Such a marker belongs to an unfinished publish of other files, so a
- * writer may continue only if it determines the state of every key under the prefix. If `tree` is
- * NULL, any marker with a base counts. */
+ * writer may continue only if its own write defines the final state of every key under the prefix.
+ * If `tree` is NULL, any marker with a base counts. */
 uint32_t prefix_markers_find_foreign(const struct prefix_markers *markers, const char *tree);
 
-/* Returns the change id of the last complete state of a marker's directory. `id` is the change at
- * which the markers were read. */
+/* Returns the change id of the last complete state of a marker's directory. `number` is the
+ * marker's index in `keys`. `id` is the change at which the markers were read. */
 uint64_t prefix_markers_base(const struct prefix_markers *markers, uint32_t number, uint64_t id);
 
 #endif

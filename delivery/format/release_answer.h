@@ -1,14 +1,15 @@
 /* release_answer.h - the flags with which a machine reports on a staged release.
  *
  * A machine NAME sends the flags in the reports of its consumer NAME.release. The report's detail
- * begins with the id of the release to which they refer, optionally followed by a space and a
- * reason. A report without flags is interpreted as older publishers interpret it, so releases are
- * also safe on a cluster that cannot store flags. */
+ * begins with the id of the release to which the flags refer, optionally followed by a space and a
+ * reason. A report without flags keeps the meaning that it has for older publishers, which do not
+ * know the flags (see release_plan.h). Releases are therefore also safe on a cluster that cannot
+ * store flags. */
 #ifndef DELIVERY_FORMAT_RELEASE_ANSWER_H
 #define DELIVERY_FORMAT_RELEASE_ANSWER_H
 
 enum release_answer {
-    /* The machine has seen that the publisher is asking which machines are ready, and will
+    /* The machine has seen the publisher's request to report whether it is ready, and will
      * answer. */
     RELEASE_ANSWER_CHECKING = 1 << 8,
     /* The machine was ready, and will not switch to the new version while this flag is stored. */
@@ -27,11 +28,14 @@ enum release_answer {
     RELEASE_ANSWER_LEFT = 1 << 14,
     /* The machine has reverted, reloaded and run its health command. */
     RELEASE_ANSWER_BACK = 1 << 15,
-    /* With BACK: the revert, the reload or the health command failed; see the reason. */
+    /* Set together with RELEASE_ANSWER_BACK if the revert, the reload or the health command failed.
+     * The report's detail gives the reason. */
     RELEASE_ANSWER_UNHEALTHY = 1 << 16,
-    /* The process has exited, and other releases ignore this report. */
+    /* The machine's process has exited. Releases other than the one named in the report ignore the
+     * report. */
     RELEASE_ANSWER_SIGNED_OFF = 1 << 17,
-    /* With LEFT: the machine signed off before a health check had passed. */
+    /* Set together with RELEASE_ANSWER_LEFT if the machine signed off before a health check had
+     * passed. */
     RELEASE_ANSWER_UNPROVEN = 1 << 18,
 };
 

@@ -12,8 +12,9 @@
 #include <strings.h>
 
 #define PLAN_SUFFIX "/plan"
-/* A fake machine that keeps an older publisher from completing a stage. No consumer can have this
- * name, so the older publisher prints it as a machine that does not answer. */
+/* The name of a fake machine, which is added to a plan to keep older versions of the publisher from
+ * completing a stage. No consumer can have this name, so an older publisher shows the name to the
+ * user as a machine that does not answer. */
 #define GUARD_NAME "(this release needs a newer changeagent)"
 
 enum { OVERDUE_MARGIN_S = 30, MACHINES_MIN = 16 };
@@ -215,7 +216,8 @@ static void encode_ranges(const struct release_range *ranges, size_t count, stru
     }
 }
 
-/* Returns 0 if the number is not valid. */
+/* Consumes the length of a range from `rest`. Returns 1 if the length is omitted, and 0 if it is
+ * not valid. */
 static uint64_t take_count(struct span *rest)
 {
     uint64_t count = 1;
@@ -277,9 +279,9 @@ static bool needs_guard(const struct release_plan *plan)
 }
 
 /* Alters the options that older versions read, so that an older publisher cannot advance the
- * release: it sees a different digest of the files, sees no later stage, and never finds enough
- * ready machines to start. GUARD_NAME also keeps it from completing a stage. An older `sync` still
- * finds the values that it needs. */
+ * release. The older publisher sees a different digest of the files, sees no later stage, and never
+ * finds enough ready machines to start. GUARD_NAME also keeps that publisher from completing a
+ * stage. An older `sync` still finds the values that it needs. */
 static void guard_flags(struct release_plan *plan)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -304,7 +306,8 @@ static bool is_in_members(const struct release_plan *plan, const struct release_
            (machine->role == RELEASE_ROLE_WAITING && machine->stage > plan->stage && !is_guarded);
 }
 
-/* Writes `members`: for each stage, an array of the names of the machines that it adds. */
+/* Writes `members`: for each stage, an array of the names of the machines assigned to that
+ * stage. */
 static void encode_members(const struct release_plan *plan, bool is_guarded, struct json_out *json)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -361,10 +364,10 @@ static void encode_roster(const struct release_plan *plan, struct json_out *json
     json_out_text(json, "ranges", bytes_span(&ranges));
 }
 
-/* Writes the fields that older versions do not know. If the machines are stored in separate lists,
- * this object is named "extension2". The `format` number is not raised, because an older publisher
- * that could not read the plan at all would be unable to abort the release, and would overwrite the
- * plan with its own. */
+/* Writes the fields that older versions do not know, in the JSON object "extension". If the
+ * machines' names are stored in separate keys, the object is named "extension2". The `format`
+ * number is not raised, because an older publisher that could not read the plan at all would be
+ * unable to abort the release, and would overwrite the plan with its own. */
 static void encode_extension(const struct release_plan *plan, bool is_guarded,
                              struct json_out *json)
 {
@@ -464,9 +467,9 @@ static size_t decode_name(struct span value, const char *const *names, size_t co
     return slot;
 }
 
-/* Adds the machines in `members`. GUARD_NAME is skipped, unless an older publisher has rewritten an
- * open plan without its "extension" object: then GUARD_NAME is kept as a machine, so that no stage
- * can pass. */
+/* Adds the machines in the JSON array `members` to the plan. GUARD_NAME is normally skipped. But if
+ * an older publisher has rewritten the plan of an unfinished release and dropped the "extension"
+ * object, GUARD_NAME is kept as a machine, so that no stage can pass. */
 static bool decode_members(struct release_plan *plan, struct span stages)
 {
     struct span names, value;
@@ -759,7 +762,8 @@ uint64_t release_plan_ttl_s(const struct release_plan *plan)
     return is_unfinished(plan) ? min_u64(plan->bake_s + plan->expire_s, TTL_MAX_S) : 0;
 }
 
-/* Allows an extra second for writing or reading each slice. */
+/* The release's changes are stored in `plan->slices` keys. The time limit includes an extra second
+ * for writing or reading each of these keys. */
 bool release_plan_is_overdue(const struct release_plan *plan, uint64_t age_s)
 {
     uint64_t bake_s = plan->state == RELEASE_STATE_RUNNING ? release_plan_bake_s(plan) : 0;

@@ -1,21 +1,23 @@
 /* release_plan.h - PURE: the plan of a staged release, and the keys that hold it.
  *
- * For the prefix web/, the plan is the JSON value of .release/web//plan. The changes are stored
- * beside it (release_body.h) until they are promoted, and so are the machines of a large release
- * (release_roster.h). What a publisher does next is in release_rules.h.
+ * For the prefix web/, the plan is the JSON value of .release/web//plan. Neighbouring keys hold the
+ * release's changes, called the body, until the release is promoted (release_body.h). A release to
+ * many machines also stores the machines' names in neighbouring keys (release_roster.h).
+ * release_rules.h decides the publisher's next step.
  *
- * A release begins with a call, in which the publisher asks which machines are ready. Each stage
- * then admits some of the ready machines, in one or more rounds. An admitted machine switches to
- * the new version, and must stay healthy for the bake time. After the last stage, the release is
- * promoted: its changes are written to the prefix.
+ * A release begins with a roll call, in which the publisher asks which machines are ready. Each
+ * stage then admits some of the ready machines, in one or more rounds. An admitted machine switches
+ * to the new version, and must stay healthy for the bake time; this is the machine's trial. After
+ * the last stage, the release is promoted: its changes are written to the prefix. A plan is open
+ * until the release is promoted or aborted.
  *
  * A machine NAME watches the plan's key as the consumer NAME.release, and either acknowledges each
- * plan or reports a failure. The meaning of the answer depends on the plan's state:
+ * version of the plan or reports a failure. The meaning of the answer depends on the plan's state:
  *
  *   plan                      acknowledged                  failure
  *   none, or not open         the machine exists            -
  *   calling                   it is ready                   it is left out
- *   running, if admitted      it has passed this plan       its trial has failed
+ *   running, if admitted      its trial has passed so far   its trial has failed
  *   running, for the others   ignored                       it has dropped out
  *
  * If `asks` is set in the plan, reports also carry the flags of release_answer.h. */
@@ -80,14 +82,14 @@ struct release_fingerprint {
     struct state_digest digest; /* the `shared` digest of state_digest.h */
 };
 
-/* The current role of a machine that answered the call as ready. */
+/* The current role of a machine that answered the roll call as ready. */
 enum release_role {
     RELEASE_ROLE_WAITING,
     RELEASE_ROLE_ADMITTED, /* only admitted machines may try the change */
     RELEASE_ROLE_UNAFFECTED,
-    RELEASE_ROLE_DROPPED,   /* it went away while it was waiting */
-    RELEASE_ROLE_WITHDRAWN, /* it went away after its admission, but before it switched */
-    /* It left the fleet while running the new version, and had not failed. */
+    RELEASE_ROLE_DROPPED,   /* the machine went away while it was waiting */
+    RELEASE_ROLE_WITHDRAWN, /* the machine went away after admission, before it switched */
+    /* The machine left the fleet while running the new version, and had not failed. */
     RELEASE_ROLE_LEFT,
 };
 
@@ -109,8 +111,8 @@ struct release_range {
 struct release_plan {
     char id[RELEASE_ID_SIZE];
     enum release_state state;
-    /* The current stage, counting from 1. It is 0 during the first call; a later call does not
-     * change it. */
+    /* The current stage, counting from 1. It is 0 during the first roll call, and keeps its value
+     * if the roll call is repeated later. */
     uint32_t stage;
     /* The stage has passed, and the release waits for `release approve` or, after the last stage,
      * for `release promote`. */
@@ -131,29 +133,33 @@ struct release_plan {
      * round. */
     uint64_t at_once;
     bool is_at_once_percent, include_unhealthy;
-    bool is_ordered; /* `machines` has all ready machines, and their stages may still change */
-    /* The plan asks machines for the flags of release_answer.h. Cleared after a call in which no
-     * machine reported any flag. */
+    /* True if `machines` lists every ready machine, and the assignment of machines to stages may
+     * still change. */
+    bool is_ordered;
+    /* The plan asks machines for the flags of release_answer.h. Cleared after a roll call in which
+     * no machine reported any flag. */
     bool asks;
     enum release_survey survey;
     uint32_t approved; /* number of the last approved `approve` stage, or 0 */
 
-    uint64_t history, base; /* the diff was read at the change `base` of this history */
+    /* The release's changes were computed against the prefix as of the change id `base`. `history`
+     * is the log's history id at that time; a restore changes the history id. */
+    uint64_t history, base;
     struct release_fingerprint fingerprint; /* state of the prefix at `base` */
-    uint8_t tree[HASH_SIZE];                /* digest of the files and --delete */
+    uint8_t tree[HASH_SIZE];                /* digest of the files and the --delete option */
     uint64_t slices;
     uint8_t sha256[HASH_SIZE]; /* hash of the body */
 
-    /* Sorted by name. The array is empty during the first call and after the promotion. */
+    /* Sorted by name. The array is empty during the first roll call and after the promotion. */
     struct release_machine *machines;
     size_t machine_count;
 
     /* These fields are used only if the machines' names are stored in separate keys, the lists of
      * release_roster.h. */
-    uint32_t list_count; /* 0: the plan itself names its machines */
+    uint32_t list_count; /* number of lists; 0 if the names are stored in the plan itself */
     uint32_t last_place;
     struct release_range *ranges;
-    size_t range_count; /* nonzero only while the plan is packed (its lists are unread) */
+    size_t range_count; /* nonzero only until the lists have been read into `machines` */
 };
 
 /* One item of --stages. */
@@ -175,11 +181,12 @@ void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE]);
 void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE]);
 void release_plan_list_key(const char *prefix, uint64_t list, char key[RELEASE_KEY_SIZE]);
 
-/* Returns the prefix whose plan has this key, or an empty span. It is borrowed from `key`. */
+/* If `key` is the key of a plan, returns the prefix being released, borrowed from `key`. Otherwise
+ * returns an empty span. */
 struct span release_plan_prefix_of(struct span key);
 
-/* Returns true if `watched_prefix`, which may be NULL, is the key of a plan, as it is for the
- * consumer NAME.release. */
+/* Returns true if `watched_prefix`, which may be NULL, is the key of a plan. This identifies the
+ * NAME.release consumers. */
 bool release_plan_is_watched(const char *watched_prefix);
 
 /* Parses the value of --stages into `stages`, which borrow from `text`. Returns the number of
@@ -190,7 +197,7 @@ uint32_t release_plan_parse_stages(const char *text,
 /* Sets `at_once` from a number or a percentage. Returns false if the text is neither. */
 bool release_plan_parse_at_once(struct release_plan *plan, const char *text);
 
-/* Returns the current stage. Its text is empty during the first call. */
+/* Returns the current stage. Its text is empty during the first roll call. */
 struct release_stage release_plan_current_stage(const struct release_plan *plan);
 
 /* Returns true if the current stage is an `approve` that has not been approved. */
@@ -221,8 +228,8 @@ bool release_plan_decode_ranges(struct release_plan *plan, struct span text);
 void release_plan_copy(struct release_plan *to, const struct release_plan *from);
 void release_plan_close(struct release_plan *plan);
 
-/* Adds a machine that is not yet listed. It is admitted if the plan has reached its stage. Call
- * release_plan_sort_machines after the last one. */
+/* Adds a machine that is not yet listed. The machine is marked as admitted if the plan has reached
+ * `stage`. Call release_plan_sort_machines after adding the last machine. */
 struct release_machine *release_plan_add_machine(struct release_plan *plan, struct span name,
                                                  uint32_t stage);
 void release_plan_sort_machines(struct release_plan *plan);
@@ -231,8 +238,8 @@ void release_plan_sort_machines(struct release_plan *plan);
 const struct release_machine *release_plan_find(const struct release_plan *plan, const char *name);
 size_t release_plan_count(const struct release_plan *plan, enum release_role role);
 
-/* Returns the number of admitted and waiting machines that a stage adds, even if the plan has only
- * `ranges` and no `machines`. */
+/* Returns the number of admitted and waiting machines that are assigned to `stage`. Also works if
+ * the plan has only `ranges` and no `machines`. */
 uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stage);
 
 /* A machine is due if its stage has been reached but it still waits to be admitted in a round. The
@@ -240,13 +247,14 @@ uint64_t release_plan_count_added(const struct release_plan *plan, uint32_t stag
 bool release_plan_is_due(const struct release_plan *plan, const struct release_machine *machine);
 bool release_plan_has_next_round(const struct release_plan *plan);
 
-/* Returns the stage that adds a machine, or 0. */
+/* Returns the stage to which the machine is assigned, or 0 if there is none. */
 uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name);
 
 /* Returns true if the machine is admitted. */
 bool release_plan_is_admitted(const struct release_plan *plan, const char *name);
 
-/* Returns true if the plan is calling or running, and belongs to `history`. */
+/* Returns true if the plan is open: its state is CALLING or RUNNING, and its history id equals
+ * `history`. */
 bool release_plan_is_open(const struct release_plan *plan, uint64_t history);
 
 /* Returns how long a machine must be healthy before it acknowledges this plan. */
@@ -262,7 +270,7 @@ bool release_plan_is_overdue(const struct release_plan *plan, uint64_t age_s);
 /* Returns true if a publisher may replace a plan in the state `from` by one in the state `to`. */
 bool release_state_may_follow(enum release_state from, enum release_state to);
 
-/* The name in JSON, such as "running". */
+/* Returns the state's name as used in JSON, such as "running". */
 const char *release_state_name(enum release_state state);
 
 #endif

@@ -23,9 +23,10 @@ static const struct release_range *find_range(const struct release_plan *plan, u
 }
 
 /* Returns true if a machine with this role must appear in the stored lists. Waiting and dropped
- * machines may be missing unless the plan is running. When the publisher has asked again which
- * machines are ready, it rewrites the lists before the plan, and the new lists no longer have the
- * old positions of these machines. */
+ * machines may be missing unless the plan is running. The reason is that the publisher, after
+ * asking again which machines are ready, rewrites the lists before it rewrites the plan. In
+ * between, the stored plan refers to these machines by old positions that the new lists no longer
+ * contain. */
 static bool must_be_listed(const struct release_plan *plan, enum release_role role)
 {
     bool is_called = role == RELEASE_ROLE_WAITING || role == RELEASE_ROLE_DROPPED;

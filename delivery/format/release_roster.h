@@ -1,12 +1,14 @@
-/* release_roster.h - PURE: the machines of a large release, which are stored beside its plan.
+/* release_roster.h - PURE: the roster of a release to many machines. The roster holds the machines'
+ * names, and is stored outside the release's plan, in several keys called *lists*.
  *
- * A call is the phase in which the publisher asks which machines are ready. At its end, each ready
- * machine gets a *place*: a position in the roster, which the release never reuses. A hash of the
- * machine's name selects the *list* that stores its name and place. The plan only assigns a stage
- * and a role to ranges of places, so it stays small, and the lists change only at the end of a
- * call. In a later call, admitted machines keep their places and the other machines get new places.
- * The new lists are therefore also consistent with the previous plan, which is still stored while
- * they are written.
+ * In a roll call, the publisher asks which machines are ready. At the end of the roll call, each
+ * ready machine gets a *place*: a position in the roster, which the release never reuses. A hash of
+ * the machine's name selects the list that stores the name and the place. The plan stays small,
+ * because it only assigns a stage and a role to ranges of places.
+ *
+ * The lists change only at the end of a roll call. If the roll call is repeated, admitted machines
+ * keep their places and the other machines get new places. The new lists are therefore also
+ * consistent with the previous plan, which is still stored while the lists are being written.
  *
  * A decoded plan is *packed*: it has `ranges`, but no `machines` until all lists are added. */
 #ifndef DELIVERY_FORMAT_RELEASE_ROSTER_H
@@ -24,10 +26,11 @@ enum {
 struct release_place {
     char id[RELEASE_ID_SIZE];
     uint32_t last_place; /* the plan's `last_place` when the list was read */
-    uint32_t place;      /* 0: the machine is not listed */
+    uint32_t place;      /* 0 if the machine is not in the list */
 };
 
-/* Returns `list_count` for a release that begins with this many known machines. */
+/* Returns the number of lists, or 0 if the names fit in the plan itself. `known` is the number of
+ * machines that are known when the release begins. */
 uint32_t release_roster_list_count(size_t known);
 uint32_t release_roster_list_of(const struct release_plan *plan, const char *name);
 

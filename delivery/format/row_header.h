@@ -18,7 +18,8 @@
 /* Accompanies ROLLBACK_HEADER in an undo: the first change id of the publish that is undone. */
 #define UNDO_HEADER "changeagent-undo"
 
-/* Returns the value, which is borrowed from the row, or an empty span. */
+/* Returns the value of the header `name`, borrowed from the row, or an empty span if the row has no
+ * such header. */
 struct span row_header(const struct ca_row *row, const char *name);
 
 /* Returns true for a header that describes the rollback itself rather than the restored value. */

@@ -8,7 +8,7 @@
 
 #include "client/changeagent.h"
 
-#define ROW_LOCK_HEADER         "changeagent-lock" /* set by `lock` */
+#define ROW_LOCK_HEADER         "changeagent-lock" /* set by `changeagent lock` */
 #define ROW_LOCK_SESSION_HEADER "consul-session"
 
 enum row_lock {
@@ -27,14 +27,15 @@ static inline bool row_is_lock(const struct ca_row *row)
     return row_lock_of(row) != ROW_LOCK_NONE;
 }
 
-/* Like row_is_lock, but a key with a TTL counts only if it has ROW_LOCK_HEADER.
- * This is for writers that were asked to replace or delete the key. */
+/* Like row_is_lock, but a key with a TTL counts only if it has ROW_LOCK_HEADER or stores Consul
+ * session state. Use this narrower test when the user has asked to replace or delete the key. */
 bool row_has_lock_holder(const struct ca_row *row);
 
 /* Returns the words that follow "because" in a message about a lock, such as "it has a TTL". */
 const char *row_lock_reason(const struct ca_row *row);
 
-/* Returns true if a Consul session holds the key, or has held it since it was created. */
+/* Returns true if a Consul session holds the key, or has held it at any time since the key was
+ * created. */
 bool row_lock_was_acquired(const struct ca_row *row);
 
 #endif

@@ -1,8 +1,9 @@
-/* split_file.h - PURE: how a file that is too large for one key is stored in several.
+/* split_file.h - PURE: how a file that is too large for one key is stored in several keys.
  *
  * The file NAME has no key of its own. NAME//index holds {"size":…,"sha256":"…","parts":[0,7,2]},
  * and carries the headers that the file's own key would have. The file consists of the values of
- * NAME//0, NAME//7 and NAME//2, in this order. A number may occur more than once. */
+ * NAME//0, NAME//7 and NAME//2, in this order. A part number may occur more than once in
+ * `parts`. */
 #ifndef DELIVERY_FORMAT_SPLIT_FILE_H
 #define DELIVERY_FORMAT_SPLIT_FILE_H
 
@@ -23,16 +24,17 @@ struct split_index {
     uint32_t part_count;
 };
 
-/* Classifies a key. Unless it is SPLIT_KEY_NONE, `name` is the key that the file would have, which
- * is borrowed from `key`. `number` is set for a part, and may be NULL. */
+/* Returns whether `key` is the index of a split file, a part, or neither. For an index or a part,
+ * sets `*name` to the file's name, borrowed from `key`. For a part, also sets `*number`, unless
+ * `number` is NULL. */
 enum split_key split_file_parse_key(struct span key, struct span *name, uint32_t *number);
 
 /* If `key` is the index or a part of a split file, returns the file's name, provided that the name
  * has at least `prefix_size` bytes. Otherwise returns `key`. */
 struct span split_file_name(struct span key, size_t prefix_size);
 
-/* Build the key of the index or of a part in `key`, replacing its content, and return it as a
- * string. The NUL is not counted in `key->size`. */
+/* These functions build the key of the index or of a part in `key`, replacing its content, and
+ * return it as a string. The NUL is not counted in `key->size`. */
 const char *split_file_index_key(struct span name, struct bytes *key);
 const char *split_file_part_key(struct span name, uint32_t number, struct bytes *key);
 

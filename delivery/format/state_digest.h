@@ -1,8 +1,10 @@
-/* state_digest.h - PURE: a digest of the keys under a prefix, which says whether they have changed.
+/* state_digest.h - PURE: a digest of the keys under a prefix, used to detect whether the keys have
+ * changed.
  *
  * The digest covers everything that determines the files: names, contents, and the executable and
- * private marks. Rewriting a key with the same value therefore does not change it. The digest is
- * the sum of the rows' hashes, so it can be updated from just the old and new rows of a write. */
+ * private flags. Rewriting a key with the same value therefore does not change the digest. The
+ * digest is the sum of the rows' hashes, so it can be updated from just the old and new rows of a
+ * write. */
 #ifndef DELIVERY_FORMAT_STATE_DIGEST_H
 #define DELIVERY_FORMAT_STATE_DIGEST_H
 
@@ -14,9 +16,11 @@ struct state_digest {
 };
 
 struct state_digests {
-    /* Covers the data of private values. Keep it secret, because it would help to guess them. */
+    /* Covers the data of private values. Keep this digest secret, because it would help an attacker
+     * to guess the private values. */
     struct state_digest secret;
-    /* Covers the change id of each private value instead of its data, so it may be shared. */
+    /* Covers the change id of each private value instead of its data, so this digest may be
+     * shared. */
     struct state_digest shared;
 };
 

@@ -30,7 +30,7 @@ static uint64_t find_written_ns(const struct consumer_states *states, struct ca 
 }
 
 /* Returns true if the release that the machine was trying has been promoted. `answer`, the last
- * report of its NAME.release consumer, contains the id of that release. */
+ * report of the machine's NAME.release consumer, contains the id of that release. */
 static bool is_trial_promoted(struct ca *ca, const struct ca_consumer_info *info,
                               const struct ca_consumer_info *answer)
 {
@@ -45,9 +45,10 @@ static bool is_trial_promoted(struct ca *ca, const struct ca_consumer_info *info
            record.plan.state == RELEASE_STATE_PROMOTED;
 }
 
-/* Returns true if the last thing that the machine reported was that it is switching to a release. A
- * bad release can kill a machine before `info` shows that it is trying the release, but the switch
- * is always announced beforehand in `answer`. */
+/* Returns true if the machine's latest report announced a switch to a release. A bad release can
+ * kill a machine before its regular report, `info`, shows that it is trying the release. However,
+ * the machine always announces the switch beforehand in `answer`, the report of its NAME.release
+ * consumer. */
 static bool has_died_switching(const struct ca_consumer_info *info,
                                const struct ca_consumer_info *answer)
 {

@@ -90,7 +90,8 @@ void machine_list_survey(struct presence_map *presence, const struct consumer_st
     size_t slot = 0;
     while ((info = consumer_states_counted(consumers, slot)) != NULL && !machine_is_one(info))
         slot++;
-    /* A node accepts only one pattern, so with several patterns all names are surveyed. */
+    /* A node accepts only one pattern, so with several patterns the nodes are asked about all
+     * machines. */
     bool has_several = pattern != NULL && strchr(pattern, ',') != NULL;
     if (info != NULL)
         presence_survey(presence, ca, others, has_several ? NULL : pattern);

@@ -5,7 +5,7 @@
  *    "counts": {"silent": 1, "failed": 0, "unhealthy": 1, "edited": 1, "unknown": 0,
  *               "trying": 0, "behind": 0, "ok": 497},
  *    "prefixes": [{"prefix": "web/", "total": 500, "counts": {...}}],
- *    "prefix_count": 1,                              including those that are not listed
+ *    "prefix_count": 1,                              includes prefixes omitted from "prefixes"
  *    "unanswered": [{"member": "n3", "reason": "does not reply"}],
  *    "matched": 500,                                 machines in the selected states
  *    "machines": [{"name": "edge.fra-3", "state": "unhealthy", "prefix": "web/",
@@ -24,7 +24,8 @@ struct machine {
     struct machine_facts facts; /* facts.report has the machine's name and prefix */
     enum machine_state state;
     uint32_t group;
-    /* From machine_versions_read. The strings belong to the list, and may be NULL. */
+    /* The following members are set by machine_versions_read. The strings belong to the list, and
+     * may be NULL. */
     uint64_t version;    /* newest change of the prefix that the machine runs; 0 if unknown */
     const char *message; /* message of the put that wrote `version` */
     const char *release; /* id of the release that the machine runs instead of `version` */
@@ -36,12 +37,14 @@ struct machine_group {
     uint64_t total, counts[MACHINE_STATES];
 };
 
-/* Set any of the first five members, and zero the rest. A list must not be moved once it is read.
- */
+/* The caller may set any of the first five members, and zeroes the rest. The struct must not be
+ * moved in memory after machine_list_read. */
 struct machine_list {
-    const char *pattern; /* only machines whose names match; NULL: all */
-    const char *prefix;  /* only machines that can receive keys under it; NULL: all */
-    bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
+    const char *pattern; /* if not NULL, list only machines whose names match */
+    /* If not NULL, list only machines that can receive keys under this prefix. */
+    const char *prefix;
+    /* If not NULL, list only machines for which this callback returns true. */
+    bool (*includes)(const void *owner, const struct ca_consumer_info *info);
     const void *owner;
     struct presence_handles handles;
 
@@ -58,14 +61,14 @@ struct machine_list {
 };
 
 /* Reads the consumers, and asks every member which machines it has heard from. A member that does
- * not reply costs up to two seconds, and is not an error. Needs no leader unless the handle is
- * linearizable. Returns the errors of ca_head and ca_consumer_page. */
+ * not reply costs up to two seconds, and is not an error. Needs no leader unless `ca` uses
+ * linearizable reads. Returns the errors of ca_head and ca_consumer_page. */
 enum ca_code machine_list_read(struct machine_list *list, struct ca *ca);
 void machine_list_close(struct machine_list *list);
 
-/* Helpers for a caller that has already read the consumers. machine_list_survey calls
- * presence_survey if any consumer is a machine. The result of machine_facts_of borrows from its
- * arguments. */
+/* Helpers for a caller that has already read the consumers. machine_list_survey asks the cluster
+ * members which machines they have heard from, unless no consumer is a machine. The result of
+ * machine_facts_of borrows from its arguments. */
 void machine_list_survey(struct presence_map *presence, const struct consumer_states *consumers,
                          struct ca *ca, const struct presence_handles *others, const char *pattern);
 struct machine_facts machine_facts_of(const struct consumer_states *consumers,
@@ -74,7 +77,7 @@ struct machine_facts machine_facts_of(const struct consumer_states *consumers,
 
 /* A zeroed selection selects all machines. */
 struct machine_selection {
-    uint32_t states;        /* as from machine_state_parse_set; 0: all */
+    uint32_t states;        /* bit set from machine_state_parse_set; 0 selects all states */
     uint64_t offset, limit; /* range of the matching machines; a limit of 0 is unlimited */
     /* The maximum number of prefixes to list, or 0 for all. Prefixes with more machines that are
      * not ok take priority. */
@@ -83,12 +86,13 @@ struct machine_selection {
 
 bool machine_is_selected(const struct machine *machine, uint32_t states);
 
-/* Returns the selected machines in their order, as an array that ends with NULL and that the caller
- * frees. */
+/* Returns the selected machines in list order, as a NULL-terminated array. The caller frees the
+ * array. */
 struct machine **machine_list_select(const struct machine_list *list,
                                      const struct machine_selection *selection);
 
-/* Returns the number of machines in `states` (0: all). */
+/* Returns the number of machines whose state is in the bit set `states`. If `states` is 0, counts
+ * all machines. */
 uint64_t machine_list_count(const struct machine_list *list, uint32_t states);
 
 /* Writes the fields shown at the top of this file into an open JSON object. The selection does not

@@ -103,8 +103,8 @@ uint64_t machine_seen_ms(const struct machine_facts *facts)
     return min_u64(facts->contact.age_ms, report_age_ms(facts));
 }
 
-/* If no member remembers a heartbeat from the machine, assumes that it ran until its next hourly
- * report was due. */
+/* If no member remembers a heartbeat from the machine, assumes that the machine ran until its next
+ * hourly report was due. */
 bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns)
 {
     uint64_t seen_ms = machine_seen_ms(facts);

@@ -7,7 +7,7 @@
 #include "delivery/rollout/presence_map.h"
 #include "delivery/rollout/rollout.h"
 
-/* A machine has the first state that applies. */
+/* If several states apply to a machine, the one listed first wins. */
 enum machine_state {
     MACHINE_SILENT,
     MACHINE_FAILED,
@@ -23,7 +23,8 @@ enum machine_state {
 enum {
     /* Twice the interval at which a running watcher reports. */
     MACHINE_REPORT_SILENT_MS = 2 * 3600 * 1000,
-    /* The silence limit for a one-shot sync, which cron may run only once a week. */
+    /* A machine that runs a one-shot sync counts as silent only after this long, because cron may
+     * run the sync just once a week. */
     MACHINE_ONCE_SILENT_MS = 8 * 24 * 3600 * 1000,
 };
 
@@ -31,9 +32,10 @@ struct machine_facts {
     const struct ca_consumer_info *report;
     enum rollout_state rollout; /* the machine's state relative to the newest change */
     struct presence_contact contact;
-    const struct presence_gap *gap; /* the first member that did not answer; NULL: all did */
-    bool is_cluster_starting;       /* as `is_starting` in presence_map.h */
-    uint64_t now_ns;                /* log time */
+    /* The first cluster member that did not answer, or NULL if all answered. */
+    const struct presence_gap *gap;
+    bool is_cluster_starting; /* every member that answered has only just started */
+    uint64_t now_ns;          /* log time */
 };
 
 /* Returns true if the consumer is a machine, which means that it watches a prefix other than the
@@ -45,10 +47,10 @@ enum machine_state machine_state_of(const struct machine_facts *facts);
 /* Returns the time since the machine's last request or report. */
 uint64_t machine_seen_ms(const struct machine_facts *facts);
 
-/* Returns true if the machine has been silent long enough to be ignored under a `--seen-within` of
- * less than two hours. `written_ns` is the log time of the change being rolled out. A machine that
- * sends heartbeats counts as gone only if it was already silent at that time, because the change
- * itself may have disconnected it. */
+/* Returns true if the machine has been silent for so long that a rollout may ignore it. Used when
+ * `within_s`, the value of `--seen-within`, is less than two hours. `written_ns` is the log time of
+ * the change being rolled out. A machine that sends heartbeats counts as gone only if it was
+ * already silent at that time, because the change itself may have disconnected it. */
 bool machine_is_gone(const struct machine_facts *facts, uint64_t within_s, uint64_t written_ns);
 
 /* Appends the reason for the machine's state, which may be empty. Parts of this text are supplied
@@ -58,7 +60,7 @@ void machine_state_explain(const struct machine_facts *facts, struct bytes *deta
 /* Returns true for silent, failed, unhealthy and edited. */
 bool machine_state_is_fault(enum machine_state state);
 
-/* The name in JSON, such as "silent". */
+/* Returns the state's name as used in JSON, such as "silent". */
 const char *machine_state_name(enum machine_state state);
 
 /* Parses comma-separated state names, ignoring case, into a set with the bit 1 << state for each.

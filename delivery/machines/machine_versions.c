@@ -19,8 +19,8 @@ struct turn {
     struct machine *machine;
 };
 
-/* The machines of a prefix are visited in descending order of their log position, so each put is
- * read once. */
+/* The state of the search for versions. The machines of a prefix are visited in descending order of
+ * their log position, so each put is read once. */
 struct search {
     struct machine_list *list;
     struct ca *ca;
@@ -29,7 +29,7 @@ struct search {
     bool has_answers;
     struct {
         const char *text;
-        uint64_t newest; /* UINT64_MAX: not known */
+        uint64_t newest; /* id of the prefix's newest change, or UINT64_MAX if not known */
         uint64_t version;
         const char *message, *release;
         bool is_exhausted, has_read_plan;
@@ -94,7 +94,8 @@ static void find_version(struct search *search, uint64_t position)
 
 /* Returns the id of the release that a machine runs. The id in the report of the machine's
  * NAME.release consumer is preferred, because a dead machine may run an older release than the
- * stored plan. Below feature level 9 that report has no id, so the plan's id is used. */
+ * stored release plan describes. If the cluster's feature level is below 9, the report has no id,
+ * so the plan's id is used. */
 static const char *find_release(struct search *search, const char *name)
 {
     SCOPED(release) release = {0};

@@ -5,10 +5,10 @@
 #include "common/clock.h"
 #include "protocol/tables/settings.h"
 
-/* A rehearsal is a put that is meant to fail, so it counts against the failed_writes_s limit.
- * Reaching that limit delays all writes by the same client. A handle whose certificate has the
- * client role therefore paces rehearsals at half of the default limit. Other handles are not paced:
- * they either have no limit, or wait as long as an E_QUOTA error tells them to. */
+/* A rehearsal (dry run) is a put that is meant to fail, so it counts against the failed_writes_s
+ * limit. Reaching that limit delays all writes by the same client. A handle whose certificate has
+ * the client role therefore paces rehearsals at half of the default limit. Other handles are not
+ * paced: they either have no limit, or wait as long as an E_QUOTA error tells them to. */
 enum { REHEARSAL_BYTES_PER_MS = 5 << 10 };
 
 static void pause_until(struct ca *ca, uint64_t until_ms)

@@ -10,17 +10,20 @@
 /* The maximum number of attempts for a put that conflicts only with writes to locks. */
 enum { PREFIX_ATTEMPTS_MAX = 30 };
 
-/* Set the first five members, and zero the rest. It must not be moved afterwards. */
+/* The caller sets the first five members, and zeroes the rest. The struct must not be moved in
+ * memory afterwards. */
 struct prefix_batch {
     struct ca *ca;
     const char *prefix;
-    bool in_parts; /* begin another put when one is full */
-    bool is_large; /* there are no `parts`; `changes` is written with prefix_write.h */
+    bool in_parts; /* start a new put in `parts` whenever the current put is full */
+    /* If true, the changes are only collected in `changes`, to be written by prefix_write.h, and
+     * `parts` stays empty. */
+    bool is_large;
     struct change_limits limits;
-    /* A copy of the added changes. It stays empty if `in_parts` is set, and is incomplete if the
-     * changes exceed the limits of a single put without `is_large`. */
+    /* A copy of the added changes. The copy stays empty if `in_parts` is set. Unless `is_large` is
+     * set, changes beyond the limits of a single put are not copied. */
     struct prefix_changes changes;
-    const char *violation; /* with `is_large`: the first validation error, or NULL */
+    const char *violation; /* the first validation error, or NULL; set only if `is_large` */
     struct prefix_put *parts;
     uint32_t part_count;
     uint64_t count;    /* number of changes */
@@ -50,10 +53,12 @@ const char *prefix_batch_check(const struct prefix_batch *batch);
 void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *result);
 
 /* Writes the put with the index `part`. The put fails with CA_CONFLICT in `result` if a key under
- * the prefix has changed after the change `base`, or if a restore has discarded that change, whose
- * history id is `history`. `needs` selects writes that are ignored (prefix_check.h). After a
- * conflict, the return value gives the cause; PREFIX_UNCHANGED then means that every attempt
- * conflicted with a write to a lock. */
+ * the prefix has changed after the change `base`, or if a restore has discarded that change.
+ * `history` is the log's history id at the time `base` was read. `needs` determines which writes by
+ * other clients are ignored (prefix_check.h).
+ *
+ * After a conflict, the return value gives the cause. A conflict with PREFIX_UNCHANGED means that
+ * every attempt conflicted with a write to a lock. */
 enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_t part,
                                        uint64_t base, uint64_t history,
                                        const struct prefix_needs *needs, struct ca_result *result);
@@ -63,8 +68,9 @@ void prefix_batch_close(struct prefix_batch *batch);
 void prefix_batch_send_body(struct ca *ca, const struct bytes *body, struct ca_result *result);
 
 /* Like prefix_batch_send_body, for a dry run: the body has a condition that cannot hold, and the
- * resulting conflict is reported as CA_OK. First waits until `*next_ms`, which starts as 0, and
- * then advances that time if the handle has a rate limit. */
+ * resulting conflict is reported as CA_OK. `*next_ms` paces successive calls, and is initialized to
+ * 0 by the caller. The function waits until that time before sending, and advances `*next_ms` if
+ * `ca` is subject to a rate limit. */
 void prefix_batch_rehearse_body(struct ca *ca, const struct bytes *body, uint64_t *next_ms,
                                 struct ca_result *result);
 

@@ -5,7 +5,8 @@
 #include "common/temporary_file.h"
 #include "protocol/log/change.h"
 
-/* A zeroed list is empty. Beyond the size of one put, the changes move to a temporary file. */
+/* A zeroed list is empty. Once the changes exceed the maximum size of a put, they are moved to a
+ * temporary file. */
 struct prefix_changes {
     uint64_t count, size; /* `size` is in bytes, as encoded in the body of a put */
     int error;            /* errno if the temporary file failed; the list is then unusable */
@@ -15,19 +16,19 @@ struct prefix_changes {
     struct temporary_file file;
 };
 
-/* A zeroed walk starts at the first change. */
+/* An iterator over the list. A zeroed iterator starts at the first change. */
 struct prefix_changes_walk {
     uint64_t offset;
     struct bytes record;
-    int error; /* the errno if the walk has ended early */
+    int error; /* errno if an error has ended the iteration, otherwise 0 */
 };
 
-/* Copies the change. */
+/* Appends a copy of the change to the list. */
 void prefix_changes_add(struct prefix_changes *changes, const struct change *change);
 void prefix_changes_close(struct prefix_changes *changes);
 
-/* Returns the next change, which is borrowed from the walk until the next call. Returns false after
- * the last one, or with `walk->error` set. */
+/* Returns the next change, which is borrowed from `walk` until the next call. Returns false at the
+ * end of the list. On an error, sets `walk->error` and returns false. */
 bool prefix_changes_next(const struct prefix_changes *changes, struct prefix_changes_walk *walk,
                          struct change *change);
 void prefix_changes_walk_close(struct prefix_changes_walk *walk);

@@ -10,7 +10,7 @@ enum { LAG_WAIT_MS = 100, LAG_TRIES_MAX = 100 };
 
 const struct prefix_needs prefix_needs_same_values = {0};
 
-/* Returns true if the key was absent or was a lock as of the change `id`. Returns false if it
+/* Returns true if the key was absent or was a lock as of the change `id`. Returns false if the key
  * cannot be read. */
 static bool was_absent_or_lock(struct ca *ca, struct span key, uint64_t id)
 {
@@ -76,8 +76,8 @@ static void find_change(struct ca *ca, const struct ca_page *page, uint64_t base
     }
 }
 
-/* Sets the verdict if the watch was reset, has moved to another history, or has reached `head`.
- * Otherwise the verdict stays unknown, and the caller reads on. */
+/* Sets the verdict if the watch was reset, reports a different history id (after a restore), or has
+ * reached `head`. Otherwise the verdict stays unknown, and the caller continues reading. */
 static void examine(const struct watch_step *step, const struct cursor *base,
                     const struct cursor *head, struct prefix_check *check)
 {

@@ -1,8 +1,9 @@
 /* prefix_check.h - finds out whether a prefix has changed after a position in the log.
  *
- * A put that is conditional on an unchanged prefix can fail although the prefix has not changed:
- * after a restore, or if the cluster has discarded its record of a later deletion under any prefix.
- * A watch from the same position can distinguish these cases from a real change. */
+ * A put that is conditional on an unchanged prefix can fail although the prefix has not changed.
+ * This happens after a restore. It also happens if any key, under any prefix, was deleted after
+ * that position and the cluster has since discarded its record of the deletion. A watch from the
+ * same position can distinguish these cases from a real change. */
 #ifndef DELIVERY_PUBLISH_PREFIX_CHECK_H
 #define DELIVERY_PUBLISH_PREFIX_CHECK_H
 
@@ -14,7 +15,7 @@ enum prefix_verdict {
     PREFIX_UNKNOWN, /* the nodes that replied lag behind, or the check has failed */
     PREFIX_UNCHANGED,
     PREFIX_CHANGED,
-    PREFIX_FORGOTTEN, /* the cluster has discarded deletions or old values that are needed */
+    PREFIX_FORGOTTEN, /* the check needs deletions or old values that were discarded */
     PREFIX_RESTORED,  /* the cluster was restored, and the position may be lost */
 };
 
@@ -27,9 +28,9 @@ struct prefix_check {
     char key[CHANGE_KEY_MAX + 1];
 };
 
-/* Makes a check ignore lock activity. Running programs write their locks (row_lock.h) all the time,
- * so the write, expiry or release of a lock does not count as a change, unless `needs` returns true
- * for its key. */
+/* Makes a check ignore lock activity. Applications write their lock keys (row_lock.h) all the time.
+ * The write, expiry or release of a lock therefore counts as a change only if the callback `needs`
+ * returns true for the lock's key. */
 struct prefix_needs {
     bool (*needs)(const void *owner, struct span key);
     const void *owner;
@@ -51,9 +52,10 @@ enum ca_code prefix_check_run_except(struct ca *ca, const char *prefix, const st
                                      const struct cursor *head, const struct prefix_needs *needs,
                                      struct span ignored, struct prefix_check *check);
 
-/* Finds out why a put's condition on `prefix`, `*id` and `history` failed. `current` is the id
- * reported with the conflict. `history` may be 0, and `needs` may be NULL. After PREFIX_UNCHANGED,
- * `*id` is the id to use in the next attempt. */
+/* Finds out why a conditional put failed. The put's condition was that `prefix` had not changed
+ * after the change `*id` in the log with the history id `history`. `current` is the id reported
+ * with the conflict. `history` may be 0, and `needs` may be NULL. After PREFIX_UNCHANGED, `*id` is
+ * the id to use in the next attempt. */
 enum prefix_verdict prefix_check_advance(struct ca *ca, const char *prefix, uint64_t *id,
                                          uint64_t history, uint64_t current,
                                          const struct prefix_needs *needs);

@@ -5,7 +5,8 @@
 
 enum { PAGE_ROWS = 10000 };
 
-/* Records a change by another client. Returns false if it changes one of the writer's markers. */
+/* Records a change by another client. Returns false if the change is to one of the keys that mark
+ * our own publish as incomplete (prefix_marker.h). */
 static bool add_change(struct prefix_edits *edits, const struct ca_row *row)
 {
     if (!row->has_key || (row->id >= edits->own_first && row->id <= edits->own_last))

@@ -2,7 +2,7 @@
  * of several puts (prefix_marker.h).
  *
  * The writer leaves these keys out of its remaining puts. The result is the same as if the edits
- * had followed its last put. */
+ * had been made after the writer's last put. */
 #ifndef DELIVERY_PUBLISH_PREFIX_EDITS_H
 #define DELIVERY_PUBLISH_PREFIX_EDITS_H
 
@@ -22,20 +22,20 @@ struct prefix_edits {
     const char *prefix;
     /* Expected history id, to detect a restore; 0 skips the check. */
     uint64_t history;
-    const struct string_table *markers; /* the keys of the writer's markers */
+    const struct string_table *markers; /* keys that mark this publish as incomplete */
     /* The last change that has been read. The caller sets it before the first read. */
     uint64_t read_to;
     uint64_t own_first, own_last; /* id range of the writer's last put, which is ignored */
     uint64_t count;               /* changes by other clients, excluding locks */
     struct string_table keys;
-    /* One flag per entry of `keys`, set if the writer must skip the key. Releasing a lock clears
-     * its flag. */
+    /* One flag per entry of `keys`, set if the writer must skip the key. If the key is a lock, the
+     * flag is cleared when the lock is released. */
     struct bytes is_kept;
 };
 
-/* Reads the changes up to the head. The verdict is PREFIX_UNCHANGED if the writer may continue,
- * PREFIX_CHANGED if another writer has taken over a marker, or PREFIX_RESTORED. Returns an error of
- * ca_head or ca_list_keys. */
+/* Reads the changes after `read_to`, up to the end of the log. Sets `*verdict` to PREFIX_UNCHANGED
+ * if the writer may continue, PREFIX_CHANGED if another writer has taken over a marker key, or
+ * PREFIX_RESTORED if the cluster was restored. Returns an error of ca_head or ca_list_keys. */
 enum ca_code prefix_edits_read(struct prefix_edits *edits, enum prefix_verdict *verdict);
 
 bool prefix_edits_has_key(const struct prefix_edits *edits, struct span key);

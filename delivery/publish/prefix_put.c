@@ -22,7 +22,7 @@ void prefix_put_change(const struct prefix_put *put, const struct difference *di
     change->data = SPAN_OF(row->data);
 }
 
-/* Encodes what precedes the changes. */
+/* Encodes the start of the put's body: the condition and the number of changes. */
 static void begin_body(struct bytes *body, const struct prefix_put *put, uint64_t base,
                        uint64_t history)
 {

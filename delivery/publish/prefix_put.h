@@ -12,14 +12,15 @@
 /* Set the first four members, which are borrowed, and zero the rest. */
 struct prefix_put {
     const char *prefix;
-    bool is_key; /* `prefix` is exactly one key */
+    bool is_key; /* treat `prefix` as a single key instead of a prefix */
     const struct change_limits *limits;
-    struct span deletion_headers; /* encoded; may be empty */
-    struct bytes changes;         /* encoded; discarded when they no longer fit */
+    struct span deletion_headers; /* encoded headers to attach to each deletion; may be empty */
+    struct bytes changes;         /* encoded changes; discarded once the put exceeds `limits` */
     uint64_t count, changes_size; /* totals for all added changes, even if discarded */
 };
 
-/* Builds the change that gives a key the state `difference->to`. It borrows from the difference. */
+/* Builds the change that gives a key the state `difference->to`. The change borrows its memory from
+ * `difference`. */
 void prefix_put_change(const struct prefix_put *put, const struct difference *difference,
                        struct change *change);
 
@@ -32,12 +33,13 @@ void prefix_put_add_change(struct prefix_put *put, const struct change *change);
 bool prefix_put_fits(const struct prefix_put *put);
 bool prefix_put_has_room(const struct prefix_put *put, const struct change *change);
 
-/* Returns the size of the body, with the longest encoding of its condition. */
+/* Returns the size of the encoded put, assuming the longest possible encoding of its condition. */
 uint64_t prefix_put_size(const struct prefix_put *put);
 
 /* Appends the encoded put, which must be within its limits, to `body`. The put takes effect unless
  * a key under the prefix has changed after `base`. With `is_key`, `base` must be the newest change
- * of the key, or 0 if it is absent. `history` is as in struct condition. */
+ * of the key, or 0 if the key is absent. `history` is the log's history id at the time `base` was
+ * read, and is used to detect a restore; 0 skips that check. */
 void prefix_put_encode(const struct prefix_put *put, uint64_t base, uint64_t history,
                        struct bytes *body);
 

@@ -57,9 +57,9 @@ void prefix_steps_succeed(struct prefix_steps *steps, uint64_t count, uint64_t l
     while (has_items(steps->kind) && count_items(steps) == 0);
 }
 
-/* If the publish has only claimed the prefix so far, the next step deletes the marker again. A
- * marker that already had a `base` before this publish is kept, because it still guards the changes
- * of an earlier, interrupted writer. */
+/* If the publish has so far only written the marker key that reserves the prefix, the next step
+ * deletes that key. However, a marker that already had a `base` before this publish is kept,
+ * because it shows that an earlier, interrupted publish may have left the prefix incomplete. */
 void prefix_steps_fail(struct prefix_steps *steps)
 {
     bool is_claimed = steps->kind == PREFIX_STEP_CHECK || steps->kind == PREFIX_STEP_BEGIN;

@@ -8,8 +8,9 @@
 
 #include <stdio.h>
 
-/* The puts of a large publish are kept below the cluster's size limit, because the library holds
- * several copies of each put. OVERHEAD_BYTES is reserved for the conditions and the marker. */
+/* The puts of a large publish are kept below the cluster's size limit, because the client library
+ * holds several copies of each put. OVERHEAD_BYTES is reserved for the conditions and for the
+ * marker, the key that shows that the prefix is incomplete (prefix_marker.h). */
 enum { PUT_BYTES = 1 << 20, OVERHEAD_BYTES = 4 * CHANGE_KEY_MAX + 512 };
 
 /* After one put has conflicted with other clients' writes REPLANS_MAX times, the remaining puts are
@@ -30,8 +31,9 @@ struct writer {
     uint32_t key_condition_count;
     bool has_read_failed; /* reading a key for its condition failed */
     struct prefix_edits edits;
-    struct prefix_edit_totals totals; /* the totals if the next put succeeds */
-    bool is_contended;                /* REPLANS_MAX was reached */
+    /* The new value of `outcome->edits` if the next put succeeds. */
+    struct prefix_edit_totals totals;
+    bool is_contended; /* REPLANS_MAX was reached */
     bool is_rehearsal;
     uint64_t next_rehearsal_ms;
 };
@@ -109,7 +111,7 @@ static bool add_item(struct writer *writer, enum prefix_step_kind kind, uint64_t
 }
 
 /* Fills the put with the step's remaining markers or changes, and returns how many were consumed.
- * Takes at least one if any remain, and leaves room for the prefix's own marker. */
+ * Consumes at least one item if any remain, and leaves room for the prefix's own marker. */
 static uint64_t add_items(struct writer *writer, const struct prefix_step *step)
 {
     const struct change_limits *limits = writer->write->limits;
@@ -134,7 +136,7 @@ static uint64_t add_items(struct writer *writer, const struct prefix_step *step)
     return item - step->first;
 }
 
-/* ---- sending it ------------------------------------------------------------------------------ */
+/* ---- sending a put --------------------------------------------------------------------------- */
 
 static void fail_locally(struct writer *writer, enum ca_code code, enum err err, const char *what,
                          const char *reason)
@@ -169,8 +171,8 @@ static bool is_behind_marker(const struct writer *writer)
            writer->steps.kind <= PREFIX_STEP_END;
 }
 
-/* Sends the put with its conditions. The prefix condition comes last, so if the error names it as
- * unmet, all other conditions have held. */
+/* Sends the put with its conditions. The prefix condition comes last, so an error that reports the
+ * prefix condition as unmet implies that all other conditions held. */
 static void send_conditional(struct writer *writer, const struct condition *marker,
                              const struct condition *extra, const uint64_t *since)
 {
@@ -313,9 +315,9 @@ static bool take_step_behind_marker(struct writer *writer, struct prefix_step st
     }
 }
 
-/* Returns true if the markers may be deleted again after a rejected put. That requires that no
- * other key has changed, no earlier writer has left an unfinished publish, and this write does not
- * promote a release. */
+/* Returns true if the markers may be deleted again after a rejected put. They may be deleted only
+ * if this publish has changed nothing but markers, no earlier writer has left an unfinished
+ * publish, and this write does not promote a release. */
 static bool may_undo(const struct writer *writer)
 {
     const struct prefix_steps *steps = &writer->steps;
@@ -349,7 +351,7 @@ static void begin_steps(struct writer *writer)
                                           .change_count = write->changes->count};
 }
 
-/* Performs all steps of a publish of several puts. After a failure, the outcome keeps that first
+/* Performs all steps of a publish of several puts. After a failure, the outcome keeps the first
  * error; the results of the puts that clean up the markers are discarded. */
 static void run_steps(struct writer *writer)
 {
@@ -372,9 +374,9 @@ static void run_steps(struct writer *writer)
     writer->outcome = outcome;
 }
 
-/* Writes or deletes a key that tells `doctor` where to look for a marker, which it could otherwise
- * find only by reading all keys. Errors are ignored: the key is only a hint, and the publisher may
- * lack permission to write it. */
+/* Writes or deletes a key that tells `doctor` where to look for a marker. Without this key,
+ * `doctor` would have to read all keys to find the marker. Errors are ignored: the key is only a
+ * hint, and the publisher may lack permission to write it. */
 static void write_hint(const struct prefix_write *write, bool removes)
 {
     char key[CHANGE_KEY_MAX + 32];
