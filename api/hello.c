@@ -1,8 +1,8 @@
 /* hello.c - replies to hello.
  *
- * A client asks once per connection which cluster and history it has reached. An api that has just
- * started does not know yet, and an empty reply would leave the client unable to build cursors or
- * to detect that the cluster was restored from a backup. So early requests wait for storage and
+ * A client asks once per connection which cluster and history it has reached. An api process that
+ * has just started knows neither, and an empty reply would leave the client unable to build cursors
+ * or to detect that the cluster was restored from a backup. So early requests wait for storage and
  * consensus, but not for long: an operator must be able to reach a node on which these processes do
  * not start. */
 #include "api/hello.h"
@@ -23,15 +23,16 @@ static void reply(struct api *api, const struct frontend_route *route, uint64_t 
 {
     struct message message;
     answer_hello(&api->state, listeners_stream_endpoint(api, route), &api->texts, &message);
-    /* A retired node (one left behind by force-new-cluster) reports its history id in `retired`. In
-     * `history`, a client would mistake it for the cluster's current history. */
+    /* A retired node (one left behind by force-new-cluster) reports its history id in `retired`. If
+     * the id were in `history`, a client would mistake it for the cluster's current history. */
     if (api->state.is_retired) {
         message.hello_is.retired = message.hello_is.history;
         message.hello_is.history = (struct span){0};
     }
     message.hello_is.now = log_time_now(api);
     requesters_fill_hello(api, route, &message.hello_is);
-    /* Omit a retired node's members, which would replace the members that the client knows. */
+    /* A retired node sends no member endpoints, because the client would replace its own list of
+     * members with the retired node's list. */
     if (api->state.is_retired)
         message.hello_is.endpoints.count = message.hello_is.long_endpoints.count = 0;
     reply_send(api, route, request, &message);

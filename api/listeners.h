@@ -8,8 +8,8 @@
 MUST_USE enum err listeners_check(struct api *api);
 /* Checks that the configured addresses belong to this machine. */
 MUST_USE enum err listeners_check_addresses(const struct api *api);
-/* Binds the endpoints. Returns ERR_CONFIG, explained on stderr, or ERR_SYSTEM if an endpoint is in
- * use. */
+/* Binds the endpoints. Returns ERR_CONFIG after printing the reason to stderr, or ERR_SYSTEM if an
+ * endpoint is in use. */
 MUST_USE enum err listeners_open(struct api *api, const struct frontend_handlers *handlers);
 void listeners_close(struct api *api);
 /* Returns true if a client with this public key may connect. `follows` is true for a connection to

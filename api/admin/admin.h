@@ -10,12 +10,14 @@ request_handler admin_request;
 link_handler admin_on_transferred;
 void admin_on_consensus_up(struct api *api);
 void admin_on_consensus_lost(struct api *api);
-/* Records the drain state reported by consensus. */
+/* Records whether consensus reports this node as drained, which means that it becomes leader only
+ * if no other node can. Only the first report is used. */
 void admin_set_drained(struct api *api, bool drained);
 void admin_stop(void *owner); /* handles SIGTERM */
 void admin_refuse_stopping(struct api *api, const struct frontend_route *route, uint64_t request);
 void admin_expire(struct api *api);
-void admin_flush(struct api *api); /* exits a stopping process once its work is done */
+/* During shutdown, exits the process once its remaining work is done. */
+void admin_flush(struct api *api);
 
 /* ---- admin_members.c ------------------------------------------------------------------------- */
 

@@ -1,17 +1,20 @@
 /* cpu_limits.c - applies the limit cpu_percent (cpu_budget.h) to queries and to large puts.
  *
- * In this file, a "key" is the public key that identifies a client. The CPU time for receiving and
+ * A client is identified by its public key. It is "over budget" if it has used up its allowance for
+ * long queries (struct cpu_stalls). A "sliced" query runs as a series of short queries, so that
+ * other clients' queries can run in between (page_slices.h). The CPU time for receiving and
  * handling requests is divided among clients separately, in conn_turns.h. */
 #include "api/clients/clients.h"
 
 #include "common/clock.h"
 
-/* Upper and lower bounds for the number of queries that one key may have running in the storage
+/* Upper and lower bounds for the number of queries that one client may have running in the storage
  * process at a time. */
 enum { RUNNING_CHEAP = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
 
-/* While another client is active, this many concurrent queries of a key get the full time limit. A
- * key that has exceeded its budget may not run more queries than this. */
+/* While another client is active, a client's queries get the full time limit only if at most
+ * RUNNING_LONG of them are running. RUNNING_LONG is also the maximum number of running queries for
+ * a client that is over budget. */
 enum { RUNNING_LONG = 4 };
 
 enum {
@@ -19,8 +22,8 @@ enum {
     SHORT_PAGE_BYTES = 128 << 10,
     REPLY_BYTES_PER_US = 256, /* rate at which the api filters, encrypts and sends a reply */
     REPLY_ROW_US = 2,         /* cost of checking that the client may see one row */
-    /* A client is charged for a rejected put only beyond this much CPU time. The allowance is
-     * enough to reject the largest put, unless that put consists mostly of tags. */
+    /* When a put is rejected, its client is charged only for the CPU time above PUT_FREE_US. This
+     * allowance is enough to reject the largest put, unless that put consists mostly of tags. */
     PUT_FREE_US = 5000,
 };
 
@@ -86,7 +89,7 @@ void cpu_limits_count_rejection(struct api *api, const struct frontend_route *ro
 
 /* ---- queries --------------------------------------------------------------------------------- */
 
-/* Returns true if the key may run one more query. Storage runs queries in the order of their
+/* Returns true if the client may run one more query. Storage runs queries in the order of their
  * arrival, so each running query delays other clients. */
 static bool has_room(const struct api *api, const struct usage *usage)
 {
@@ -147,9 +150,9 @@ static bool asks_for_short(const struct read_query *query)
     return query->limit_us > 0 && query->limit_us <= CPU_SHORT_QUERY_US;
 }
 
-/* Returns the time limit for the whole page; 0 selects the default of storage. A key that has
- * exceeded its budget gets the full limit only if it runs one list query at a time, because such a
- * query can be sliced. */
+/* Returns the time limit for the whole page; 0 selects the storage process's default. `is_cut`
+ * means that the client is over budget. In that case it gets the full limit only for a list query,
+ * which can be sliced, and only if it has no other query running or waiting. */
 static uint64_t page_limit_us(const struct api *api, const struct usage *usage,
                               const struct pending_read *pending, bool is_cut)
 {
@@ -174,9 +177,10 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
     bool is_cut = has_limit && has_costly_queries(api, usage);
     uint64_t page_us = page_limit_us(api, usage, pending, is_cut);
     uint64_t slice_us = is_cut ? CPU_SHORT_QUERY_US : SLICE_US;
-    /* A query that has its own time limit comes from a gateway whose clients compete with each
-     * other, so it is sliced too. A `by_key` query is never sliced, because its page must come from
-     * one snapshot. */
+    /* Slice the query if its client is subject to the CPU limit, or if the request has its own time
+     * limit. Requests with a time limit come from a gateway whose clients compete with each other.
+     * A read of keys (`by_key`) is never sliced, because its whole page must come from one database
+     * snapshot. */
     bool competes = has_limit || pending->query.limit_us > 0;
     bool is_sliced = competes && !pending->query.by_key && page_us > slice_us;
     api->limits.reached[LIMIT_CPU_PERCENT] += is_cut;
@@ -206,8 +210,9 @@ static void charge(struct api *api, struct usage *usage, uint64_t cost_us)
         cpu_share_charge(&lane->share, cost_us, percent, clock_now_us());
 }
 
-/* A shortened page that is at least half full is charged as a long query. Otherwise a client that
- * keeps asking for the largest pages would occasionally get a full-size page. */
+/* If a page was limited to SHORT_PAGE_BYTES and is at least half full, it is charged as a long
+ * query, however little time it took. Otherwise a client that keeps asking for the largest pages
+ * would recover its budget, and occasionally get a full-size page. */
 uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uint64_t cpu_us,
                               uint64_t rows, size_t reply_bytes)
 {
@@ -215,7 +220,7 @@ uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uin
     size_t page_bytes = reply_bytes + (pending->slices != NULL ? pending->slices->rows.size : 0);
     if (pending->is_short && page_bytes >= SHORT_PAGE_BYTES / 2) {
         cost_us = cost_us > CPU_STALL_MIN_US ? cost_us : CPU_STALL_MIN_US;
-        pending->limit_us = 0; /* the page gets no further slice */
+        pending->limit_us = 0; /* run no further slices for this page */
     }
     struct usage *usage = pending->turn.lane != NULL ? usage_of_queries(pending->turn.lane) : NULL;
     if (usage != NULL && !is_exempt(usage, pending))

@@ -11,8 +11,9 @@
 enum { SWEEP_MS = 1000, WARN_MS = 60000, DETAIL_MAX = 384, FAILED_WRITE_UNIT = 1024 };
 enum { QUOTED_NAME_MAX = 20 };
 
-/* If a write fails while its key has more than this many writes pending, the key is throttled as if
- * it had exceeded a limit. A client that merely loses a race has fewer pending writes. */
+/* If a write fails while its client has more than FAILING_BACKLOG writes pending, the client is
+ * throttled as if it had exceeded a limit. The threshold spares a client whose write merely lost a
+ * race with another writer, because that client has few writes pending. */
 enum { FAILING_BACKLOG = 16 };
 
 /* ---- errors ---------------------------------------------------------------------------------- */
@@ -41,8 +42,8 @@ void limits_note_reached(struct api *api, struct usage *usage, enum client_limit
              kv_u64("value", usage->limits.at[limit]));
 }
 
-/* Writes the error detail for a limit that was reached. The C library keeps only the beginning of a
- * long detail, so the client's name is left out if it is long. */
+/* Writes the error detail for a limit that was reached. The C client library keeps only the
+ * beginning of a long detail, so the client's name is left out if it is long. */
 static void explain_limit(const struct api *api, const struct usage *usage, enum client_limit limit,
                           char detail[DETAIL_MAX])
 {
@@ -92,8 +93,9 @@ static void reply_only_reserve_left(struct api *api, const struct frontend_route
 
 /* ---- keys and connections -------------------------------------------------------------------- */
 
-/* Refreshes the name and the limits of a key. The limits come from the key's newest certificate, as
- * its write rates do. A key that has lost its permissions keeps its limits. */
+/* Refreshes the client's name and limits in `usage`. If the client has several certificates, the
+ * newest certificate determines the limits, just as it determines the write rates. A client that
+ * has lost its permissions keeps its previous limits. */
 static void update(struct api *api, struct usage *usage)
 {
     static const struct client_limits none;
@@ -184,8 +186,8 @@ struct conn_group *limits_admit_connection(void *owner, const uint8_t key[KEY_SI
     return has_room ? &usage->connections : NULL;
 }
 
-/* A hello request is accepted even if the key has too many connections. Client libraries ignore the
- * error of a hello, so the next request gets the error instead. */
+/* A hello request is accepted even if the key has too many connections. Client libraries ignore an
+ * error in reply to hello, so the limit is reported in reply to the next request instead. */
 bool limits_check_connection(struct api *api, const struct frontend_route *route,
                              const struct message *message)
 {
@@ -269,9 +271,9 @@ bool limits_check_write(struct api *api, const struct frontend_route *route, uin
                         (struct usage_pool){writes->bytes, PENDING_WRITES_BYTES_MAX});
 }
 
-/* After a put was rejected at a limit, later puts on the same connection are rejected until the
- * client has retried that put. This does not apply to a client that leaves `put.attempt` at 0,
- * because such a client is not expected to retry. */
+/* After a put was rejected because its client had reached a limit, later puts on the same
+ * connection are rejected until the client has retried that put. This does not apply to a client
+ * that leaves `put.attempt` at 0, because such a client is not expected to retry. */
 bool limits_check_put(struct api *api, const struct frontend_route *route,
                       const struct message *message, const struct entry *entry)
 {

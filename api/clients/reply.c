@@ -20,7 +20,7 @@ static bool offer(struct api *api, const struct frontend_route *route,
     return false;
 }
 
-/* Removes what the client may not see from a reply, and sends it. `query` is NULL unless the
+/* Sends a reply after removing the data that the client may not see. `query` is NULL unless the
  * message is the reply to a read. A watch page is compressed after it is filtered, so that the
  * compressor's input contains only data that this client may see. */
 static bool send_filtered(struct api *api, const struct frontend_route *route, uint64_t request,

@@ -139,7 +139,8 @@ static void copy_terms(const struct terms *terms, struct texts *to)
 }
 
 /* Adds the members' endpoints to a hello reply, and schedules an early refresh of the member list.
- * A client that has lost a node sends another hello soon, which should get a current list. */
+ * A client that has lost its connection to a node soon sends another hello, and the refresh lets
+ * that hello get an up-to-date list. */
 static void fill_endpoints(struct member_list *list, uint64_t now_ms, struct message_hello_is *is)
 {
     list->due_ms = min_u64(list->due_ms, now_ms + AFTER_HELLO_MS);

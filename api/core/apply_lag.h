@@ -4,9 +4,10 @@
  * fully caught up does not measure its lag. Instead, the leader's commit index is sampled, and the
  * lag is the age of the oldest sample that is not applied yet.
  *
- * On a slow link, that index is already old when it arrives, because it travels with the entries.
- * The reported lag is therefore at least as long as this node has continuously known of committed
- * entries that it has not received. */
+ * On a slow link, the commit index is already old when it arrives, because it travels with the
+ * entries. The samples alone would therefore underestimate the lag. So the node also measures how
+ * long it has continuously been missing committed entries, and reports the larger of the two
+ * times. */
 #ifndef API_CORE_APPLY_LAG_H
 #define API_CORE_APPLY_LAG_H
 
@@ -14,8 +15,8 @@
 
 enum { APPLY_LAG_STEP_MS = 100, APPLY_LAG_SAMPLES = 32 };
 
-/* The largest lag that the samples are sure to cover. When the array is full, the oldest sample is
- * dropped. */
+/* The largest lag that can always be measured. A longer lag can fill the array of samples, in which
+ * case the oldest sample is dropped. */
 enum { APPLY_LAG_EXACT_MS = (APPLY_LAG_SAMPLES - 1) * APPLY_LAG_STEP_MS };
 
 struct apply_lag_sample {
@@ -27,7 +28,7 @@ struct apply_lag_sample {
 struct apply_lag {
     struct apply_lag_sample samples[APPLY_LAG_SAMPLES]; /* oldest first */
     uint32_t count;
-    /* Since when this node has lacked committed entries; 0 if it has received them all. */
+    /* The time at which this node began to be missing committed entries; 0 if none is missing. */
     uint64_t missing_since_ms;
 };
 

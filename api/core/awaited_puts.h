@@ -2,9 +2,9 @@
  * limit, and that the client is expected to send again.
  *
  * A client drops below its limit as soon as an earlier write finishes. Puts that were sent after a
- * rejected put could then overtake it. To prevent this, no other put is accepted from the
- * connection until the rejected put is sent again. The restriction expires after a while, because
- * the client may give up. */
+ * rejected put could then be accepted before the rejected put is retried. To prevent this, no other
+ * put is accepted from the connection until the rejected put is sent again. The restriction expires
+ * after a while, because the client may give up. */
 #ifndef API_CORE_AWAITED_PUTS_H
 #define API_CORE_AWAITED_PUTS_H
 
@@ -17,7 +17,7 @@ struct awaited_put {
     uint8_t txid[TXID_SIZE];
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is an empty table. */
 struct awaited_puts {
     struct awaited_put at[AWAITED_PUTS_MAX];
     uint64_t until_ms; /* the latest `until_ms` in `at` */

@@ -30,9 +30,10 @@ static void note_entry(struct catch_up *catch_up, const struct catch_up_facts *f
                                                  (int64_t)facts->entry_ms + CATCH_UP_LATE_MS;
 }
 
-/* Raises the target to the read index once that has arrived. If the index arrives quickly and is
- * already applied, the entry only seemed late because a clock drifted or was set back, so the clock
- * offsets are reset. */
+/* Checks whether the read index that was requested because of a late entry has arrived, and if so,
+ * raises the target to that index. If the reply came quickly and the index is already applied, the
+ * node was not really behind: a clock has drifted or was set back. In that case the clock offsets
+ * are reset. */
 static void note_index(struct catch_up *catch_up, const struct catch_up_facts *facts,
                        uint64_t now_ms)
 {
@@ -88,7 +89,8 @@ bool catch_up_update(struct catch_up *catch_up, const struct catch_up_facts *fac
     note_entry(catch_up, facts, now_ms);
     if (catch_up->needs_index)
         note_index(catch_up, facts, now_ms);
-    /* Lower the target if necessary, because after a restore the log can end before it. */
+    /* Lower the target if necessary, because after a restore the log can end before the target
+     * index. */
     catch_up->target = min_u64(catch_up->target, max_u64(facts->commit, facts->index));
     if (catch_up->is_holding && !catch_up->needs_index && facts->applied >= catch_up->target)
         end_round(catch_up, facts, now_ms);

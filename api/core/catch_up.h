@@ -2,13 +2,14 @@
  * received their initial data.
  *
  * A node that is catching up replays outdated values, such as a bad value that has since been
- * rolled back. A watching machine that received these values would repeat the incident. So the node
+ * rolled back. A watcher that received these values would apply the bad value again. So the node
  * withholds updates until it has applied the highest commit index that it knows of, even if it
  * loses its leader meanwhile.
  *
  * Entries that were queued on a slow link carry the commit index from the time when they were sent,
- * so nothing seems to be missing. Such entries are recognized by their old timestamps. The node
- * then requests a read index from the leader, whose reply arrives only after all queued entries. */
+ * so the node appears to be up to date. It detects this case from the entries' old timestamps, and
+ * requests a read index from the leader. The reply arrives only after all queued entries, and tells
+ * the node how far it has to catch up. */
 #ifndef API_CORE_CATCH_UP_H
 #define API_CORE_CATCH_UP_H
 
@@ -16,7 +17,8 @@
 #include <stdint.h>
 
 enum {
-    /* An entry is late if its delay exceeds the shortest observed delay by more than this. */
+    /* An entry's delay is the time from its timestamp until it is applied here. The entry is "late"
+     * if its delay exceeds the shortest observed delay by more than this margin. */
     CATCH_UP_LATE_MS = 500,
     /* Clocks drift and are set back, so the shortest observed delay is remembered only for one or
      * two periods of this length. */
@@ -26,19 +28,20 @@ enum {
     CATCH_UP_INDEX_MS = 10000,
     /* The node catches up in rounds. A round ends when the node has applied its target index, but
      * by then the leader may be far ahead again. Updates stay withheld as long as each round is
-     * clearly shorter than the previous round. A node that fails to catch up must still deliver
-     * changes, so it then stops withholding updates for this long. */
+     * clearly shorter than the previous round. If the rounds stop getting shorter, the node must
+     * still deliver changes, so it lets updates through for CATCH_UP_OPEN_MS before it withholds
+     * them again. */
     CATCH_UP_OPEN_MS = 1000,
 };
 
-/* A zeroed struct holds nothing back. */
+/* A zeroed struct is the initial state, in which no updates are withheld. */
 struct catch_up {
     bool is_holding, needs_index;
     uint64_t target; /* the index that ends this round */
     uint64_t began_ms, previous_round_ms, open_until_ms;
-    /* The highest difference between log time and our clock, in the current period
-     * (`period_offset_ms`), and in the current and previous periods together (`offset_ms`); 0 if
-     * unknown. */
+    /* The highest observed value of log time minus local time, which corresponds to the shortest
+     * delay. `period_offset_ms` covers the current period, and `offset_ms` also covers the previous
+     * period. Each is 0 if unknown. */
     int64_t period_offset_ms, offset_ms;
     uint64_t period_end_ms;
     uint64_t entry_ms; /* log time of the last entry that was applied */
@@ -51,9 +54,11 @@ struct catch_up_facts {
     uint64_t received, applied;
     uint64_t behind_ms; /* see apply_lag.h */
     bool has_leader;
-    uint64_t entry_ms;              /* log time of the last entry that was applied */
-    uint64_t log_ms, log_heard_ms;  /* the last reported log time and when it was reported, or 0 */
-    uint64_t index, index_asked_ms; /* the last read index, and when it was requested; or 0 */
+    uint64_t entry_ms; /* log time of the last entry that was applied */
+    /* The last reported log time, and the local time of that report; 0 if there was no report. */
+    uint64_t log_ms, log_heard_ms;
+    /* The last read index, and the local time at which it was requested; 0 if there is none. */
+    uint64_t index, index_asked_ms;
 };
 
 /* Returns true if updates must be withheld from watches. */

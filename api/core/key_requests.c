@@ -15,8 +15,9 @@ static struct refusal set_page(uint64_t limit, uint64_t default_limit, uint64_t 
 
 /* ---- watch ----------------------------------------------------------------------------------- */
 
-/* Checks whether this node can serve a watch. A node without a leader serves the state that it has.
- * A node with a leader will soon be up to date, so it applies the same check as for other reads. */
+/* Checks whether this node can serve a watch. A node without a leader serves its local state, even
+ * if that state is stale. A node with a leader will soon be up to date, so it must pass the same
+ * readiness check as for other reads. */
 static struct refusal check_watchable(const struct node_state *state)
 {
     bool has_state = state->storage_up && state->founded && node_state_knows_history(state);

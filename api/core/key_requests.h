@@ -1,5 +1,5 @@
 /* key_requests.h - checks the requests watch_keys, scan_at and key_history, and turns them into
- * queries. Pure, like request.h. */
+ * queries. Like request.h, this module does no I/O. */
 #ifndef API_CORE_KEY_REQUESTS_H
 #define API_CORE_KEY_REQUESTS_H
 

@@ -1,6 +1,6 @@
 /* member_list.h - the cached list of members, used to tell clients where the other nodes are.
  *
- * Pure: requesters.c decides when to refresh the list, and sends the request. */
+ * This module does no I/O: requesters.c decides when to refresh the list, and sends the request. */
 #ifndef API_CORE_MEMBER_LIST_H
 #define API_CORE_MEMBER_LIST_H
 

@@ -14,17 +14,18 @@ struct node_state {
     bool removed; /* this node was removed from the cluster, and receives no new entries */
     bool synced;  /* this node has applied the first commit index that a leader reported */
     bool is_replica;
-    /* Set after force-new-cluster has retired this node, which then counts as stale and cut off,
-     * and serves stale reads. */
+    /* Set if force-new-cluster has left this node behind. A retired node also has `is_stale` and
+     * `is_cut_off` set, and serves only reads that allow stale data. */
     bool is_retired;
     /* This node is a replica that has no leader, or has not caught up with the leader. */
     bool is_stale;
-    /* True if the node serves stale reads. It does so once it has been stale for a while, and has
-     * applied the commit index that it knew of when it was last without a leader. */
+    /* True if the node serves stale reads. A replica starts to serve stale reads when it has been
+     * stale for a while and has applied its log up to `api->stale_commit`, the commit index that it
+     * knew when it last had no leader. */
     bool serves_stale;
     bool is_cut_off;    /* this node is a replica that has had no leader for a while */
     bool holds_back;    /* updates are withheld from watches; see catch_up.h */
-    uint64_t behind_ms; /* how long committed entries have waited; see apply_lag.h */
+    uint64_t behind_ms; /* how long committed entries have waited to be applied (apply_lag.h) */
     uint64_t log_now;   /* the log time in the latest leader report from consensus; 0 if unknown */
     uint64_t epoch;     /* grows when the leader or the link to it changes */
     uint64_t term, leader, node;
@@ -32,9 +33,11 @@ struct node_state {
     /* This node's peer endpoint and public key, separated by a space; empty if unknown. */
     char self[321];
     uint64_t commit_index, leader_commit, applied_index, last_index;
-    bool founded; /* this node has applied the bootstrap of the cluster */
+    bool founded; /* this node has applied the entry that bootstraps the cluster */
     uint8_t cluster[CLUSTER_ID_SIZE];
-    uint64_t history;         /* the log's history id, as applied on this node */
+    /* The log's history id, as applied on this node. A new history begins when, for example, the
+     * cluster is restored from a backup. */
+    uint64_t history;
     uint64_t log_history;     /* the log's history id, as reported by consensus; 0 if unknown */
     uint64_t parent, fork_id; /* the previous history and the id of its last change, or 0 */
     char history_text[17], parent_text[17]; /* `parent_text` is empty if there is no parent */
@@ -45,8 +48,8 @@ struct node_state {
     FEED_TABLES(TABLE_MEMBER)
 };
 
-/* Returns false if the log has begun a new history that this node has not applied yet. Until it is
- * applied, no reply may be labeled with a history id. */
+/* Returns false if the log has begun a new history that this node has not applied yet. While the
+ * result is false, replies must not include a history id. */
 static inline bool node_state_knows_history(const struct node_state *state)
 {
     return state->log_history == 0 || state->log_history == state->history;

@@ -4,12 +4,13 @@
 #include <zlib.h>
 #include <zstd.h>
 
-/* Other clients wait while a page is compressed, so these are among the fastest levels. */
+/* Other clients wait while a page is compressed, so fast compression levels are used. */
 enum { ZSTD_LEVEL = 3, DEFLATE_LEVEL = 2 };
 
 /* A page that has been sent POPULAR_USES times is worth recompressing at a higher level, which
- * costs three times as much. Clients decompress it faster if zstd's back-references are long, and
- * near enough to be in the processor's cache. */
+ * costs three times as much CPU time. `popular_tuning` also makes zstd's back-references long, and
+ * keeps them near enough to be in the processor's cache, because clients decompress such output
+ * faster. */
 enum { POPULAR_USES = 32, POPULAR_BYTES_MAX = 2 << 20 };
 
 /* Compression parameters. If `match_min` or `window_log` is 0, zstd uses its default for

@@ -1,8 +1,9 @@
-/* page_encoder.h - PURE: compresses the changes of a reply for a client that asks for it.
+/* page_encoder.h - PURE: compresses the changes in a watch reply, if the client has asked for
+ * compression.
  *
  * Many clients read the same changes, so recent compression results are cached. A result is reused
- * only if the input is equal byte for byte, and the input has already been filtered by the client's
- * permissions. Results can therefore be shared between clients without further permission
+ * only if the input is equal byte for byte. Each input has already been filtered by the requesting
+ * client's permissions. Results can therefore be shared between clients without further permission
  * checks. */
 #ifndef API_CORE_PAGE_ENCODER_H
 #define API_CORE_PAGE_ENCODER_H
@@ -25,7 +26,7 @@ struct encoded_page {
     uint64_t uses, used_ms;
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is a valid encoder with an empty cache. */
 struct page_encoder {
     struct encoded_page results[PAGE_ENCODER_RESULTS_MAX]; /* the most recently used one is last */
     uint32_t count;
@@ -36,13 +37,13 @@ struct page_encoder {
 
 void page_encoder_close(struct page_encoder *encoder);
 
-/* Returns the first of these encodings that is supported. */
+/* Returns the first supported encoding in `names`, or PAGE_ENCODING_NONE if there is none. */
 enum page_encoding page_encoding_choose(const struct texts *names);
 
-/* Replaces the changes of the page with their compressed form, unless that saves little. The page
- * borrows the compressed bytes until the next call. If the caller has a blob that contains exactly
- * the page's changes, it can pass that blob as `lender`, which saves copying and comparing them.
- * Otherwise `lender` is NULL. */
+/* Replaces the changes of the page with their compressed form, unless compression saves little
+ * space. The page borrows the compressed bytes until the next call. If the caller has a blob that
+ * contains exactly the page's changes, it can pass that blob as `lender`, which saves copying and
+ * comparing the changes. Otherwise `lender` is NULL. */
 void page_encoder_apply(struct page_encoder *encoder, enum page_encoding encoding, uint64_t now_ms,
                         struct blob *lender, struct message_watch_page *page);
 

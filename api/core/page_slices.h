@@ -1,8 +1,8 @@
-/* page_slices.h - PURE: one page of changes, put together from several short queries.
+/* page_slices.h - PURE: assembles one page of changes from several short queries.
  *
- * Storage runs one query at a time. While clients compete for it, a long query is therefore run in
- * slices, and the queries of other clients run in between. Each slice is an ordinary page that
- * starts where the previous one ended. */
+ * Storage runs one query at a time. While clients compete for storage, a long query is therefore
+ * split into short queries ("slices"), and the queries of other clients run in between. Each slice
+ * is an ordinary page that starts where the previous one ended. */
 #ifndef API_CORE_PAGE_SLICES_H
 #define API_CORE_PAGE_SLICES_H
 
@@ -10,7 +10,7 @@
 #include "common/hash.h"
 #include "protocol/message.h"
 
-/* Zeroed is empty. */
+/* A zeroed struct contains no slices. */
 struct page_slices {
     struct message_page page; /* all slices so far; its spans point into this struct */
     struct bytes rows;
@@ -20,12 +20,14 @@ struct page_slices {
 
 void page_slices_close(struct page_slices *slices);
 
-/* Returns true if the page has less than `read` asks for, and only because of the time limit. */
+/* Returns true if the page has fewer changes than `read` asks for only because the query reached
+ * its time limit. */
 bool page_slices_is_incomplete(const struct message_read *read, const struct message_page *page);
 
 /* Adds the next slice. `read` is the client's query, with `limit` and `bytes` above 0. A slice that
- * has failed or does not fit is dropped, and the page is then complete; the client's next page
- * starts where the dropped slice began. The first slice must have succeeded. */
+ * has failed, or would make the page exceed `read->bytes`, is dropped, and the page is then
+ * complete; the client's next page starts where the dropped slice began. The first slice must have
+ * succeeded. */
 void page_slices_add(struct page_slices *slices, const struct message_read *read,
                      const struct message_page *slice);
 

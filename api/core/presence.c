@@ -5,9 +5,9 @@
 
 enum { GAP_MS = 5000 };
 
-/* A client may have this many watcher names for each consumer that its limit allows. The extra room
- * is needed because rejected watchers, and watchers that have just been replaced, send heartbeats
- * too. */
+/* A client's limit on watcher names is its limit on consumers multiplied by this factor. The extra
+ * room is needed because rejected watchers, and watchers that have just been replaced, send
+ * heartbeats too. */
 enum { NAMES_PER_CONSUMER = 2 };
 
 struct presence_sender {
@@ -130,8 +130,9 @@ static bool remove_silent(struct presence *presence, const struct hash_table *na
 }
 
 /* Makes room for a new name, and returns false if that fails. If the whole table is full, the name
- * is dropped through no fault of its sender. The node then resets `since_ms`, as if it had not been
- * listening, so that clients do not conclude that the watcher is silent. */
+ * is dropped through no fault of its sender. In that case `since_ms` is reset to show that this
+ * node has missed a heartbeat. Otherwise clients would conclude from the missing name that the
+ * watcher is silent. */
 static bool make_room(struct presence *presence, const struct presence_heartbeat *heartbeat,
                       uint64_t now_ms)
 {

@@ -1,4 +1,4 @@
-/* presence.h - PURE: when this node last heard from each named watcher.
+/* presence.h - PURE: records when this node last heard from each named watcher.
  *
  * The table is only in memory. Each name counts toward the limit of the client that first sent it,
  * and can be evicted only after PRESENCE_SILENT_MS of silence, so no client can displace a running
@@ -13,11 +13,12 @@
 enum {
     PRESENCE_NAMES_MAX = 3 * CONSUMER_SET_MAX,
     /* Once the table has this many names, each new name evicts a name that has been silent for
-     * PRESENCE_FORGET_MS, if there is one. The table thus grows further only if its names are in
-     * use. */
+     * PRESENCE_FORGET_MS, if there is one. The table therefore grows beyond this size only if all
+     * its names were heard within PRESENCE_FORGET_MS. */
     PRESENCE_NAMES_KEPT = 20000,
     PRESENCE_FORGET_MS = 3600 * 1000,
-    /* Processes tracked per name; the least recently heard process is replaced. */
+    /* Maximum number of processes tracked per name. A further process replaces the least recently
+     * heard process. */
     PRESENCE_PROCESSES_MAX = 4,
     PRESENCE_PAGE_NAMES_MAX = 1000,
     PRESENCE_PAGE_STEPS_MAX = 16384,
@@ -45,8 +46,11 @@ struct presence_heartbeat {
 struct presence_query {
     struct span pattern, after, resume;
     uint64_t limit;
-    struct span owner; /* names that belong to this owner are listed; empty matches all names */
-    /* Watchers of these prefixes are listed too; NULL matches all watchers. */
+    /* The listing includes the watchers whose names belong to this client name. If `owner` is
+     * empty, it includes all watchers. */
+    struct span owner;
+    /* The listing also includes the watchers of keys under these prefixes. If `readable` is NULL,
+     * it includes all watchers. */
     const struct key_prefixes *readable;
 };
 
@@ -54,8 +58,8 @@ struct presence_page {
     struct bytes rows; /* rows for `presence_page_is`, without the array header */
     uint32_t count;
     bool at_end;
-    /* An opaque token for continuing the listing, which reveals no watcher's name. It is borrowed
-     * until the table changes. */
+    /* An opaque token for continuing the listing. The token reveals no watcher's name, and is
+     * borrowed until the table changes. */
     struct span resume;
 };
 
@@ -71,7 +75,8 @@ void presence_tick(struct presence *presence, uint64_t now_ms);
 void presence_hear(struct presence *presence, const struct presence_heartbeat *heartbeat,
                    uint64_t now_ms);
 
-/* Fills a zeroed page, whose `rows` the caller closes. */
+/* Lists the watchers that match `query` in `page`, which must be zeroed. The caller must close
+ * `page->rows`. */
 void presence_list(const struct presence *presence, const struct presence_query *query,
                    uint64_t now_ms, struct presence_page *page);
 

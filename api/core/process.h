@@ -35,7 +35,7 @@
 struct admin {
     bool drained;
     bool drained_known; /* consensus has reported `drained` at least once */
-    bool pending;       /* a client waits for the reply of consensus */
+    bool pending;       /* a client's request is waiting for consensus to reply */
     struct frontend_route route;
     uint64_t request, due_ms;
     struct message_transfer transfer; /* the message that was sent to consensus for this request */
@@ -44,7 +44,7 @@ struct admin {
     uint64_t stop_due_ms, transfer_due_ms;
 };
 
-/* The client that waits for a slice of a snapshot (backup.c). */
+/* A client's pending request for a part of a snapshot (backup.c). */
 struct backup {
     bool pending;
     struct frontend_route route;
@@ -56,7 +56,8 @@ struct backup {
 /* The newest read index, and the request for the next one (read_barrier.c). */
 struct read_barrier {
     uint64_t ticket;
-    /* When to resend the request in flight, or else the earliest time for the next request. */
+    /* If a request is in flight, the time at which to resend it. Otherwise, the earliest time at
+     * which the next request may be sent. */
     uint64_t due_ms;
     bool in_flight;
     uint64_t sent_ms; /* when the request was first sent */
@@ -68,11 +69,11 @@ struct read_barrier {
 /* The last step that a membership request has sent to consensus (admin_members.c). */
 enum member_step { MEMBER_STEP_LIST, MEMBER_STEP_SUBMIT, MEMBER_STEP_CHECK };
 
-/* A client that waits for a change of the members (admin_members.c). */
+/* A client's pending membership request (admin_members.c). */
 struct member_request {
     struct frontend_route route;
     uint64_t request, since, sent_ms, deadline_ms;
-    uint64_t ticket;  /* 0: this slot is free */
+    uint64_t ticket;  /* 0 if this slot is free */
     struct bytes ops; /* the operations, concatenated; `sizes` has their lengths */
     uint16_t sizes[TEXTS_MAX];
     uint32_t count;
@@ -81,9 +82,11 @@ struct member_request {
     bool was_delayed;    /* a step timed out without a reply from a leader */
     bool may_be_applied; /* the changes were submitted, and may have taken effect */
     struct usage_hold hold;
-    /* Upper bound for the index of the configuration before the changes were submitted. */
+    /* An upper bound for the log index of the cluster configuration that was in effect before the
+     * changes were submitted. */
     uint64_t index_before;
-    /* Index of the configuration in the reply to the submission; 0 if there was no reply. */
+    /* The configuration's log index in the leader's reply to the submitted changes; 0 if there was
+     * no reply. */
     uint64_t index_after;
 };
 
@@ -105,8 +108,8 @@ struct ack_all {
     uint64_t ticket, sent_ms;
 };
 
-/* Hello requests that arrived before the api knew its cluster (hello.c). Requests beyond this limit
- * are answered immediately. */
+/* Hello requests that arrived before the api knew its cluster (hello.c). At most EARLY_HELLOS_MAX
+ * requests wait; any further request is answered immediately. */
 enum { EARLY_HELLOS_MAX = 1024 };
 struct early_hellos {
     struct early_hello {
@@ -117,9 +120,10 @@ struct early_hellos {
     uint64_t until_ms;
 };
 
-/* The counters that a process sent last (status.c). */
+/* The latest counters received from the consensus or the storage process (status.c). */
 struct process_counters {
-    struct bytes map; /* msgpack; empty if none were received since the link came up */
+    /* A msgpack map; empty if no counters were received since the link to the process came up. */
+    struct bytes map;
     uint64_t at_ms;
 };
 
@@ -128,7 +132,7 @@ struct tag_heads_request {
     uint64_t ticket, sent_ms;
     struct bytes names;
     struct span tags[TEXTS_MAX]; /* these spans point into `names` */
-    uint32_t count;              /* 0: no request is in flight */
+    uint32_t count;              /* number of tags; 0 if no request is in flight */
 };
 
 /* The per-client limits (limits.c). */
@@ -136,13 +140,13 @@ struct limits {
     struct option_list options;
     struct client_limits of_node; /* the node's default limits, parsed from `options` */
     struct hash_table usage;      /* see usage.h */
-    struct usage *waiting;        /* the clients whose queries wait for their turn */
+    struct usage *waiting;        /* list of the clients that have queued queries */
     uint32_t query_timer;
     /* How often each limit was reached since this process started. */
     uint64_t reached[CLIENT_LIMIT_COUNT];
 };
 
-/* The counted connections of the live stream (stream_limits.c). */
+/* The live stream connections that count toward their clients' limits (stream_limits.c). */
 struct stream_limits {
     struct stream_connection *by_fd;
     size_t capacity;
@@ -152,14 +156,14 @@ struct stream_limits {
 /* Reads whose replies may be large (downloads.c). */
 struct downloads {
     struct shared_pages pages;
-    /* `version` is incremented when the log changes (see shared_pages.h). To detect that, `log`
+    /* `version` is incremented when the log changes (see shared_pages.h). To detect a change, `log`
      * holds the history id, first change id and last change id that were last seen. */
     uint64_t version, log[3];
     struct transfers transfers;
     /* Bytes in flight in recently started transfers, and when they were last counted. */
     uint64_t new_bytes, counted_ms;
-    struct ticket_queue queries; /* reads that wait for room in storage */
-    struct ticket_queue resumed; /* reads that have waited for the network */
+    struct ticket_queue queries; /* reads waiting for other storage queries to finish */
+    struct ticket_queue resumed; /* reads whose wait for a congested link has ended */
     uint64_t served_ms;
     uint64_t memory_page_bytes; /* bytes read from recent_changes in this loop iteration */
     uint32_t timer;
@@ -172,8 +176,8 @@ struct api_counters {
     struct latency write_latency; /* from the arrival of a write until its outcome is applied */
 };
 
-/* Watchers' progress reports are delayed in `proposals`, so that they are sent as a batch; see
- * writes_end_turn. */
+/* Watchers' progress reports are held back in `api->proposals`, so that they are sent as a batch;
+ * see writes_end_turn. */
 struct report_batch {
     uint64_t connection; /* the connection that sent the last report */
     size_t bytes;        /* size of the proposals that may be delayed */
@@ -197,11 +201,11 @@ struct api {
     struct member_list member_list;
     char auth_detail[AUTH_DETAIL_MAX];
     uint64_t rights_due_ms;                 /* when to check next for expired certificates */
-    uint8_t fingerprint_key[HASH_KEY_SIZE]; /* random */
+    uint8_t fingerprint_key[HASH_KEY_SIZE]; /* random secret for keyed hashes */
     struct link consensus, apply_thread, state_thread;
     struct node_state state;
     struct pending_writes pending_writes;
-    /* Kept separately, so that an abort is not merged with the put that it cancels. */
+    /* Aborts have their own table, so that an abort is not merged with the put that it cancels. */
     struct pending_writes pending_aborts;
     struct pending_writes pending_rejections;
     struct held_write held_write;
@@ -227,12 +231,14 @@ struct api {
     struct apply_lag lag;
     struct catch_up catch_up;
     struct tag_heads_request tag_heads;
-    uint64_t topic_warning_ms, stream_warning_ms; /* these warnings are not repeated until then */
+    /* The earliest times at which the topic warning and the stream warning may be logged again. */
+    uint64_t topic_warning_ms, stream_warning_ms;
     struct process_counters consensus_counters, storage_counters;
     struct reply_texts texts;
     struct report_batch report_batch;
-    struct bytes proposals; /* sent at the end of the loop iteration */
-    uint64_t log_now_ms;    /* when state.log_now was reported */
+    /* Encoded entries to send to consensus at the end of the loop iteration. */
+    struct bytes proposals;
+    uint64_t log_now_ms; /* when state.log_now was reported */
     /* The time according to a majority's clocks, as last reported; 0 if never reported. */
     uint64_t clock_now;
     uint64_t clock_now_ms;    /* when clock_now was reported */
@@ -245,13 +251,14 @@ struct api {
     uint64_t heard_age_ms;
     uint64_t contact_ms; /* when a leader was last known */
     uint64_t synced_at;  /* the first commit index that a leader reported */
-    bool watching;       /* storage has reported its state, and sends its feed */
-    uint32_t interest;   /* how much of the feed was requested from storage (interest.c) */
-    bool interest_fell;  /* `interest` was already higher than needed at the last check */
+    /* Set once storage has reported its state and is sending its feed of applied entries. */
+    bool watching;
+    uint32_t interest;  /* level of detail requested for the feed (interest.c) */
+    bool interest_fell; /* `interest` was already higher than needed at the last check */
     struct api_counters counters;
 };
 
-/* Handles a request of a client, whose reply goes back by `route`, now or later. */
+/* Handles a client's request. The reply is sent to `route`, either immediately or later. */
 typedef void request_handler(struct api *api, const struct frontend_route *route,
                              const struct message *message);
 

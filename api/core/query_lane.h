@@ -1,8 +1,8 @@
-/* query_lane.h - PURE: the queries of one client that wait for storage, or are running there.
+/* query_lane.h - PURE: a "lane" tracks one client's storage queries, both waiting and running.
  *
  * Storage runs queries in the order of their arrival. So that no client delays the others for long,
  * each client has only a few queries in storage at a time, and the rest wait here, in order.
- * cpu_limits.c decides when the next one starts. */
+ * cpu_limits.c decides when the next query starts. */
 #ifndef API_CORE_QUERY_LANE_H
 #define API_CORE_QUERY_LANE_H
 
@@ -10,7 +10,7 @@
 
 struct pending_read;
 
-/* A query's position in a lane. A zeroed struct is in no lane. */
+/* A query's position in a lane. A zeroed struct means that the query is not in any lane. */
 struct query_turn {
     struct query_lane *lane;
     struct pending_read *read;
@@ -18,11 +18,13 @@ struct query_turn {
     bool is_running;
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is an empty lane. */
 struct query_lane {
     struct query_turn *first, *last; /* the list of waiting queries */
     uint32_t running;
-    uint64_t recent_us; /* the highest cost among the last few queries; 0: none has ended yet */
+    /* The highest CPU cost among recent queries, decaying with each query; 0 if no query has ended
+     * yet. */
+    uint64_t recent_us;
     struct cpu_share share;
     struct cpu_stalls stalls;
 };

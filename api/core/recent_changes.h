@@ -1,7 +1,8 @@
-/* recent_changes.h - the newest changes, kept in the api while there are watches.
+/* recent_changes.h - a cache of the newest changes, kept in the api process while there are
+ * watches.
  *
- * When many watches follow one prefix, each asks for the same few changes. They are answered from
- * here, without a query to storage. Pure. */
+ * When many watches follow one prefix, each asks for the same few changes. These watches are
+ * answered from the cache, without a query to storage. This module does no I/O. */
 #ifndef API_CORE_RECENT_CHANGES_H
 #define API_CORE_RECENT_CHANGES_H
 
@@ -20,9 +21,9 @@ struct recent_change {
     uint8_t previous_hash[HASH_SIZE];
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is an empty cache. */
 struct recent_changes {
-    struct recent_change changes[RECENT_CHANGES_MAX]; /* with consecutive ids */
+    struct recent_change changes[RECENT_CHANGES_MAX]; /* changes[i] has the id first_id + i */
     uint64_t first_id;
     uint32_t count;
     struct bytes texts;
@@ -39,7 +40,7 @@ void recent_changes_add(struct recent_changes *recent, const struct effect *effe
 struct recent_query {
     /* The range of change ids (since, last_id], which must not be empty. */
     uint64_t since, last_id;
-    const uint8_t *since_hash; /* may be NULL */
+    const uint8_t *since_hash; /* expected hash of the change `since`; NULL skips the check */
     struct key_filter key;
     uint64_t limit, bytes;
 };

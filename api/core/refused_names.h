@@ -1,7 +1,8 @@
 /* refused_names.h - counts the rejected connections of clients by the name in their certificate.
  *
- * The node keeps these counts because a rejected client cannot report its failure to the cluster. A
- * name can be trusted only if the cluster's own authority has signed the certificate. Pure. */
+ * The node keeps these counts because a rejected client cannot report its failure to the cluster.
+ * Add a name only if the cluster's own authority has signed the certificate, because other names
+ * cannot be trusted. This module does no I/O. */
 #ifndef API_CORE_REFUSED_NAMES_H
 #define API_CORE_REFUSED_NAMES_H
 
@@ -14,7 +15,8 @@ struct refused_name {
     uint64_t count, until_ms;
 };
 
-/* A zeroed struct is empty. A new name replaces the least recently rejected name. */
+/* A zeroed struct is an empty table. If the table is full, a new name replaces the least recently
+ * rejected name. */
 struct refused_names {
     struct refused_name at[REFUSED_NAMES_MAX];
 };
@@ -22,7 +24,8 @@ struct refused_names {
 /* Counts a rejection. Returns true if the name is new. */
 bool refused_names_add(struct refused_names *names, struct span name, uint64_t now_ms);
 
-/* Appends a map from the recent names to their counts, or nothing if there are none. */
+/* Appends a msgpack map from each recently rejected name to its count. Appends nothing if no name
+ * was rejected recently. */
 void refused_names_pack(const struct refused_names *names, uint64_t now_ms, struct bytes *out);
 
 #endif

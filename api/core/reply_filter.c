@@ -160,9 +160,9 @@ static void filter_failed(struct reply_filter *filter, const struct reader *read
                           struct message *reply)
 {
     struct span *checkpoint = &reply->failed.checkpoint;
-    /* Replace the error's detail text, which would let the client tell a hidden change from a
-     * missing change. This is unnecessary for a key that the client may read, because none of its
-     * changes is hidden. */
+    /* Replace the detail of E_NOT_FOUND with the generic text that is also sent for a hidden
+     * change, so that the client cannot tell a hidden change from a missing change. This is
+     * unnecessary for a key that the client may read, because none of its changes is hidden. */
     if (!reader->by_key && span_is(reply->failed.error, err_name(ERR_NOT_FOUND)))
         set_not_found(reply, reply->failed.born);
     if (checkpoint->size == 0)
@@ -173,8 +173,8 @@ static void filter_failed(struct reply_filter *filter, const struct reader *read
     *checkpoint = bytes_span(&filter->lists[0]);
 }
 
-/* Clears an estimate that was not restricted to the requested key. Storage of an older release
- * ignores the key, and counts the changes of all clients. */
+/* Clears an estimate that was not restricted to the requested key. A storage process that runs an
+ * older release ignores the key, and counts the changes of all clients. */
 static void filter_estimate(const struct reader *reader, struct message_estimate_is *estimate)
 {
     if (reader->by_key && estimate->key.size + estimate->prefix.size == 0)

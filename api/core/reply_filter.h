@@ -3,7 +3,7 @@
  * Changes, rules and checkpoints outside the client's permissions are left out, as if they did not
  * exist. Change hashes are replaced with zeros, including in cursors: with two real hashes, the
  * client could confirm a guess about the change between them. Ids, timestamps, counts and sizes are
- * not hidden. Pure. */
+ * not hidden. This module does no I/O. */
 #ifndef API_CORE_REPLY_FILTER_H
 #define API_CORE_REPLY_FILTER_H
 
@@ -20,14 +20,15 @@ struct reply_filter {
 
 void reply_filter_close(struct reply_filter *filter);
 
-/* Returns true for the replies to a watch and to reads of the past. No change is ever left out of
- * them, so the caller must not send them unless the client may read all keys of the request. */
+/* Returns true for the replies to watch_keys, scan_at and key_history. The filter never removes a
+ * change from these replies, so the caller may send them only if the client may read every key that
+ * the request covers. */
 bool reply_filter_is_all_or_nothing(enum message_type type);
 
 /* Filters a watch page as reply_filter_apply does; the result is the same for all clients. `hidden`
- * is an optional cache for the filtered changes. If `*hidden` is set, the page uses that blob;
- * otherwise a new blob is stored in `*hidden`. The caller releases that blob, and may reuse it only
- * for a page with the same changes. */
+ * may be NULL; otherwise it caches the page's changes with their hashes zeroed. If `*hidden` is
+ * NULL, a new blob is stored there; if not, the existing blob is used. The caller must release the
+ * blob, and may reuse it only for a page with the same changes. */
 void reply_filter_watch_page(struct reply_filter *filter, struct blob **hidden,
                              struct message_watch_page *page);
 

@@ -124,9 +124,9 @@ static bool is_paced(const struct shared_page *page)
            page->uses >= SHARED_PAGES_FIRST_READERS;
 }
 
-/* Evicts idle pages beyond the memory limit. A large page that had a single reader is not kept,
- * because a lone client that reads many keys is faster if each page reuses the memory of the
- * previous page. */
+/* Evicts idle pages beyond the memory limit. Also frees the most recently idled page if it is large
+ * and had only one reader. The next page can then reuse the memory, which speeds up a single client
+ * that reads many keys. */
 static void drop_idle_excess(struct shared_pages *pages)
 {
     const struct shared_page_list *idle = &pages->lists[SHARED_PAGE_IDLE];

@@ -1,7 +1,8 @@
 /* tenant_stream.h - the live stream's state for tenants (clients that may read only some tags): the
  * SUB sockets that are connected to the authenticated request endpoint, and their subscriptions.
  *
- * api/read/tenant_stream.c decides which subscriptions are active, and sends to them. */
+ * api/read/tenant_stream.c decides which subscriptions are active, and sends messages to their
+ * subscribers. */
 #ifndef API_CORE_TENANT_STREAM_H
 #define API_CORE_TENANT_STREAM_H
 
@@ -14,7 +15,7 @@ struct tenant_subscriber {
     struct hash_link link;
     struct hash_table subscriptions; /* by topic */
     /* The newest certificate for the subscriber's public key, or NULL. This reference keeps the key
-     * from being evicted from accepted_keys.h. */
+     * from being evicted from the certificate cache (accepted_keys.h). */
     struct accepted_certificate *certificate;
     struct usage_hold hold;
 };
@@ -25,19 +26,20 @@ struct tenant_subscription {
     struct usage_hold hold;
     enum err failure; /* why the subscription is not active */
     bool is_answered; /* the subscriber has been sent the failure or the first progress message */
-    /* A topic has a short and a full spelling. [0] is set if the client has subscribed with the
-     * short spelling, and [1] if it has subscribed with the full spelling. */
+    /* A client can name the same topic in a short form or in its full form (see feed.h). Element 0
+     * is set if the client has subscribed with the short form, and element 1 if it has subscribed
+     * with the full form. */
     bool is_spelled[2];
-    uint8_t topic[]; /* the full spelling of the topic; see feed_spell_out */
+    uint8_t topic[]; /* the topic's name in its full form; see feed_spell_out */
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is a stream without subscribers. */
 struct tenant_stream {
     struct hash_table subscribers; /* indexed by public key */
     struct hash_table active;      /* subscriptions, by topic */
     uint32_t subscription_count;   /* includes failed subscriptions */
-    /* No events are sent, because permissions have changed and the subscriptions have not been
-     * checked against them yet. */
+    /* Set from a change of permissions until the subscriptions have been checked again. No events
+     * are sent during that time. */
     bool is_suspended;
     struct bytes body;
 };

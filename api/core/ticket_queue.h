@@ -4,7 +4,7 @@
 
 #include "common/bytes.h"
 
-/* Zeroed is empty. */
+/* A zeroed struct is an empty queue. */
 struct ticket_queue {
     struct bytes tickets;
     size_t taken; /* number of bytes already consumed at the start of `tickets` */

@@ -1,11 +1,15 @@
 #include "api/core/transfers.h"
 
-/* The *_SHARE constants are loss rates: a value of N means that one packet in N is
+/* See transfers.h for the terms "crowd" (transfers that probably share a link) and "turn"
+ * (permission to run). A "round" is an interval over which a crowd's throughput is measured.
+ *
+ * The *_SHARE constants are loss rates: a value of N means that one packet in N is
  * retransmitted. */
 enum {
     CONGESTED_SHARE = 20, /* loss rate at which a crowd is congested and reads wait */
     LOSS_PACKETS_MIN = 8, /* congestion also requires this many recent retransmissions */
-    /* Loss rate above which the limit is halved, unless the throughput has risen. */
+    /* Loss rate above which a crowd's limit on running transfers is halved, unless the throughput
+     * has risen. */
     OVERLOAD_SHARE = 12,
     LIMIT_MAX = 1 << 16,
 };
@@ -19,8 +23,8 @@ struct crowd {
     uint64_t round_ms;                   /* when the round began */
     uint64_t round_sent, round_resent;
     uint64_t round_all; /* transfers->delivered when the round began */
-    /* Packets per second before the limit last changed, for this crowd and for all limited crowds
-     * together. */
+    /* Throughput in packets per second before `limit` last changed. `last_rate` is for this crowd,
+     * and `last_all_rate` is the total of all crowds that had waiting reads. */
     uint64_t last_rate, last_all_rate;
     struct ticket_queue waiting;
 };

@@ -1,14 +1,16 @@
 /* transfers.h - PURE: the large replies that are in flight, and the reads that wait for them.
  *
  * If hundreds of connections share a narrow link, TCP loses most of its packets. Connections then
- * stall for so long that their clients start again, and the link carries the same bytes repeatedly.
+ * stall for so long that their clients restart their downloads, and the link carries the same bytes
+ * repeatedly.
  *
  * A transfer is a connection with a large reply that its peer has not acknowledged. The caller
- * assigns it to a "crowd", a group of transfers that probably share a link. A crowd has no limit
- * until it loses packets. From then on, and until its queue is empty, only a few transfers run at a
- * time. A transfer that is allowed to run "has a turn". The number of turns doubles as long as
- * doubling raises the throughput, which happens if the transfers use separate links after all. The
- * number is halved if many packets are lost and the throughput has not risen. */
+ * assigns each transfer to a "crowd", a group of transfers that probably share a link. A crowd has
+ * no limit until it loses packets. After that, only a few of its transfers run at a time, and
+ * further reads wait in a queue. The limit stays in force until the queue is empty. A transfer that
+ * is allowed to run "has a turn". The number of turns doubles as long as doubling raises the
+ * throughput, which happens if the transfers use separate links after all. The number is halved if
+ * many packets are lost and the throughput has not risen. */
 #ifndef API_CORE_TRANSFERS_H
 #define API_CORE_TRANSFERS_H
 
@@ -38,7 +40,7 @@ struct transfer_sample {
     uint32_t sent, resent;
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is valid, and contains no transfers. */
 struct transfers {
     struct hash_table by_id, crowds;
     uint64_t delivered; /* packets delivered by crowds while they had waiting reads */
@@ -57,13 +59,13 @@ bool transfers_has(const struct transfers *transfers, struct transfer_id id);
  * queue. */
 bool transfers_defer(struct transfers *transfers, uint64_t crowd, uint64_t ticket);
 
-/* Starts a transfer. If the connection already has a transfer, it is renewed and keeps its
- * crowd. */
+/* Starts a transfer. If the connection already has a transfer, that transfer's start time is reset,
+ * and it stays in its current crowd. */
 void transfers_start(struct transfers *transfers, struct transfer_id id, uint64_t crowd,
                      const struct transfer_sample *sample, uint64_t now_ms);
 
-/* Makes transfers_new_bytes count the most recently started transfer, up to a maximum of
- * `bytes`. */
+/* Marks the most recently started transfer for inclusion in transfers_new_bytes. The transfer
+ * contributes at most `bytes` to that sum. */
 void transfers_count_newest(struct transfers *transfers, uint64_t bytes);
 
 /* Returns the sum of `bytes_of` over the transfers that were marked by transfers_count_newest and

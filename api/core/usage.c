@@ -102,7 +102,8 @@ struct usage_hold usage_hold(struct usage *usage, enum client_limit limit, uint6
 {
     if (usage == NULL)
         return (struct usage_hold){0};
-    /* With an amount of 0, `usage` could be freed as idle while the hold still points into it. */
+    /* A hold of 0 would not keep `usage` from being freed as idle, and the returned struct would be
+     * left with a dangling pointer. */
     assert(amount > 0);
     usage->held[limit] += amount;
     return (struct usage_hold){&usage->held[limit], amount};

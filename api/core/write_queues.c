@@ -211,7 +211,8 @@ void write_queues_set_stale(struct write_queues *queues, struct pending_write *w
     if (write->keeps_marks)
         set_inheriting(write->queued);
     write->copies -= write->copies > 0;
-    /* Shrink the next round, because every write after a stale write wastes a log entry. */
+    /* Propose only one write in the next batch. All writes that follow a stale write in a batch
+     * also have no effect, and each wastes a log entry. */
     write->queued->queue->window = 1;
     write_queues_set_waiting(queues, write->queued);
 }

@@ -1,12 +1,18 @@
 /* write_queues.h - PURE: the pending writes of connections that have sent a deletion without tags.
  *
- * Such a deletion waits for a lookup of its key's tags, and may have to be proposed again with
- * other tags. To keep the order, all writes of its connection go through a queue until no such
- * deletion is left. Writes that wait for a validator move to a side queue, so that they do not
- * block other writes. An unordered write that needs a lookup gets a "solo" queue of its own, so
- * that it blocks no other write. A queue's writes are proposed in batches ("rounds"), which
- * deletions.c schedules. A proposal is "stale" if it cannot take effect when it is applied, for
- * example because the looked-up tags have changed. */
+ * A deletion without tags inherits the current tags of its key. It waits while storage looks up
+ * those tags (the "lookup"), and is proposed again if they change before it is applied. To preserve
+ * their order, all writes of the connection go through its main queue until no such deletion is
+ * left.
+ *
+ * Writes that wait for a validator move to a side queue, so that they do not block other writes. A
+ * write is "unordered" if its client allows it to be reordered. An unordered write that needs a
+ * lookup only to keep its keys private (private_mark.h) gets a "solo" queue of its own, so that it
+ * blocks no other write.
+ *
+ * A queue's writes are proposed in batches ("rounds"), which deletions.c schedules. A proposal is
+ * "stale" if it cannot take effect when it is applied, for example because the looked-up tags have
+ * changed. */
 #ifndef API_CORE_WRITE_QUEUES_H
 #define API_CORE_WRITE_QUEUES_H
 
@@ -31,41 +37,46 @@ struct queued_write {
     bool in_flight;     /* the write was proposed, and has not been reported as stale */
     /* The rewritten record in flight; empty if the client's record is proposed unchanged. */
     struct bytes proposal;
-    /* An encoded body with the deletions whose inherited tags were charged to per-tag rate
-     * limits. */
+    /* The deletions that were charged to per-tag rate limits for the tags that they inherited,
+     * encoded as a put body. They are kept so that the charge can be refunded. */
     struct bytes inherited;
 };
 
-/* An entry of the table of connections. */
+/* An entry in the hash table that maps connections to their queues. */
 struct write_queue_name {
     struct hash_link link;
     uint64_t connection;
-    struct write_queue *queue; /* NULL: unused */
+    struct write_queue *queue; /* NULL if this entry is unused */
 };
 
 struct write_queue {
-    /* The queue's own connection, and another connection that has resent its writes. */
+    /* names[0] is the queue's own connection. names[1], if used, is another connection on which the
+     * client has resent a write that is in this queue. */
     struct write_queue_name names[2];
     struct queued_write *first, *last;
     /* Number of writes with `inherits` set, and with `in_flight` set. */
     uint32_t inheriting, in_flight;
-    uint32_t deleting;          /* number of its writes that inherit tags */
-    uint32_t untimed;           /* number of its writes without a deadline */
-    uint32_t window;            /* maximum number of writes in the next round */
-    uint32_t round;             /* number of writes that the lookup is for */
-    uint64_t lookup, lookup_ms; /* ticket and time of the lookup in flight; ticket 0: none */
-    uint64_t born;              /* the latest `born` time among the queue's writes */
-    uint64_t refused; /* ticket of the first write that its client has to send again; 0: none */
+    uint32_t deleting; /* number of queued writes that inherit tags */
+    uint32_t untimed;  /* number of queued writes without a deadline */
+    uint32_t window;   /* maximum number of writes in the next round */
+    uint32_t round;    /* number of writes that the current lookup covers */
+    /* Ticket and send time of the lookup in flight. `lookup` is 0 if there is no such lookup. */
+    uint64_t lookup, lookup_ms;
+    uint64_t born; /* latest creation time among the queue's writes */
+    /* Ticket of the earliest write that failed with a retryable error; 0 if there is none. */
+    uint64_t refused;
     struct write_queue *side, *main; /* a main queue and its side queue point to each other */
     bool is_solo; /* the queue has a single write, and belongs to no connection */
     bool is_ready;
     struct write_queue *next_ready;
 };
 
-/* Zeroed is empty. Set `ticket` to a random number below 2^63. */
+/* A zeroed struct contains no queues. Before use, set `ticket` to a random number below 2^63. */
 struct write_queues {
     struct hash_table names;
-    struct write_queue *ready; /* list of the queues that have changed since they were last taken */
+    /* The "ready list" of queues that need processing, because they have changed since
+     * write_queues_take_ready last returned them. */
+    struct write_queue *ready;
     uint32_t writes;
     size_t proposal_bytes;
     uint64_t ticket;
@@ -82,7 +93,7 @@ struct write_queue *write_queues_add(struct write_queues *queues, uint64_t conne
                                      const struct pending_writes *writes,
                                      const struct pending_write *newest);
 
-/* Frees a queue that is empty and not ready. */
+/* Frees a queue that is empty and not on the ready list. */
 void write_queues_remove(struct write_queues *queues, struct write_queue *queue);
 
 /* Makes another connection use this queue too, unless that connection already has a queue. */
@@ -97,13 +108,14 @@ void write_queues_append(struct write_queues *queues, struct write_queue *queue,
  */
 void write_queues_set_aside(struct write_queues *queues, struct write_queue *queue);
 
-/* Moves a write that is not in flight to a new solo queue, from any queue that it is in. */
+/* Moves a write that is not in flight to a new solo queue. The write need not be in a queue yet. */
 void write_queues_set_solo(struct write_queues *queues, struct pending_write *write);
 
 /* Takes a write out of its queue, and frees `queued`. A lookup in flight is cancelled. */
 void write_queues_release(struct write_queues *queues, struct queued_write *queued);
 
-/* These functions mark a write as in flight with queued->proposal, or as no longer in flight. */
+/* write_queues_set_sent marks a write as in flight; set queued->proposal first if the write was
+ * rewritten. write_queues_set_waiting marks the write as not in flight, and frees its proposal. */
 void write_queues_set_sent(struct write_queues *queues, struct queued_write *queued);
 void write_queues_set_waiting(struct write_queues *queues, struct queued_write *queued);
 
@@ -111,13 +123,13 @@ void write_queues_set_waiting(struct write_queues *queues, struct queued_write *
  * removed. `err` is the error that was sent to its client, or ERR_NONE. */
 void write_queues_finish(struct write_queues *queues, struct pending_write *write, enum err err);
 
-/* Makes a write wait again after its proposal turned out to be stale when it was applied. Does
- * nothing if `ticket` does not match, as for a copy that another node proposed. */
+/* Marks a write whose proposal was stale as waiting, so that it is proposed again. Does nothing if
+ * `ticket` is not the write's ticket, which happens if another node proposed the same write. */
 void write_queues_set_stale(struct write_queues *queues, struct pending_write *write,
                             uint64_t ticket);
 
-/* If the write must keep its keys private (`keeps_marks`), makes it wait for a lookup, because an
- * earlier proposal without a lookup may be stale. */
+/* Makes a write wait for a lookup if it must keep its keys private (`keeps_marks`). The write may
+ * already have been proposed without a lookup, but that proposal may be stale. */
 void write_queues_require_lookup(struct write_queues *queues, struct pending_write *write);
 
 /* Makes the queues repeat their lookups after a restart of storage, in which lookups and reports of

@@ -65,7 +65,8 @@ static const struct checkpoint_scope *find(const struct checkpoints *table, cons
     return NULL;
 }
 
-/* Publishes the newest checkpoint of each scope, if it is newer than the checkpoint in `before`. */
+/* Publishes each checkpoint that has become the newest for its scope (the set of changes that it
+ * covers). `before` is the previous version of the checkpoint table. */
 static void publish_new(struct api *api, const struct checkpoints *before)
 {
     const struct checkpoint_log log = log_of(&api->state);

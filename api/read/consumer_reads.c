@@ -18,10 +18,10 @@ struct span consumers_owner(struct api *api, const struct frontend_route *route)
     return client == NULL || client->is_operator ? (struct span){0} : client_name(client);
 }
 
-/* Returns the time against which consumer names expire. The timestamp of the last entry does not
- * advance while nothing is written, so the current time reported by the leader is used instead.
- * Returns 0 if this node is cut off or lagging, because it then cannot tell whether a consumer has
- * stopped reporting. */
+/* Returns the time that is used to decide whether a named consumer has expired. The timestamp of
+ * the last entry does not advance while nothing is written, so the current time reported by the
+ * leader is used instead. Returns 0 if this node is cut off or lagging, because it then cannot tell
+ * whether a consumer has stopped reporting. */
 static uint64_t expiry_time(const struct api *api)
 {
     const struct node_state *state = &api->state;
@@ -70,8 +70,8 @@ static void answer(struct api *api, enum message_type verb,
 }
 
 /* Returns true if the request may come from an older client library, which reads the whole list of
- * consumers to find its own stored position. If its row were missing from the reply, it would start
- * as a new consumer. */
+ * consumers to find its own stored position. Such a client must not get a truncated list: if its
+ * row were missing, it would start over as a new consumer. */
 static bool may_look_for_position(const struct pending_read *pending)
 {
     return pending->verb == MESSAGE_CONSUMERS && pending->query.linearizable &&

@@ -1,11 +1,12 @@
 /* downloads.c - schedules the storage queries and the replies of reads whose results may be large.
  *
- * The page of a watch is read once for all its readers. Each turn of the loop spends only a short
- * time on these readers, so writes are not delayed. Other pages take turns in storage, so that a
- * small read waits for only a few of them.
+ * Watches that need the same page (its "readers") share one storage query. Each iteration of the
+ * event loop spends only a short time on serving readers, so that writes are not delayed. The page
+ * queries of other reads are queued here while storage is already reading STORAGE_BYTES_MAX, which
+ * limits how many large queries a small read has to wait for.
  *
  * A large reply is delayed only while other clients download the same data over a congested link
- * (transfers.h). A delayed reply is discarded, and read from storage again when its turn comes.
+ * (transfers.h). A delayed reply is discarded, and read from storage again when it may be sent.
  *
  * The frontend limits the memory for replies that slow clients have not read yet. As that memory
  * fills up, the page size is reduced, so that only a reply with a large value can be rejected for
@@ -22,8 +23,8 @@ enum {
     SHORT_PAGE_BYTES = 64 << 10,
     /* Total size limit of the pages being read in storage, excluding watches. */
     STORAGE_BYTES_MAX = 64 << 20,
-    /* Limits the bytes in flight in new transfers, so that congestion is noticed before a whole
-     * fleet has started to download. */
+    /* Maximum bytes in flight in recently started transfers. The limit gives the node time to
+     * notice congestion before all clients have started to download. */
     NEW_BYTES_MAX = 16 << 20,
     RECOUNT_MS = 5,
     /* A TCP receive window below this size means that the client, not its link, is the
@@ -32,12 +33,14 @@ enum {
     NEAR_MS = 2,       /* a shorter round trip means a local network */
     JITTER_MS = 20,    /* variation of the round-trip time on an uncongested link */
     PROBING_MS = 1000, /* how long a waiting read probes its link */
-    /* A waiting client gets a `working` notice before it would time out. */
+    /* Timing of the `working` notices that keep a waiting client from timing out: the delay before
+     * the first notice, the interval between notices, and how much longer each notice asks the
+     * client to wait. */
     NOTICE_AFTER_MS = 500,
     NOTICE_EVERY_MS = 4000,
     NOTICE_WAIT_MS = 5000,
-    /* The wait announced to a client on a congested link. It is longer, because the next notice may
-     * need several retransmissions. */
+    /* Replaces NOTICE_WAIT_MS for a client on a congested link. The wait is longer, because the
+     * next notice may need several retransmissions. */
     CONGESTED_WAIT_MS = 15000,
     BUSY_AFTER_MS = 1000,
     BUSY_PAUSE_MS = 400,
@@ -112,10 +115,12 @@ static uint32_t least_round_trip_ms(const struct api *api, const struct pending_
 
 /* Returns the id of a read's crowd, the group of transfers that probably share its link
  * (transfers.h). Clients that read the same data start in one crowd, with a separate crowd for the
- * local network. A client leaves its crowd when a probe shows that its own link is free. A
- * connection that was opened during the congestion also seems free, because its minimum round trip
- * includes the queueing delay, so clients with a free link are further grouped by that round
- * trip. */
+ * local network. A client leaves its crowd when a probe shows that its own link is not congested.
+ *
+ * The probe compares the current round-trip time with the connection's minimum. It misses the
+ * congestion if the connection was opened while the link was already congested, because the minimum
+ * then includes the queueing delay. Clients that pass the probe are therefore grouped into new
+ * crowds by their minimum round-trip time. */
 static uint64_t crowd_of(const struct api *api, const struct pending_read *pending)
 {
     const struct read_query *query = &pending->query;
@@ -188,7 +193,7 @@ static bool resume_read(void *owner, uint64_t ticket, struct transfer_id *id)
 }
 
 /* Probes the link of a waiting read with a PING, which a congested link would delay. Returns true
- * if the read has stopped waiting, after which it may have been removed. */
+ * if the read has stopped waiting. In that case `pending` may have been freed. */
 static bool resume_if_link_is_free(struct api *api, struct pending_read *pending)
 {
     struct transfer_id id;
@@ -225,7 +230,7 @@ void downloads_finish_read(struct api *api, struct pending_read *pending, size_t
 
 /* ---- room in storage ------------------------------------------------------------------------- */
 
-/* Returns the limit for the size of the page, or NULL if the reply is not a page. */
+/* Returns a pointer to the query's page size limit, or NULL if the reply is not a page. */
 static uint64_t *page_bytes_of(struct pending_read *pending)
 {
     if (pending->verb == MESSAGE_SCAN)
@@ -318,15 +323,15 @@ static void send_large_page(struct api *api, download_reply *reply,
     uint64_t bytes = frontend_unsent_to(&api->frontend, route) - unsent;
     frontend_flush(&api->frontend); /* send now, while the page is still in the CPU cache */
     if (!api->downloads.pages.was_paced)
-        /* This reader is exempt from pacing, so do not count its bytes; otherwise exempt readers
-         * could starve the paced readers. */
+        /* This reader is served regardless of NEW_BYTES_MAX, so its bytes do not count toward that
+         * limit. Otherwise exempt readers could use up the limit and starve the other readers. */
         return;
     transfers_count_newest(&api->downloads.transfers, bytes);
     api->downloads.new_bytes += bytes;
 }
 
 /* Prefetches the next page. No client is charged for a prefetched page, so this is done only for a
- * client that does not compete with others. */
+ * client that does not compete with others for CPU time. */
 static void read_ahead(struct api *api, const struct pending_read *pending)
 {
     if (pending->query.limit_us > 0 || pending->query.read.limit < REQUEST_LIMIT_MAX ||
@@ -384,7 +389,8 @@ void downloads_serve(struct api *api, download_reply *reply)
 /* ---- clients that wait ----------------------------------------------------------------------- */
 
 /* Returns true if the read waits for the network, or the node is making progress on other reads.
- * Returns false if storage seems to hang, so that clients try another node. */
+ * Returns false if storage seems to hang. The client then gets no `working` notice, so it times out
+ * and tries another node. */
 static bool is_working(const struct api *api, const struct pending_read *pending)
 {
     const struct downloads *downloads = &api->downloads;

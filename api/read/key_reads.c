@@ -1,4 +1,5 @@
-/* key_reads.c - builds the storage queries and the replies for watches and reads of the past.
+/* key_reads.c - builds the storage queries and the replies for watches and reads of past states
+ * (scan_at and key_history).
  *
  * These requests wait like any other read (reads.c). If there is no new change under its prefix, a
  * watch waits as a long poll. */
@@ -61,7 +62,9 @@ static void fill_past(struct api *api, struct pending_read *pending, struct mess
     struct message_read *read = &pending->query.read;
     bool is_history = pending->verb == MESSAGE_KEY_HISTORY;
     bool is_search = pending->verb == MESSAGE_HEAD;
-    if (is_search && read->since == 0) /* a continued search keeps its original target id */
+    /* The search for the newest matching change can take several queries. The first query sets the
+     * change id that the search must reach, and later queries keep that id. */
+    if (is_search && read->since == 0)
         read->since = api->state.last_id;
     *out = (struct message_read_past){
         .ticket = pending->ticket,
@@ -138,8 +141,8 @@ static bool may_push(struct api *api, const struct pending_read *pending,
 }
 
 /* Sends the page, if there is anything to report. Returns false if the watch must keep waiting for
- * a change after `position`: either nothing has changed, or the reply has announced a further
- * page. */
+ * a change after `position`: either nothing has changed, or the reply has told the client that
+ * another page will be pushed. */
 static bool reply_to_watch(struct api *api, struct pending_read *pending,
                            const struct message_watch_read *read,
                            const struct watch_position *position, uint64_t cpu_us)
@@ -189,8 +192,8 @@ struct pending_read *key_reads_on_watch(struct api *api, const struct message_wa
     struct message reply;
     if (pending == NULL)
         return NULL;
-    /* A page that was read for another client is not charged here; downloads.c measures its
-     * cost. */
+    /* If the page was read for another client and is only shared with this client, its rows are not
+     * charged here. downloads.c measures and charges the cost of sending a large page. */
     bool is_shared = read->cpu_us == 0 && pending->query.limit_us == 0;
     uint64_t cpu_us = cpu_limits_end_query(api, pending, read->cpu_us, is_shared ? 0 : read->count,
                                            is_shared ? 0 : read->rows.size);
@@ -209,8 +212,8 @@ struct pending_read *key_reads_on_watch(struct api *api, const struct message_wa
 }
 
 /* Reads the changes after `since` from memory, and returns false if that is not possible. On
- * failure, a watch with a cursor is advanced to just before its first match, so that watches with
- * different cursors send the same query to storage. */
+ * failure, a watch with a cursor is advanced to just before the first change that matches its
+ * prefix. Watches that started from different cursors can then share one storage query. */
 static bool read_recent(struct api *api, struct pending_read *pending, uint64_t since,
                         struct bytes *rows, uint64_t *count)
 {

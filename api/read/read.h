@@ -25,7 +25,8 @@ request_handler reads_head, reads_settings;
  * applied the entries that the read needs. */
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query);
-/* Sends the query to storage when it is its turn, or fails the read if storage is unavailable. */
+/* Sends the query to storage as soon as the limits on running queries allow it. Fails the read if
+ * storage is unavailable. */
 void reads_query_storage(struct api *api, struct pending_read *pending);
 /* Sends the queries that are due; call once per loop iteration. */
 void reads_start_due(struct api *api);
@@ -47,7 +48,8 @@ static inline bool key_reads_has(enum message_type verb)
            verb == MESSAGE_HEAD;
 }
 
-/* Fills the message for storage, which is valid until the next reply is made. */
+/* Builds the storage query for a read in `message`. The message borrows a shared buffer, and is
+ * valid only until the next reply is built. */
 void key_reads_fill_query(struct api *api, struct pending_read *pending, struct message *message);
 /* Tries to answer a watch from memory. Returns false if the watch needs a storage query. Otherwise
  * either the watch is finished, or *is_quiet is set and the watch must wait for the next change. */
@@ -56,16 +58,17 @@ bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending,
  * and otherwise NULL. */
 struct pending_read *key_reads_on_watch(struct api *api, const struct message_watch_read *read,
                                         uint64_t *id);
-/* If the watch has a cursor and this node is withholding updates while it catches up (catch_up.h),
- * makes the watch wait and returns true. If the wait takes too long, key_reads_reply_held tells the
- * client to try another node. */
+/* key_reads_hold makes a watch wait, and returns true, if the watch has a cursor and this node is
+ * withholding updates while it catches up (catch_up.h). If the wait times out, key_reads_reply_held
+ * sends an empty page that is marked as stale, so that the client tries another node. */
 bool key_reads_hold(struct api *api, struct pending_read *pending);
 void key_reads_reply_held(struct api *api, struct pending_read *pending);
 /* Caches the changes of an applied entry for watches. Call this before `api->state` is updated for
  * that entry. */
 void key_reads_on_effect(struct api *api, const struct effect *effect);
-/* Answers a read of the past or a head request, and returns NULL. If the search of a head request
- * needs another query, returns the pending read instead. */
+/* Handles the storage result for a scan_at, key_history or head request. Normally answers the
+ * request and returns NULL. If a head request has not finished its search for the newest matching
+ * change, returns the pending read, which needs another query. */
 struct pending_read *key_reads_on_past(struct api *api, const struct message_past_read *read);
 
 /* ---- downloads.c ----------------------------------------------------------------------------- */
@@ -83,18 +86,20 @@ link_handler downloads_on_result;
  * second sends queries to storage. */
 void downloads_serve(struct api *api, download_reply *reply);
 void downloads_start_due(struct api *api);
-/* Returns false if the query must wait for room in storage. downloads_next_query then returns the
- * read when its query may be sent. Both functions may reduce the read's page size. */
+/* downloads_begin_query returns false if the query must wait because storage is already reading too
+ * much data. downloads_next_query then returns the read when its query may be sent. Both functions
+ * may reduce the read's page size. */
 bool downloads_begin_query(struct api *api, struct pending_read *pending);
 struct pending_read *downloads_next_query(struct api *api);
-/* Works like reply_finish_read, unless the reply is large and must wait for the network. The reply
- * is then dropped, and downloads_next_resumed returns the read when it should query storage
- * again. */
+/* Works like reply_finish_read, unless the reply is large and must wait for the network. A reply
+ * that must wait is discarded, and downloads_next_resumed returns the read when it should query
+ * storage again. */
 void downloads_finish_read(struct api *api, struct pending_read *pending, size_t rows_bytes,
                            struct message *reply);
 struct pending_read *downloads_next_resumed(struct api *api);
-/* Notifies the client of a queued read that the node is still working on it. May instead resume the
- * read, or fail it with E_BUSY. */
+/* Notifies the client of a queued read that the node is still working on it. If the client does not
+ * accept such notices, the read may fail with E_BUSY instead. A read that waits for the network may
+ * be resumed if its link turns out not to be congested. */
 void downloads_check_waiting(struct api *api, struct pending_read *pending);
 void downloads_expire(struct api *api);
 
@@ -109,7 +114,7 @@ MUST_USE enum err checkpoints_on_feed(struct api *api, struct span saved);
 
 /* ---- table_requests.c ------------------------------------------------------------------------ */
 
-request_handler tables_list; /* lists any table of which the api has a copy */
+request_handler tables_list; /* lists a replicated table from the api's in-memory copy */
 request_handler consumers_request;
 
 /* ---- consumer_reads.c ------------------------------------------------------------------------ */
@@ -125,12 +130,13 @@ struct span consumers_owner(struct api *api, const struct frontend_route *route)
 
 void consumers_fill_query(struct api *api, struct pending_read *pending, struct message *message);
 link_handler consumers_on_read;
-link_handler consumers_on_table; /* handles the reply from storage of an earlier release */
+/* Handles the reply of an older storage process, which sends the whole table of consumers. */
+link_handler consumers_on_table;
 
 /* Writes the maximum number of consumers that the sender may have into an ENTRY_CONSUMER, so that
- * all nodes apply the same limit. The report of a watcher also gets the name and the expiry time of
- * the sender's certificate; the entry then borrows its body from `body`, which must be empty on
- * entry. */
+ * all nodes apply the same limit. If the entry is a watcher's progress report, also adds the name
+ * and expiry time of the sender's certificate. The rewritten body is stored in `body`, and `entry`
+ * points into it. The caller must pass an empty `body`. */
 void consumers_set_sender(struct api *api, const struct frontend_route *route, struct entry *entry,
                           struct bytes *body);
 
@@ -155,13 +161,14 @@ void status_reply(struct api *api, struct pending_read *pending);
 
 void subscriptions_open(struct api *api);
 void subscriptions_close(struct api *api);
-/* Called when a client subscribes to a topic (`on` is true), or when its last subscriber leaves. */
+/* Called when a client subscribes to a topic (`on` is true), or when the topic's last subscriber
+ * leaves. */
 void subscriptions_on_topic(void *owner, struct span topic, bool on,
                             const struct frontend_subscriber *subscriber);
 /* Resumes the live stream. Call this when the feed from storage starts to include changes. */
 void subscriptions_resume(struct api *api);
-/* Asks storage for the id of the newest change of each subscribed tag for which that id is not
- * known yet. Does nothing while such a request is in flight. */
+/* Asks storage for the id of the newest change of each subscribed tag, skipping the tags for which
+ * the id is already known. Does nothing while such a request is in flight. */
 void subscriptions_request_tag_heads(struct api *api);
 link_handler subscriptions_on_tag_heads;
 void subscriptions_on_storage_lost(struct api *api);
@@ -181,7 +188,7 @@ void tenant_stream_check(void *owner);
 
 /* ---- interest.c ------------------------------------------------------------------------------ */
 
-void interest_watch(struct api *api); /* asks storage for its state and its feed */
+void interest_watch(struct api *api); /* asks storage for its state and feed of applied entries */
 /* Asks storage to include more detail in its feed of applied entries, if clients need it; call once
  * per loop iteration. */
 void interest_raise(struct api *api);

@@ -1,8 +1,8 @@
 /* subscriptions.c - connects the live stream (feed.h) with its subscribers and with storage.
  *
- * The progress frame of a tag contains the id of its newest change. When a tag gets its first
- * subscriber, that id is requested from storage. A request covers many tags, and only one request
- * is in flight at a time. */
+ * The subscribers of a tag get periodic progress messages, which contain the id of the tag's newest
+ * change. When a tag gets its first subscriber, that id is requested from storage. A request covers
+ * many tags, and only one request is in flight at a time. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"

@@ -42,8 +42,8 @@ void tables_list(struct api *api, const struct frontend_route *route, const stru
         bytes_close(&rows[i]);
 }
 
-/* The consumer name or pattern is passed in `query.keys.prefix`, although it is not a key prefix,
- * because a pending read copies the strings in `query.keys` and so keeps them valid while it
+/* The consumer name or pattern is not a key prefix, but it is stored in `query.keys.prefix` anyway.
+ * A pending read copies the strings in `query.keys`, so the name stays valid while the read
  * waits. */
 void consumers_request(struct api *api, const struct frontend_route *route,
                        const struct message *message)

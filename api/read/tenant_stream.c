@@ -4,16 +4,17 @@
  * libzmq cannot send to selected subscribers, so the stream that it publishes is only for clients
  * that may read everything. At the request endpoint, the client's public key is known for each
  * connection, so permissions can be checked. A subscription is active as long as its client is
- * allowed to read the tag with a `list` request. A failed subscription is kept, because a SUB
- * socket sends it only once, and may do so before its client has presented a certificate. */
+ * allowed to read the tag with a `list` request. A rejected subscription is kept and checked again
+ * later, because a SUB socket sends each subscription only once, possibly before the client has
+ * presented its certificate. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
 
 enum { CHECK_MS = 1000 };
 
-/* Once the node has more than FAILED_MAX failed subscriptions, a further one is kept only if its
- * connection has at most FEW_SUBSCRIPTIONS subscriptions. */
+/* Once the node has more than FAILED_MAX failed subscriptions, another failed subscription is kept
+ * only if its connection has at most FEW_SUBSCRIPTIONS subscriptions. */
 enum { FAILED_MAX = 65536, FEW_SUBSCRIPTIONS = 8 };
 
 /* The current permissions of a subscriber. */
@@ -230,7 +231,8 @@ static void update_subscriber(struct api *api, struct tenant_subscriber *subscri
 }
 
 /* Sends a message to the subscribers of a topic. Events are dropped while the node is catching up,
- * because it may not know of a revocation yet. Subscribers notice the gap. */
+ * because the node may not know yet that a subscriber's key was revoked. Subscribers can detect
+ * that they have missed events. */
 static void emit(void *owner, struct span topic, const struct message *message)
 {
     struct api *api = owner;
@@ -248,8 +250,8 @@ static void emit(void *owner, struct span topic, const struct message *message)
             is_event ? conn_publish_in_share(conn, topic, body) : conn_publish(conn, topic, body);
         api->frontend.published += is_sent;
         api->frontend.lost += !is_sent;
-        /* If the message was dropped, clear `is_answered`. The next check then sends a progress
-         * message, from which the subscriber detects the gap. */
+        /* If the message was dropped, clear `is_answered`. The next tenant_stream_check then sends
+         * a progress message, from which the subscriber detects the gap. */
         at->is_answered = at->is_answered && is_sent;
     }
 }

@@ -1,4 +1,4 @@
-/* ack_all.c - puts whose reply waits until every voter has stored them.
+/* ack_all.c - delays the reply to a put with `ack` = `all` until every voter has stored the put.
  *
  * These puts are already committed and applied. One request on behalf of all waiting puts fetches
  * the leader's member list, which shows how much of the log each member has. If the wait times out,
@@ -14,7 +14,8 @@ enum { WAIT_MS = 2000, ASK_MS = 10, REPLY_MS = 200 };
 static void ask(struct api *api)
 {
     struct message message = {.type = MESSAGE_MEMBERS_ASK};
-    /* Keep the ticket of an unanswered request, because a distant leader may still reply to it. */
+    /* When resending an unanswered request, reuse its ticket (request id), so that a late reply
+     * from a distant leader is still accepted. */
     if (api->ack_all.ticket == 0)
         api->ack_all.ticket = ++api->member_ticket;
     message.members_ask.ticket = api->ack_all.ticket;

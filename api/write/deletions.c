@@ -1,25 +1,28 @@
 /* deletions.c - proposes the writes that inherit from the previous change of a key. A deletion
  * without tags inherits the key's tags, and a put can keep the key's private mark (private_mark.h).
  *
- * The queue of a connection that sends such writes (write_queues.h) is proposed in rounds. A round
- * begins when none of its writes is in flight. It looks up the tags of the keys that its writes
- * delete, puts them into the bodies, and proposes the writes together. A write is *stale*, and has
- * no effect, if the looked-up values are outdated when it is applied. Each write carries the txid
- * of its predecessor, so all writes after a stale write are stale too, and go into the next round.
+ * A connection that sends such writes gets a queue (write_queues.h), whose writes are proposed in
+ * batches called *rounds*. A round begins when no write of the queue is in flight. The first half
+ * of a round asks storage for the tags and private marks of the affected keys (the *lookup*). The
+ * second half copies the results into the bodies, and proposes the writes together. A write is
+ * *stale*, and has no effect, if the looked-up values are outdated when it is applied. Each write
+ * carries the txid of its predecessor, so all writes after a stale write are stale too, and go into
+ * the next round.
  *
- * A write that inherits no tags, and none of whose keys is in the filter of private keys, is
- * *optimistic*: it joins the writes in flight without a lookup. After a stale write, rounds restart
- * with one write and then double in size, and no write is proposed optimistically until they have
- * reached their full size again.
+ * A write is *optimistic* if it inherits no tags and the Bloom filter in private_keys.h shows that
+ * none of its keys is private. An optimistic write is proposed without a lookup, even while other
+ * writes are in flight. After a stale write, the round size drops to one write and then doubles
+ * with each round. No write is proposed optimistically until the round size is back at its maximum.
  *
- * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
- * one connection. So an unordered write that is held moves to a side queue, followed by the later
- * writes that need a validator or share a key with the side queue. All other writes overtake the
- * side queue.
+ * Validating a write can take seconds. This must not block the whole connection, because a gateway
+ * sends the writes of all its clients on one connection. So if a write waits for a validator and is
+ * *unordered* (its client allows reordering), it moves to a *side queue*. Later writes follow it if
+ * they need a validator too, or share a key with a write in the side queue. All other writes
+ * overtake the side queue.
  *
- * An unordered write that needs a lookup only for private marks gets a solo queue as soon as no
- * write is before it. In a round it would wait for the validation of the other writes, and become
- * stale if any of them is rejected. */
+ * An unordered write that needs a lookup only for private marks moves to a queue of its own (a
+ * *solo queue*) when it reaches the front of the connection's queue. In a shared round it would
+ * wait for the validation of the other writes, and become stale if any of them is rejected. */
 #include "api/core/inherited_body.h"
 #include "api/write/write.h"
 
@@ -83,8 +86,9 @@ static bool belongs_aside(const struct api *api, const struct queued_write *queu
     return false;
 }
 
-/* Returns true if the first write of a main queue can be proposed directly. Without this shortcut,
- * each write between two writes that move to the side queue would take a round of its own. */
+/* Returns true if the first write of a main queue can be proposed directly, without a round. This
+ * shortcut matters when writes for the side queue alternate with ordinary writes, because each
+ * ordinary write would otherwise need a round of its own. */
 static bool needs_no_round(const struct api *api, const struct write_queue *queue)
 {
     return queue->side != NULL && !queue->first->inherits && queue->in_flight == 0 &&
@@ -123,9 +127,9 @@ static uint32_t set_aside(struct api *api, struct write_queue *queue)
     return count;
 }
 
-/* Returns true if the write may join the current round. Either all writes of a round concern a
- * validator or none does, so that they move aside together and no write has its predecessor in a
- * different queue. */
+/* Returns true if the write may join the current round. A round never mixes writes that need a
+ * validator with writes that do not. Its writes therefore move to the side queue together or not at
+ * all, and each write stays in the same queue as its predecessor. */
 static bool fits_round(struct api *api, struct queued_write *queued, const struct entry *proposal)
 {
     queued->is_validated = writes_concerns_validator(api, proposal);
@@ -162,7 +166,8 @@ static void send_write(struct api *api, struct queued_write *queued)
     writes_propose(api, queued->write);
 }
 
-/* Handles the first write of a round if its body cannot be rewritten. */
+/* Handles the first write of a round if its body cannot be rewritten. The write fails with
+ * ERR_LIMIT if it needs inherited values, and is proposed unchanged otherwise. */
 static void send_unchanged(struct api *api, struct queued_write *queued)
 {
     const char *detail =
@@ -178,19 +183,23 @@ static void send_unchanged(struct api *api, struct queued_write *queued)
 
 enum chain_step { CHAIN_NAME, CHAIN_SKIP, CHAIN_WAIT };
 
-/* Decides how `queued` depends on the earlier write `before`: it names `before` as its predecessor,
- * skips it, or waits for the next round.
+/* Decides whether the earlier write `before` can be the predecessor of `queued`, the write that
+ * must have an outcome before `queued` takes effect. Returns CHAIN_NAME if it can, CHAIN_SKIP if
+ * the caller should try the write ahead of `before`, or CHAIN_WAIT if `queued` must wait for the
+ * next round.
  *
- * The leader turns a write that missed its deadline into an abort, and a resent write may already
- * be applied. In both cases, the write's outcome does not prove that the writes before it have an
- * outcome. Such a write can be skipped if it inherits nothing, because it can then be stale only if
- * an earlier write is stale.
+ * A predecessor's outcome should prove that all earlier writes have an outcome too. Unless they are
+ * first in the queue, two kinds of write give no such proof: a write with a deadline, which the
+ * leader aborts if it is late, and a resent write, which may already be applied. If `before` is of
+ * either kind and inherits nothing, it can be skipped, because it can be stale only if an earlier
+ * write is stale. If it does inherit, `queued` normally waits.
  *
- * If `before` is a put with a deadline that only keeps private marks, it must not end the round, or
- * a client library could send only two such puts at a time. A put without a deadline may overtake
- * `before`, and so skips it. A put with a deadline names `before`, unless `before` was already late
- * on arrival or the queue needs an unbroken chain. The queue needs such a chain if it has a
- * deletion or a put without a deadline. */
+ * There is an exception if `before` has a deadline, was not resent, and neither write inherits tags
+ * (so `before` inherits only private marks). Waiting would limit a client library to two such puts
+ * at a time. So if `queued` has no deadline, it skips `before` and may overtake it. If `queued` has
+ * a deadline, `before` becomes its predecessor, but is skipped in two cases: the deadline of
+ * `before` had already passed on arrival, or the queue contains a write that relies on the proof
+ * described above (a deletion without tags, or a put without a deadline). */
 static enum chain_step step_to(const struct queued_write *before, const struct queued_write *queued)
 {
     const struct pending_write *earlier = before->write;
@@ -264,9 +273,9 @@ static void send_round(struct api *api, struct write_queue *queue, struct key_ta
 
 /* ---- optimistic writes ----------------------------------------------------------------------- */
 
-/* Proposes an optimistic write, chained to the writes in flight, and returns false if that is not
- * possible. A write without a rewritten proposal names no predecessor, so it cannot be part of a
- * chain. */
+/* Proposes an optimistic write behind the writes in flight, and returns false if that is not
+ * possible. For example, the previous write may have been proposed unchanged. It then carries no
+ * predecessor's txid, so the chain of predecessors would be broken. */
 static bool extend_chain(struct api *api, struct queued_write *queued)
 {
     SCOPED(bytes) body = {0};
@@ -300,9 +309,9 @@ static void send_optimistic(struct api *api, struct write_queue *queue)
 
 /* ---- the first half of a round --------------------------------------------------------------- */
 
-/* Asks storage for the tags that the next round needs. A repeated lookup keeps its ticket and its
- * writes. Otherwise no reply would ever be accepted while storage needs longer than LOOKUP_RETRY_MS
- * per lookup. */
+/* Asks storage for the tags that the next round needs. A lookup that is resent keeps its ticket
+ * (request id) and covers the same writes, so that a late reply is still accepted. Otherwise the
+ * queue would make no progress while each lookup takes longer than LOOKUP_RETRY_MS. */
 static void look_up(struct api *api, struct write_queue *queue, uint32_t round_max)
 {
     SCOPED(bytes) keys = {0};
@@ -327,9 +336,9 @@ static void look_up(struct api *api, struct write_queue *queue, uint32_t round_m
     link_notify(&api->apply_thread, 0, &message);
 }
 
-/* Fails the writes that follow a write that the client must retry, so that they do not overtake it.
- * A write for which no client is waiting stays in the queue, because no client would send it
- * again. */
+/* After a write has failed with a retryable error, fails the later writes in the queue too, so that
+ * they do not overtake the client's retry. A write for which no client is waiting stays in the
+ * queue, because no client would send it again. */
 static void refuse_later_writes(struct api *api, struct write_queue *queue)
 {
     for (struct queued_write *at = queue->first, *next; at != NULL; at = next) {

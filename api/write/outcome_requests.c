@@ -1,7 +1,8 @@
 /* outcome_requests.c - looks up the outcome of a write by its txid, on any node.
  *
- * A majority confirms the commit index first, and this node applies the log up to that index. So a
- * txid that is not found is not in the log; an abort makes sure that it never will be. */
+ * The lookup is linearizable: a majority confirms the commit index first, and this node applies the
+ * log up to that index. If the txid is not found, the write has therefore not been committed so
+ * far. It may still commit later, unless the client asks to abort it. */
 #include "api/write/write.h"
 
 #include "api/clients/clients.h"

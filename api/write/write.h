@@ -19,8 +19,8 @@ void writes_give_up(struct api *api, struct pending_write *write, enum err err, 
 bool writes_may_propose(const struct api *api);
 bool writes_concerns_validator(const struct api *api, const struct entry *entry);
 void writes_propose(struct api *api, struct pending_write *write);
-/* Proposes `api->held_write`, if it is set: a retried write that was held back while storage looked
- * up whether it already has an outcome. */
+/* Proposes `api->held_write`, if it is set. That write is a client's retry, which was held back
+ * while storage checked whether an earlier attempt already has an outcome. */
 void writes_propose_held(struct api *api);
 /* Proposes the pending writes again. Call this when the leader or the link to it has changed, or
  * consensus has restarted. */
@@ -29,7 +29,8 @@ void writes_propose_again(struct api *api);
 void writes_give_up_all(struct api *api, const char *detail);
 void writes_expire(struct api *api);
 void writes_flush(struct api *api); /* sends all proposals */
-/* Like writes_flush, but reports of watchers may be delayed briefly. */
+/* Call this at the end of each loop iteration. Works like writes_flush, but may briefly delay
+ * watchers' progress reports to batch them. */
 void writes_end_turn(struct api *api);
 void writes_open(struct api *api);
 
@@ -72,7 +73,9 @@ void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter
 
 /* ---- deletions.c ----------------------------------------------------------------------------- */
 
-void deletions_flush(struct api *api); /* advances the ready queues; call once per loop iteration */
+/* Starts the lookups and proposals that are due in the write queues (write_queues.h). Call this
+ * once per loop iteration. */
+void deletions_flush(struct api *api);
 link_handler deletions_on_tags;
 
 /* ---- ack_all.c ------------------------------------------------------------------------------- */
@@ -83,7 +86,8 @@ void ack_all_close(struct api *api);
  * puts are already waiting. */
 bool ack_all_add(struct api *api, const struct write_waiter *waiter, const struct effect *effect,
                  const uint8_t hash[HASH_SIZE]);
-/* Also receives the replies for admin_members.c, and forwards them. */
+/* Handles a member list from consensus. A reply that ack_all.c did not request is forwarded to
+ * admin_members.c. */
 link_handler ack_all_on_members;
 
 #endif

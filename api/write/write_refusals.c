@@ -9,9 +9,10 @@
 
 #include <stdio.h>
 
-/* Returns the pending put, abort or rejection with this txid if exactly one copy is in flight
- * across the three tables, and otherwise NULL. With several copies in flight, the rejected copy
- * cannot be identified, because a `refused` message does not say which copy it refers to. */
+/* Looks for this txid among the pending puts, aborts and ENTRY_REJECTION entries. If exactly one
+ * copy is in flight in total, returns its pending write; otherwise returns NULL. With several
+ * copies in flight, the rejected copy cannot be identified, because a `refused` message does not
+ * say which copy it refers to. */
 static struct pending_write *find_only_copy(struct api *api, const uint8_t *txid, uint64_t scope)
 {
     struct pending_writes *tables[] = {&api->pending_writes, &api->pending_aborts,
@@ -48,10 +49,10 @@ static bool needs_settling(const struct api *api, const struct pending_write *wr
     return settles && api->state.settings.feature_level >= SETTINGS_LEVEL_REJECTIONS;
 }
 
-/* Proposes an ENTRY_REJECTION for a rejected put, and makes the put's clients wait for it. Other
- * copies of the put may be in flight through any node: a copy that precedes the rejection in the
- * log determines the outcome, and a later copy has no effect. The quota is not refunded, because
- * the rejection costs an entry. */
+/* Proposes an ENTRY_REJECTION to record that a validator has rejected a put. The put's clients get
+ * their reply when that entry is applied. Other copies of the put may be in flight through any
+ * node: a copy that precedes the rejection in the log determines the outcome, and a later copy has
+ * no effect. The quota is not refunded, because the rejection takes up a log entry too. */
 static void log_rejection(struct api *api, struct pending_write *write, struct span reason)
 {
     const struct entry_rejection body = {.ticket = random_u64(), .put_hash = write->body_hash};

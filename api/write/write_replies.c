@@ -1,4 +1,7 @@
-/* write_replies.c - replies to puts once storage has reported their outcome. */
+/* write_replies.c - replies to puts once storage has reported their outcome.
+ *
+ * An "effect" is the result of applying one log entry, and a "waiter" is a client request that
+ * waits for the result of a write. */
 #include "api/write/write.h"
 
 #include "api/clients/clients.h"
@@ -33,8 +36,8 @@ void writes_request_outcomes(struct api *api)
     write_queues_restart(&api->write_queues, &api->pending_writes);
 }
 
-/* Returns the hash of the write's last change, or NULL if the write was applied earlier, because
- * stored outcomes do not include hashes. */
+/* Returns the hash of the write's last change. Returns NULL if the effect is the stored outcome of
+ * a write that was applied earlier, because stored outcomes do not include hashes. */
 static const uint8_t *last_hash(const struct effect *effect)
 {
     struct span links = effect->links;
@@ -62,8 +65,8 @@ static void request_hash(struct api *api, const struct frontend_route *route, ui
     reads_query_storage(api, pending);
 }
 
-/* Returns true if the effect answers this waiter. E_TXID_REUSED applies only to the request with
- * the same body hash. */
+/* Returns true if the effect answers this waiter. An E_TXID_REUSED effect answers only a waiter
+ * that sent the rejected body, which is identified by its hash. */
 static bool applies_to(const struct write_waiter *waiter, const struct effect *effect)
 {
     return effect->err != ERR_TXID_REUSED || effect->body_hash == waiter->body_hash;
@@ -165,10 +168,12 @@ static void answer_abort(struct api *api, const struct effect *effect)
     pending_writes_remove(&api->pending_aborts, abort);
 }
 
-/* Answers the clients that wait for an ENTRY_REJECTION to be applied (see write_refusals.c). A
- * different ENTRY_REJECTION for the same txid is ignored, because the put may have been proposed
- * again after that entry. If storage applied the entry without recording the rejection, the error
- * is not marked as final, and applies only to this attempt of the put. */
+/* Answers the clients of a put that a validator rejected, once the ENTRY_REJECTION that this node
+ * proposed for the put is applied (see write_refusals.c). Any other ENTRY_REJECTION for the same
+ * txid is ignored, because the put may have been proposed again after that other entry.
+ *
+ * The error is marked as final only if storage has recorded the rejection. Otherwise the error
+ * applies only to this attempt of the put. */
 static void answer_rejection(struct api *api, const struct effect *effect)
 {
     struct pending_write *rejection =
@@ -229,8 +234,9 @@ void writes_on_effect(struct api *api, const struct effect *effect)
             pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
         if (stale == NULL)
             return;
-        /* For a stale write, `first_id` holds the proposal's ticket. It is 0 if the write was
-         * proposed as the client sent it, without a lookup. */
+        /* A stale write had no effect, and must be proposed again after a lookup of what it
+         * inherits (deletions.c). For such a write, `first_id` holds the proposal's ticket instead
+         * of a change id. The ticket is 0 if the write was proposed without being rewritten. */
         if (effect->first_id == 0) {
             write_queues_require_lookup(&api->write_queues, stale);
             return;
@@ -249,7 +255,8 @@ void writes_on_effect(struct api *api, const struct effect *effect)
         pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
     if (write == NULL)
         return;
-    /* A duplicate of an applied write, whose `links` is empty, also counts as a failure. */
+    /* A duplicate of an applied write also counts toward the client's limit on failed writes. A
+     * duplicate creates no changes, so its `effect->links` is empty. */
     if (effect->err != ERR_NONE || effect->links.size == 0)
         limits_count_failure(api, write);
     uint32_t kept = 0;
@@ -281,8 +288,8 @@ void writes_on_page(struct api *api, struct pending_read *pending, const struct 
 {
     struct message reply;
     static const uint8_t zeros[HASH_SIZE];
-    /* The change may have been trimmed in the meantime. Its outcome is then still known, but its
-     * hash is not. */
+    /* The change may have been trimmed in the meantime. The write's outcome is still known in that
+     * case, but the change's hash is not, so the reply has a hash of zeros. */
     const uint8_t *hash =
         page->next_hash.size == HASH_SIZE && page->error.size == 0 ? page->next_hash.data : zeros;
     api->counters.puts_done += pending->verb == MESSAGE_PUT;

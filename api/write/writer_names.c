@@ -1,5 +1,5 @@
-/* writer_names.c - records the names of writers (protocol/tables/writers.h), and replies with them.
- */
+/* writer_names.c - records the names of the clients that write changes (protocol/tables/writers.h),
+ * and answers requests for those names. */
 #include "api/write/write.h"
 
 #include "api/clients/clients.h"
@@ -19,8 +19,9 @@ static void choose_txid(const struct api *api, struct entry *entry)
     memcpy(entry->txid, halves, TXID_SIZE);
 }
 
-/* Adds an ENTRY_WRITER as a pending write. No client waits for it, but as a pending write it is
- * proposed again when necessary, like the put that caused it. */
+/* Adds an ENTRY_WRITER as a pending write. No client waits for this entry. It is tracked as a
+ * pending write so that it is proposed again when necessary, for example after a change of
+ * leader. */
 static struct pending_write *add_pending(struct api *api, struct span body)
 {
     struct entry entry = {.kind = ENTRY_WRITER, .born = api->state.ts, .body = body};
