@@ -23,8 +23,9 @@ static const char settings_sql[] = "PRAGMA page_size = 4096;"
                                    "PRAGMA secure_delete = ON;"
                                    "PRAGMA cache_size = -16384;";
 
-/* Deletions stay in the draft until the final file is written, because they must override older
- * changes of the same key that are added later. The table `removed` holds their ids. */
+/* Deletions stay in the draft until the final file is written, because changes arrive in any order,
+ * and a deletion must override an older change of its key that arrives after it. The table
+ * `removed` holds the ids of the deletions. */
 static const char begin_sql[] = "CREATE TABLE removed (id INTEGER PRIMARY KEY);"
                                 "BEGIN";
 
@@ -58,7 +59,7 @@ static enum err prepare(struct checkpoint_writer *file, const char *sql, sqlite3
                  sqlite3_prepare_v3(file->db, sql, -1, SQLITE_PREPARE_PERSISTENT, statement, NULL));
 }
 
-/* Runs a statement that returns no rows, and makes it ready for the next time. */
+/* Runs a statement that returns no rows, and resets it for reuse. */
 static enum err step(struct checkpoint_writer *file, sqlite3_stmt *statement)
 {
     enum err err = check(file, sqlite3_step(statement));
@@ -86,8 +87,8 @@ static enum err check_version(struct checkpoint_writer *file)
     return version == VERSION ? ERR_NONE : version > VERSION ? ERR_VERSION : ERR_CORRUPT;
 }
 
-/* SQLite progress handler that yields the CPU, because the threads of a node on the same machine do
- * not preempt this process (SCHED_BATCH). */
+/* SQLite progress handler that yields the CPU. A node on the same machine runs its threads under
+ * SCHED_BATCH, so they do not preempt this process and would otherwise have to wait. */
 static int give_way(void *unused)
 {
     worker_yield();
@@ -163,8 +164,8 @@ enum err checkpoint_writer_add(struct checkpoint_writer *file, const struct ca_r
 
 /* ---- writing -------------------------------------------------------------------------------- */
 
-/* Deletes the changes that remove their key. They are deleted one by one, so that memory use does
- * not depend on their number. */
+/* Removes the rows that represent key deletions from the draft. The rows are removed one by one, so
+ * that memory use does not depend on their number. */
 static enum err drop_removed(struct checkpoint_writer *file)
 {
     sqlite3_stmt *each = NULL;
@@ -233,10 +234,12 @@ static enum err write_packed(struct checkpoint_writer *file, const char *path)
 }
 
 /* Overwrites the change counters and the SQLite version in the file header with constants, and then
- * syncs the file. Readers ignore these values, but equal states must produce identical files. */
+ * syncs the file. Readers ignore these values, but checkpoints with the same content must be
+ * byte-identical. */
 static enum err finish_header(const char *path)
 {
-    static const uint8_t one[4] = {0, 0, 0, 1}, sqlite[4] = {0, 0x2e, 0x63, 0x01}; /* 3.40.1 */
+    /* The bytes in `sqlite` encode the SQLite version 3.40.1. */
+    static const uint8_t one[4] = {0, 0, 0, 1}, sqlite[4] = {0, 0x2e, 0x63, 0x01};
     static const struct {
         off_t at;
         const uint8_t *value;

@@ -2,9 +2,9 @@
  * each key.
  *
  * Changes are added to a temporary database, the draft, in any order, and the final file is then
- * written in one pass. Equal states produce identical files, however the draft was built. The
- * tables are described in docs/checkpoints.md. state_reader.h decides which changes belong in the
- * file. */
+ * written in one pass. The same final set of changes always produces a byte-identical file,
+ * regardless of how the draft was built. The tables are described in docs/checkpoints.md.
+ * state_reader.h decides which changes belong in the file. */
 #ifndef CHECKPOINTER_CHECKPOINT_WRITER_H
 #define CHECKPOINTER_CHECKPOINT_WRITER_H
 
@@ -15,12 +15,12 @@
 
 #include <sqlite3.h>
 
-/* What the table `about` contains. */
+/* The checkpoint's metadata, which is stored in the file's `about` table. */
 struct checkpoint_about {
     uint8_t cluster[16];
     uint64_t history;
     const char *scope;
-    uint64_t id, ts; /* id and time of the scope's newest change; 0 if there is none */
+    uint64_t id, ts; /* id and time of the newest change within `scope`; 0 if there is none */
     uint8_t hash[HASH_SIZE];
     uint64_t rows; /* filled by checkpoint_writer_write */
 };
@@ -38,9 +38,9 @@ struct checkpoint_writer {
 MUST_USE enum err checkpoint_writer_open(struct checkpoint_writer *file, const char *draft,
                                          const char *base);
 
-/* Adds a change. For each key, only the change with the highest id is kept, and none if that change
- * removes the key. Changes with a missing or empty key are ignored, because they are not part of
- * the state. */
+/* Adds a change. For each key, only the change with the highest id is kept. If that change is a
+ * deletion, the key is left out of the final file. Changes with a missing or empty key are ignored,
+ * because they are not part of the state. */
 MUST_USE enum err checkpoint_writer_add(struct checkpoint_writer *file, const struct ca_row *row);
 
 /* Writes the file durably to `path`, and closes the draft. */

@@ -26,12 +26,16 @@ struct checkpointer {
     struct checkpointer_options options;
     struct checkpointer_context context;
     struct schedule_settings settings;
-    struct maker makers[OPTION_LIST_MAX];              /* one for each scope */
-    uint32_t next;                                     /* the scope that is looked at first */
-    uint64_t verify_ms;                                /* when to verify the listed files next */
-    char outage[sizeof((struct ca_error *)0)->detail]; /* why no node replies, as last logged */
-    bool is_stale;  /* no node has a leader, and that was logged */
-    bool is_denied; /* the nodes deny access, and that was logged */
+    /* One checkpoint builder (maker.h) for each configured scope. A scope selects the changes that
+     * a checkpoint covers. */
+    struct maker makers[OPTION_LIST_MAX];
+    uint32_t next; /* index of the scope to check first */
+    /* When to next verify the "listed files", the files in the cluster's list of checkpoints. */
+    uint64_t verify_ms;
+    /* The error detail of the last failed request, kept so that a repeat is not logged. */
+    char outage[sizeof((struct ca_error *)0)->detail];
+    bool is_stale;  /* a warning that the node is lagging or leaderless was logged */
+    bool is_denied; /* the error access_denied was logged */
     bool once;
     bool failed;           /* with --once: work that was due could not be completed */
     bool level_is_too_low; /* the warning level_too_low was logged */
@@ -98,8 +102,9 @@ static void note_result(struct checkpointer *self, struct maker *maker, enum err
                  kv_u64("again_in_s", (wait_ms + 999) / 1000));
 }
 
-/* Creates or renews the scope's checkpoint if that is due. Returns true if it tried either, in
- * which case `listed` may be outdated. */
+/* Creates or renews the scope's checkpoint if that is due. Returns true if it attempted to create
+ * or renew a checkpoint. In that case `listed`, the caller's copy of the cluster's checkpoint list,
+ * may be outdated. */
 static bool act(struct checkpointer *self, struct maker *maker, const struct ca_checkpoints *listed,
                 const struct ca_head *head, uint64_t *wait_ms)
 {
@@ -138,9 +143,9 @@ static uint64_t act_on_scopes(struct checkpointer *self, const struct ca_checkpo
 
 /* ---- listed files --------------------------------------------------------------------------- */
 
-/* With --once, returns true if the listed files were verified in the last 24 hours. The
- * modification time of the file `verified` in `work` is the time of the last check, and its content
- * is the log's history id at that time. */
+/* With --once, returns true if the listed files were verified in the last 24 hours. `path` is the
+ * file `verified` in the work directory. Its modification time records the last verification, and
+ * it contains the history id that the log had at that time. */
 static bool was_verified_today(const struct checkpointer *self, const char *path)
 {
     struct stat stat_of;
@@ -191,9 +196,9 @@ static enum err look_failed(struct checkpointer *self)
     return err;
 }
 
-/* Tests for operator permissions by listing the clients, which only operators may do. A client that
- * is not an operator may see only some checkpoints, and would delete the files of the rest as no
- * longer listed. */
+/* Tests for operator permissions by listing the clients, which only operators may do. Without these
+ * permissions, the checkpointer might see only some of the checkpoints. It would conclude that the
+ * others are no longer listed, and delete their files. */
 static bool is_operator(struct ca *ca)
 {
     static struct ca_clients clients;
@@ -223,10 +228,11 @@ static void keep_made(struct checkpointer *self, uint64_t now)
             (void)!sent_files_add(&self->context.sent, self->makers[i].made.path, now);
 }
 
-/* Resets the makers and schedules a verification, at startup and when the history changes. A
- * cluster that was restored from a backup has a new history. It lists the checkpoints that existed
- * at the time of the backup, whose files may have been deleted since. It has also lost the start
- * and end records that the makers have sent. */
+/* Resets the makers and schedules a verification, at startup and when the log's history id changes,
+ * as it does after a restore from a backup. The verification is needed because a restored cluster
+ * lists the checkpoints from the time of the backup, whose files may have been deleted since. The
+ * reset is needed because the cluster has lost the log entries in which the makers announced the
+ * start and end of their builds. */
 static void start_history(struct checkpointer *self)
 {
     self->verify_ms = 0;
@@ -234,8 +240,9 @@ static void start_history(struct checkpointer *self)
         self->makers[i] = (struct maker){.scope = self->options.scopes.at[i]};
 }
 
-/* Looks at the cluster and does one thing that is due. Returns when to look again, in milliseconds.
- */
+/* Runs one iteration of the main loop: fetches the cluster's checkpoint list, cleans up old files,
+ * and performs at most one due verification, build or renewal. Returns the milliseconds to wait
+ * before the next iteration. */
 static uint64_t turn(struct checkpointer *self)
 {
     struct ca_checkpoints listed = {0};
