@@ -5,12 +5,13 @@
 
 #include "client/changeagent.h"
 
-/* Set `key`, and zero the rest. The caller closes the page. */
+/* One key to read, and the result. The caller sets `key`, zeroes the other members, and closes
+ * `page` afterwards. */
 struct key_probe {
-    /* The key's bytes must not be at the same address as another probe's key. For an empty key,
-     * `is_known` stays false. */
+    /* Replies are matched to probes by the pointer `key.data`, so each probe needs a different
+     * pointer. An empty key is skipped, and its `is_known` stays false. */
     struct ca_bytes key;
-    bool is_known; /* false: a read has failed, and the other members mean nothing */
+    bool is_known; /* false if a read failed; `is_absent` and `page` are then meaningless */
     bool is_absent;
     /* The key's value or, if the key is absent, the first page of its history. */
     struct ca_page *page;

@@ -1,5 +1,8 @@
-/* private.h - functions of the client library for programs of this project that use one handle for
- * unrelated clients. They are not exported, and this header is not installed. */
+/* private.h - client library functions for this project's own programs, such as programs that serve
+ * unrelated clients through one handle. The functions are not exported, and this header is not
+ * installed.
+ *
+ * A `slot` is the index of a node in the handle's list of nodes. */
 #ifndef CLIENT_PRIVATE_H
 #define CLIENT_PRIVATE_H
 
@@ -13,17 +16,18 @@ enum { ERROR_REPAIR_PAUSE_MS = 1000 };
 /* Returns true for a timeout, a missing leader, an unknown outcome and a repairable error. */
 bool error_is_temporary(const struct ca_error *error);
 
-/* Returns how long a watch of this handle may be delayed while it checks the other nodes, after one
- * node replied from a different history (a restored log). Returns 0 if no watch has received such a
- * reply. */
+/* When a node replies from a different history (a restored log), a watch first checks the other
+ * nodes. Returns how long this check may delay a watch of this handle, or 0 if no watch has
+ * received such a reply. */
 uint64_t history_survey_delay_ms(const struct ca *ca);
 
 /* Makes the handle's configured timeout behave like the default timeout: time spent transferring a
  * request or its reply does not count. */
 void timeout_restart_on_progress(struct ca *ca);
 
-/* Returns the clock_now_ms at which a handshake or a long message last advanced, or a node said
- * that it is working; 0 if never. Heartbeats do not count. */
+/* Returns the time (clock_now_ms) of the last progress, or 0 if there was none. Progress means that
+ * a handshake or the transfer of a long message advanced, or that a node reported that it is still
+ * working. Heartbeats do not count. */
 uint64_t timeout_progress_ms(const struct ca *ca);
 
 struct credentials_facts {
@@ -39,8 +43,9 @@ bool credentials_inspect(const char *path, const char *key_file, struct credenti
  * seconds. */
 void credentials_read_again(struct ca *ca);
 
-/* Returns true, with a sentence in `text`, if the handle has rejected what it last read in its
- * credentials file, and uses an earlier certificate. A missing file is not rejected. */
+/* Returns true, with a message in `text`, if the handle rejected the contents of its credentials
+ * file at the last reload, and still uses an earlier certificate. Returns false if the file is
+ * missing. */
 enum { CREDENTIALS_REJECTION_MAX = 256 };
 bool credentials_rejection(const struct ca *ca, char text[CREDENTIALS_REJECTION_MAX]);
 
@@ -55,47 +60,49 @@ bool credentials_expiry_warning(const struct ca *ca, uint64_t now_s,
 
 struct credentials;
 
-/* Returns why a client that uses `last` rejects `next` as a renewal, or NULL. */
+/* Checks whether a client with the credentials `last` accepts `next` as their renewal. Returns NULL
+ * if so, and otherwise the reason. */
 const char *credentials_objection(const struct credentials *last, const struct credentials *next);
 
-/* Returns why the nodes of this handle might reject a client that replaces `last` by `next`, or
- * NULL. */
+/* Checks whether replacing the credentials `last` with `next` might lock a client out of this
+ * handle's nodes. Returns the reason if so, and otherwise NULL. */
 const char *credentials_lockout(const struct ca *ca, const struct credentials *last,
                                 const struct credentials *next);
 
 /* Clears what ca_last_error returns. */
 void error_forget(struct ca *ca);
 
-/* Stops later reads from waiting until the node has the changes that this handle has seen. After a
- * restore, those changes may no longer exist. */
+/* Forgets which changes this handle has seen. A read normally waits until its node has those
+ * changes, but after a restore they may no longer exist. */
 void seen_forget(struct ca *ca);
 
 /* Makes ca_stale return false until the next stale read. */
 void seen_forget_stale(struct ca *ca);
 
-/* Takes a put out of the pipeline, so that it neither waits for other puts nor delays them while it
- * waits for a retry. Unlike the option `spread`, this keeps the puts at one node. Call it with the
- * number of a put that has just begun, before the next ca_poll. */
+/* Takes a put out of the pipeline that keeps puts in order. The put then does not wait for other
+ * puts, and its retries do not delay them. Puts still go to a single node, whereas the option
+ * `spread` distributes them. Call this with the number of a put that has just begun, before the
+ * next ca_poll. */
 void put_order_waive(struct ca *ca, uint64_t number);
 
-/* Lets later puts that are in flight together take effect in any order. A node then need not look
- * up the private marks (protocol/log/private_mark.h) of their keys in advance. */
+/* From now on, allows concurrent puts of this handle to take effect in any order. A node then need
+ * not look up in advance whether their keys are marked as private (protocol/log/private_mark.h). */
 void puts_waive_order(struct ca *ca);
 
 /* Like ca_put_body, but a key that is marked private loses that mark unless the new change carries
  * the mark too. */
 enum ca_code put_body_with_marks(struct ca *ca, struct ca_bytes body);
 
-/* Makes a put give up at `deadline_ms`, a clock_now_ms time before its timeout. If a quota would
- * delay the put until then, it fails immediately with E_QUOTA, and the delay is stored in
- * *retry_after_ms, which must stay valid until the put has finished. Call this right after the put
- * has begun, before the next ca_poll. */
+/* Shortens a put's timeout, so that the put gives up at `deadline_ms` (a clock_now_ms time). If a
+ * quota would delay the put until that deadline, the put fails immediately with E_QUOTA, and the
+ * delay is stored in *retry_after_ms. That pointer must stay valid until the put has finished. Call
+ * this right after the put has begun, before the next ca_poll. */
 void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms);
 
 /* Later calls of ca_list, ca_list_keys, ca_scan, ca_scan_at, ca_get_key_at, ca_history and
- * watch_step ask the node to end each page after about `limit_us` of work, and add the CPU time
- * that it reports to *cpu_us. A node may ignore the limit and report no time. A `limit_us` of 0
- * requests no limit. */
+ * watch_step ask the node to end each page after about `limit_us` of work. They also increase
+ * *cpu_us by the CPU time that the node reports. A node may ignore the limit and report no time. A
+ * `limit_us` of 0 requests no limit. */
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 
 /* Changes the option `linearizable` for later reads, and clears `max_lag_ms`. */
@@ -106,7 +113,7 @@ struct newest_change {
     uint64_t id;         /* 0 if no change is known */
     struct ca_point at;  /* the point up to which the node has searched */
     uint64_t contact_ms; /* as in ca_status */
-    /* The cursor of the node's head, which names the cluster and the history. */
+    /* The cursor at the end of the node's log. It includes the cluster id and the history id. */
     char cursor[193];
 };
 
@@ -124,11 +131,12 @@ struct consumer_report;
 enum ca_code consumer_put_report(struct ca *ca, const struct consumer_report *report,
                                  struct ca_result *result);
 
-/* Orders all members to erase the history, and does not wait for them. A member has finished when
- * its erased_ts in ca_members has reached result->ts. Returns the errors of ca_settings_set. */
+/* Orders all members to erase the history of changes from their disks, and does not wait for them.
+ * A member has finished when its erased_ts in ca_members has reached result->ts. Returns the errors
+ * of ca_settings_set. */
 enum ca_code erasure_request(struct ca *ca, struct ca_result *result);
 
-/* Like ca_backup, for a slice of at most `bytes`, which may be up to 1 MiB. */
+/* Like ca_backup, but reads at most `bytes` bytes of the backup. `bytes` may be up to 1 MiB. */
 struct ca_slice;
 enum ca_code backup_read(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
                          uint32_t bytes, struct ca_slice *slice);
@@ -153,9 +161,9 @@ enum node_reach node_reach_of(const struct ca *ca, uint32_t slot);
 /* Sets the timeout of later calls, and returns the previous one. */
 uint32_t node_reach_swap_timeout(struct ca *ca, uint32_t timeout_ms);
 
-/* A call that addresses a slot normally reserves that slot for its endpoint permanently. Calls
- * between node_visit_begin and node_visit_end do not, so the slot can be reused when its member is
- * replaced. They also use the timeout given to node_visit_begin. */
+/* Sending a request to a specific slot normally ties that slot to its endpoint permanently.
+ * Requests between node_visit_begin and node_visit_end do not have this effect, so the slot can be
+ * reused when its member is replaced. These requests use the timeout given to node_visit_begin. */
 struct node_visit {
     uint32_t slot, timeout_ms;
     bool was_reserved;
@@ -185,9 +193,9 @@ bool watch_place_get(const struct ca_watch *watch, struct watch_place *place);
 /* Makes a newly opened watch resume at `place`, which must be from a watch of the same prefix. */
 void watch_place_set(struct ca_watch *watch, const struct watch_place *place);
 
-/* Returns the value that a key has after all events so far, and sets the id of its change. The
- * value is borrowed until the next call. If the owner has no value for the key, it leaves the id at
- * 0. */
+/* A callback that returns the value of `key` after all events delivered so far, and sets *id to the
+ * id of the change that wrote the value. The value is borrowed until the next call. If the owner
+ * has no value for the key, it leaves the id at 0. */
 typedef struct ca_bytes watch_value_of(void *owner, struct ca_bytes key, uint64_t *id);
 
 /* Lets the nodes send a changed value as a patch. Events still have whole values; `value_of` is
@@ -206,9 +214,10 @@ void watch_extend_expiry(struct ca_watch *watch, uint64_t expire_s);
 /* The state of a watch between two steps, where a step is one request and its reply. It is not tied
  * to a handle. To begin, zero it, set `prefix`, and copy the cursor into it if there is one. */
 struct watch_step {
-    const char *prefix;    /* borrowed; NULL or empty: all keys */
+    const char *prefix;    /* borrowed; NULL or an empty string selects all keys */
     uint32_t limit, bytes; /* page limits; 0 selects 10000 changes and 1 MiB */
-    uint32_t block_ms;     /* with a cursor: how long the node waits for a change, at most 60000 */
+    /* How long the node waits for a change, at most 60000. Used only if `cursor` is set. */
+    uint32_t block_ms;
 
     /* Where to continue. A step sets either `cursor` or `resume`, and empties the other. */
     char cursor[193];
@@ -224,7 +233,7 @@ struct watch_step {
 /* Takes one step of a watch, and returns its changes as a page that the caller closes. A failure
  * leaves `step` unchanged; after CA_TIMEOUT, CA_NO_LEADER and a repairable error the caller may
  * repeat the step. Other errors are those of ca_watch_open and ca_watch_next. After a stale reply
- * the handle turns to another node. The handle's timeout must be longer than block_ms. */
+ * the handle switches to another node. The handle's timeout must be longer than block_ms. */
 enum ca_code watch_step(struct ca *ca, struct watch_step *step, struct ca_page **page);
 
 #endif

@@ -2,9 +2,9 @@
  * credentials file or a key pair.
  *
  * This is not part of the client library. Only the endpoints default to an environment variable. A
- * service never takes keys from the environment, or it could run with the permissions of the
- * operator who started it. The command-line tool does read keys from the environment, and passes
- * them to this module. */
+ * service never takes keys from the environment, because it could then run with the permissions of
+ * the operator who started it. The command-line tool does read keys from the environment, and
+ * passes them to this module. */
 #ifndef CLIENT_CONFIG_CLIENT_CONFIG_H
 #define CLIENT_CONFIG_CLIENT_CONFIG_H
 
@@ -23,7 +23,9 @@ struct client_config {
     struct option_list endpoints;
     const char *credentials; /* ignored if there is a server key */
     const char *server_key, *key_file;
-    bool has_whole_paths; /* an element that starts with ipc:// is one path, and is not split */
+    /* If set, an element of `endpoints` that starts with ipc:// is a single path, and is not split
+     * at commas or spaces. */
+    bool has_whole_paths;
 
     /* Set by client_config_check. */
     char addresses[CLIENT_CONFIG_ENDPOINTS_MAX][ADDRESS_TEXT_MAX]; /* with scheme and port */
@@ -71,8 +73,8 @@ enum ca_code client_config_open_one(const struct client_config *config, uint32_t
 enum ca_code client_config_open_endpoint(const struct client_config *config, const char *endpoint,
                                          const struct ca_options *options, struct ca **ca);
 
-/* Returns when the certificate that a new handle would use expires, in seconds since 1970, or 0 if
- * there is no usable certificate. */
+/* Returns the expiry time, in seconds since 1970, of the certificate that a new handle would use.
+ * Returns 0 if there is no usable certificate. */
 uint64_t client_config_until_s(const struct client_config *config);
 
 /* Wipes the secret key from memory. Handles that are open have their own copy. */

@@ -1,4 +1,5 @@
-/* node_reach.c - the calls of client/private.h with which a program asks every node in turn. */
+/* node_reach.c - helpers for programs that send a request to each node, one after another. They are
+ * declared in client/private.h. */
 #include "client/private.h"
 
 #include "client/c/handle/client.h"

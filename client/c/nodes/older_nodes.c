@@ -82,6 +82,7 @@ void older_nodes_on_reply(struct ca *ca, struct client_request *request, uint32_
     if (request->attempt.state == ATTEMPT_FAILED)
         requests_finish(ca, request, NULL);
     else if (request->was_supported)
-        /* Report a timeout if the node that supported the request stays unreachable. */
+        /* Another node has served such a request before. Discard E_UNSUPPORTED, so that the request
+         * fails with a timeout if that node stays unreachable. */
         request->attempt.has_error = false;
 }

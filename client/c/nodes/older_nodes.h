@@ -1,7 +1,9 @@
-/* older_nodes.h - finds a node that supports a read by key in a cluster of mixed versions.
+/* older_nodes.h - in a cluster of mixed versions, retries a read on other nodes if one node is too
+ * old to support it.
  *
- * An older node rejects the requests that it does not know. It ignores an unknown filter, so a
- * reply that does not echo the filter also reveals an older node. */
+ * An older node rejects request types that it does not know, but silently ignores an unknown
+ * filter. Newer nodes echo the filter in their reply, so a reply without the filter also shows that
+ * its node is too old. */
 #ifndef CLIENT_C_NODES_OLDER_NODES_H
 #define CLIENT_C_NODES_OLDER_NODES_H
 

@@ -16,8 +16,8 @@ struct srv_name {
     const char *failure;       /* why the last lookup found no servers, or NULL if it succeeded */
     uint64_t ended_ms;         /* when the last lookup ended */
     uint64_t ttl_ms;           /* how long the last lookup's answer is valid */
-    uint64_t found_ms;         /* when servers were first found; 0: never */
-    /* The port to use with the name's own addresses if it has no SRV records. Set to 0 once a
+    uint64_t found_ms;         /* when a lookup first found servers, or 0 if none has */
+    /* If the name has no SRV records, it is used as a host name with this port. Set to 0 once a
      * lookup has found SRV records. */
     uint16_t fallback_port;
     /* The SRV priority of each endpoint that srv_name_tick returned. */

@@ -7,7 +7,8 @@ static uint32_t share_of(const struct srv_target *target)
     return target->weight > 0 ? target->weight * 128u : 1;
 }
 
-/* Returns the position in `left` of the target that comes next. */
+/* Picks the next target from `left`, which has the indexes of the targets that are not ordered yet.
+ * Returns the position of that target in `left`. */
 static uint32_t choose(const struct srv_answer *answer, const uint32_t *left, uint32_t count,
                        uint32_t random)
 {

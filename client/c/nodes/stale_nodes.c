@@ -62,7 +62,7 @@ static bool on_write(struct ca *ca, struct client_request *request, uint32_t sen
     if (has_other || !span_is(failed->error, err_name(ERR_NO_LEADER)))
         return false;
     attempt_refused(&tried, send, &refusal, 0, 0);
-    if (attempt_is_open(&tried)) /* keep retrying, to learn the outcome */
+    if (attempt_is_open(&tried)) /* the write's outcome is unknown, so keep retrying */
         return false;
     reject(ca, request, send, &refusal, failed->detail);
     return true;
@@ -73,8 +73,8 @@ static bool on_read(struct ca *ca, struct client_request *request, uint32_t send
 {
     bool *allows_stale = allow_stale_of(&request->message);
     if (reply->type != MESSAGE_FAILED || !reply->failed.retryable) {
-        /* Accept the stale result if no other node is left to try, or if the request is a long
-         * poll, which has no time left for another node. */
+        /* Accept the stale result if no other node is left to try. Also accept it for a long poll,
+         * because waiting on this node has used up the request's time. */
         if (!has_other || client_is_long_poll(&request->message))
             return false;
         reject(ca, request, send, &(struct attempt_refusal){ERR_BEHIND, .retryable = true},
@@ -98,8 +98,8 @@ bool stale_nodes_on_reply(struct ca *ca, struct client_request *request, uint32_
     const bool *stale = message_stale_field(reply);
     bool is_stale = stale != NULL && *stale;
     bool is_result = reply->type != MESSAGE_FAILED || !reply->failed.retryable;
-    /* For a write, only stale nodes count as tried, because a node that is not stale may get a
-     * leader soon, and is worth retrying. */
+    /* A write marks a node as tried only if the node is stale. Any other node may get a leader
+     * soon, so it is worth asking again. */
     if (is_stale || is_read)
         request->tried_nodes |= (uint64_t)1 << slot;
     if (is_stale) {

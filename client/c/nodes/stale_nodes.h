@@ -8,8 +8,9 @@
 
 #include "client/c/handle/client.h"
 
-/* Looks at each reply before it is used. Returns true if the reply must be ignored, because the
- * request has ended or will be sent again. */
+/* Checks whether a reply is stale; call it before using any reply. `slot` is the index of the node
+ * that replied, and `send` is the number of the attempt that it answered. Returns true if the reply
+ * must be ignored, because the request has ended or will be sent again. */
 bool stale_nodes_on_reply(struct ca *ca, struct client_request *request, uint32_t slot,
                           uint32_t send, struct message *reply);
 

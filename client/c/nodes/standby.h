@@ -1,5 +1,5 @@
-/* standby.h - connections that are not in use. They are pinged rarely, so their node may have been
- * dead for a while. */
+/* standby.h - manages standby connections, which are connections that no request is using. They are
+ * pinged rarely, so the node at the other end may have died without the client noticing. */
 #ifndef CLIENT_C_NODES_STANDBY_H
 #define CLIENT_C_NODES_STANDBY_H
 

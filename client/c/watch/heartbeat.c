@@ -11,8 +11,8 @@ enum { AT_RANDOM_SIZE = 16 };
  * never matched to a pending request. */
 enum { UNTRACKED_REQUEST = 1 };
 
-/* The kernel generates the AT_RANDOM bytes at each exec. They also seed the stack protector, so
- * only their hash is sent. */
+/* The result is derived from the AT_RANDOM bytes, which the kernel generates at each exec. These
+ * bytes also seed the stack protector, so they are hashed to keep them secret. */
 uint64_t heartbeat_process(const char *name)
 {
     const void *random = (const void *)getauxval(AT_RANDOM); /* NOLINT(performance-no-int-to-ptr) */

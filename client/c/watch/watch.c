@@ -8,7 +8,7 @@
 
 enum {
     BLOCK_MS = 5000,     /* the interval of synced events while no key changes */
-    PAUSE_MS = 50,       /* after a failure, and after a stale page without changes */
+    PAUSE_MS = 50,       /* the pause after a failure, or after an empty stale page */
     STALE_LOG_MS = 5000, /* the delay before staleness is logged; longer than an election */
 };
 
@@ -34,8 +34,9 @@ static void on_failure(struct ca_watch *watch, const struct ca_error *error)
 }
 
 /* Returns true if the reply continues from the position of `step`. A node can push several replies
- * for one request, and each reply but the first names its start in `since`. The first reply is
- * checked by its id instead, because a duplicate of it may end before the position. */
+ * for one request. In every reply except the first, `since` is the id after which the page starts.
+ * The first reply has no `since`, so its end (`id`) is checked instead. This rejects a duplicate of
+ * the first reply that ends before our position. */
 static bool is_next_page(const struct watch_step *step, const struct message_watch_page *reply)
 {
     return reply->since != 0 ? reply->since == step->id : !reply->more || reply->id >= step->id;
@@ -64,8 +65,8 @@ static enum err add_page(struct ca_watch *watch, const struct client_request *re
     return ERR_NONE;
 }
 
-/* Queues a received page. Returns false if the page is discarded. If an earlier page was lost, the
- * next request fetches both pages again. */
+/* Queues a received page. Returns false if the page is discarded. A page that follows a lost page
+ * is discarded, and the next request fetches both pages again. */
 static bool accept_page(struct ca *ca, struct client_request *request,
                         const struct message_watch_page *reply)
 {
@@ -79,7 +80,7 @@ static bool accept_page(struct ca *ca, struct client_request *request,
         client_set_error(&watch->error, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err, NULL);
         return false;
     }
-    request->message.watch_keys.cursor = SPAN_TEXT(step->cursor); /* for a retry */
+    request->message.watch_keys.cursor = SPAN_TEXT(step->cursor); /* a retry resumes here */
     watch->was_denied = false;
     if (step->synced)
         step->block_ms = BLOCK_MS;
@@ -165,9 +166,12 @@ static void fetch_again(struct ca_watch *watch, const struct watch_step *start, 
     drop_pages(watch);
 }
 
-/* Returns the oldest page that was received, or NULL. All its patches are decoded before any row is
- * used. If decoding failed halfway, the page might be requested again from a lagging node that does
- * not have it, and the rows already used would be reported as a complete state. */
+/* Removes the oldest page from the queue and returns it. Returns NULL if the queue is empty, or if
+ * a patch cannot be decoded and the page must be fetched again.
+ *
+ * All patches are decoded before any row is delivered, so that a page is never delivered in part.
+ * The repeated request might reach a lagging node that does not have the page's changes. The watch
+ * would then report the partly delivered page as a complete state. */
 static struct ca_page *take_page(struct ca_watch *watch)
 {
     struct bytes *received = &watch->received;
@@ -189,8 +193,8 @@ static struct ca_page *take_page(struct ca_watch *watch)
 }
 
 /* Advances watch->events to the next received page. Pages that were pushed while the caller was
- * busy form one group, with one synced event. If more pages follow, the node reads the next one
- * while the caller works on this one. */
+ * busy form one group, with one synced event. If the watch has not caught up yet, the next page is
+ * requested now, so that the node reads it while the caller processes the current page. */
 static void turn_page(struct ca_watch *watch)
 {
     const struct watch_step *step = &watch->step;

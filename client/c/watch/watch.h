@@ -25,17 +25,18 @@ struct ca_watch {
      * holds the state after the last page in the queue. */
     struct bytes received;
     struct watch_events events;
-    struct ca_watch_event event; /* borrowed by the caller */
+    struct ca_watch_event event; /* the last event returned; the caller borrows it */
     uint64_t pause_ms;           /* no request is sent before this time */
     bool was_denied;             /* the last request was denied */
     struct ca_error error;       /* the error that ended the watch */
     bool has_reported_error;
-    /* NULL unless the watch is a named consumer. */
+    /* Reports the program's progress to the cluster. NULL if the watch has no consumer name. */
     struct watch_report *report;
     /* Runs the timers of `report`; may be NULL. */
     void (*tick)(struct ca_watch *watch, uint64_t now_ms);
     uint64_t tick_due_ms; /* when `tick` is next due */
-    /* NULL if the watch does not accept patches. */
+    /* Looks up the current value of a key, to which a patch is applied. NULL if the watch does not
+     * accept patches. */
     watch_value_of *value_of;
     void *value_owner;
     /* A patch could not be applied, so the next page is requested without patches. */

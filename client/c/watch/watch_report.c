@@ -15,13 +15,15 @@
 #include <stdlib.h>
 
 enum {
-    SEND_MS = 1000,       /* at least this long between two reports */
+    SEND_MS = 1000,       /* the minimum interval between two reports */
     REJECTED_MS = 180000, /* the pause after an error that a quick retry would not fix */
     IDLE_MS = 3600000,
     IDLE_JITTER_MS = 600000,
     CHECK_MS = 40000, /* the interval between reads of this consumer's stored row */
     CHECK_JITTER_MS = 10000,
-    HEARTBEAT_MS = 6000, /* an idle watch polls more often, so it sends no heartbeats */
+    /* The interval between heartbeats. Each watch request also counts as a heartbeat, and an idle
+     * watch sends requests more often than this, so it needs no separate heartbeats. */
+    HEARTBEAT_MS = 6000,
 };
 
 struct synced_state {
@@ -34,8 +36,8 @@ struct watch_report {
     char name[CONSUMER_LONG_NAME_MAX + 1];
     uint32_t hold_s, expire_s;
     bool announces;
-    /* The program has not called ca_watch_ack or ca_watch_fail since the start or a reset was
-     * announced. */
+    /* Reports say that the consumer is still starting. If `announces` is true, this is set when the
+     * watch starts or is reset. ca_watch_ack and ca_watch_fail clear it. */
     bool is_starting;
     bool has_signed_off;
 
@@ -64,10 +66,12 @@ struct watch_report {
     /* The earliest time for the next report, and the time at which a report is due even if nothing
      * has changed. */
     uint64_t not_before_ms, idle_ms;
-    /* The error of the last report, if a quick retry would not help. */
+    /* The error with which the cluster rejected the last report. Set only for errors that a quick
+     * retry would not fix. */
     struct ca_error rejection;
     bool was_denied;
-    /* Whether the last report was a start announcement, and whether it needed feature level 7. */
+    /* Whether the last report only announced that the consumer is starting, and whether it had
+     * fields that need cluster feature level 7. */
     bool sends_start, sends_level_7;
     /* Until this time, the cluster is assumed to be below feature level 7. */
     uint64_t older_until_ms;
@@ -83,7 +87,8 @@ struct watch_report {
     struct client_request *check;
     uint64_t check_ms;      /* when the next check is due */
     uint64_t sent_position; /* the position in the last report; may be CONSUMER_UNCHANGED */
-    /* The log time of the last stored report. A node with a lower log time has not applied it. */
+    /* The log timestamp of the last stored report. A node whose log time is lower has not applied
+     * that report yet, so its copy of the row is ignored. */
     uint64_t stored_ts;
     char check_after[CONSUMER_LONG_NAME_MAX + 1];
 };
@@ -196,8 +201,9 @@ static bool is_too_new(const struct ca_error *error)
     return is_error(error, ERR_UNSUPPORTED) || is_error(error, ERR_BAD_REQUEST);
 }
 
-/* Handles a cluster below feature level 7. The report is sent again without the fields of that
- * level. A start announcement has no other content, so it is treated as stored instead. */
+/* Handles a cluster below feature level 7. The report is sent again without the fields that need
+ * level 7. A report that only announces the consumer's start is meaningless without those fields,
+ * so it is treated as stored instead. */
 static void on_older_cluster(struct watch_report *report)
 {
     report->older_until_ms = clock_now_ms() + REJECTED_MS;
@@ -400,8 +406,8 @@ static void on_synced(struct watch_report *report, const struct ca_watch_event *
     if (cursor_parse(SPAN_TEXT(event->cursor), &cursor) != ERR_NONE)
         return;
     if (report->has_synced && cursor.history != report->synced.history) {
-        /* The cluster was restored, possibly from a backup that predates this consumer or the
-         * rejection of its report, so report again without delay. */
+        /* The cluster was restored, so report again without delay. The backup may not contain this
+         * consumer, and an earlier rejection of its report may no longer apply. */
         announce(report);
         report->not_before_ms = 0;
         report->watch->tick_due_ms = due_ms(report);
@@ -455,9 +461,10 @@ void watch_report_close(struct watch_report *report)
     free(report);
 }
 
-/* A request that carries the consumer name counts as a heartbeat, and postpones the next one. While
- * the cluster is too old for the status fields of a report, heartbeats are not postponed, because
- * only a heartbeat reply tells us when the cluster starts to accept those fields. */
+/* A request that carries the consumer name counts as a heartbeat, so it postpones the next
+ * heartbeat. The exception is a cluster that is too old for the flags and detail of a report. In
+ * that case heartbeats continue, because only a heartbeat reply tells us that the cluster has begun
+ * to accept those fields. */
 void watch_report_name_request(struct watch_report *report, struct message_watch_keys *request)
 {
     if (report == NULL || report->has_signed_off)

@@ -19,7 +19,7 @@ struct watch_report;
 enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *options,
                                struct ca_watch *watch);
 
-/* The functions below accept NULL. */
+/* The functions below do nothing if `report` is NULL. */
 void watch_report_close(struct watch_report *report);
 
 /* Adds the consumer name to a request of the watch that is about to be sent. */

@@ -13,8 +13,9 @@ enum ca_code watch_step_check(struct ca *ca, const char *prefix, const char *cur
  * `step`. */
 struct client_request *watch_step_open_request(struct ca *ca, const struct watch_step *step);
 
-/* Moves `step` past the reply to a request from watch_step_open_request. The caller closes the
- * page. Returns ERR_NOMEM or ERR_BAD_MESSAGE without changing `step`. */
+/* Handles the reply to a request from watch_step_open_request. Returns the reply's changes in
+ * `page`, which the caller closes, and advances `step` to the position after them. Returns
+ * ERR_NOMEM or ERR_BAD_MESSAGE without changing `step`. */
 MUST_USE enum err watch_step_accept(struct ca *ca, const struct client_request *request,
                                     const struct message_watch_page *reply, struct watch_step *step,
                                     struct ca_page **page);

@@ -1,5 +1,5 @@
-/** Resolves host names. libzmq is given only numeric addresses, because it would try just one address of a name, in one
- * address family, and it rejects some valid names. */
+/** Resolves host names, so that libzmq is given only numeric addresses. Given a name, libzmq would try just one of its
+ * addresses, in one address family. It also rejects some valid names. */
 import { lookup } from "node:dns/promises";
 import { connect, isIP } from "node:net";
 

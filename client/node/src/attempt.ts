@@ -1,14 +1,15 @@
 /** The retries of one request, and what is known about its outcome. Pure: time is an argument.
  *
- * Every retry of a write uses the same write id. A rejection applies to one send, not to the write as a whole: while
- * any other send has no definite reply, the outcome is unknown ("open"). */
+ * A "send" is one transmission of the request to a node. Every retry of a write uses the same write id. A rejection
+ * applies to one send, not to the write as a whole: while any other send has no definite reply, the outcome is unknown
+ * ("open"). */
 
 const PAUSE_MS = 20, PAUSE_MAX_MS = 500;
-/** How long to keep asking for the outcome of a write whose deadline passed without a reply. This allows for an
- * election. */
+/** How long to keep asking for the outcome of a write whose deadline passed without a reply. This leaves time for a
+ * leader election. */
 const SETTLE_MS = 1000;
-/** Only this many sends can extend the timeout, so that a transfer that keeps being interrupted cannot postpone it
- * forever. */
+/** Transfer progress extends the timeout for at most this many sends. Otherwise a transfer that keeps being interrupted
+ * could postpone the timeout forever. */
 const MOVING_SENDS_MAX = 5;
 
 export type Outcome = "none" | "open" | "final";
@@ -23,7 +24,7 @@ export interface Refusal {
 
 export class Attempt {
   state: "ready" | "sent" | "paused" | "done" | "failed" = "ready";
-  /** Where the next send should go. */
+  /** Whether the next send should avoid the node of the last send, or go to that node again. */
   otherNode = false;
   sameNode = false;
   /** Sends so far, numbered from 1. */
@@ -47,7 +48,7 @@ export class Attempt {
   /** The last send may continue until this time, even past the deadline. */
   #heldMs = 0;
   #unsettled = new Set<number>();
-  /** `error` is still current: no send has timed out since it was received. */
+  /** True if `error` was received from a node, and no send has timed out since. */
   #hasError = false;
   #pauses = 0;
 
@@ -93,8 +94,9 @@ export class Attempt {
     if (!this.isOver()) this.#fail(this.isOpen() && error === "E_CLOSED" ? "E_OPEN" : error, error === "E_CLOSED");
   }
 
-  /** Records a send. For a write with a deadline, the send does not time out until shortly after that deadline. Only
-   * one node is asked, so its reply that the write did not take effect is conclusive. */
+  /** Records a send. For a write with a deadline, the send does not time out until shortly after that deadline. The
+   * write thus stays with one node, and if that node replies that the write did not take effect, the outcome is
+   * certain. */
   sent(nowMs: number, patienceMs: number): void {
     this.state = "sent";
     this.#unsettled.add(++this.count);
@@ -164,7 +166,7 @@ export class Attempt {
     }
   }
 
-  /** Makes the write ready to be sent again and returns true, if `send` is the only send that could have taken effect.
+  /** If `send` is the only send without a definite reply, schedules an immediate retry of the write and returns true.
    * The caller must know that `send` had no effect. */
   takeBack(send: number): boolean {
     if (this.state !== "sent" || this.staysOpen || this.#unsettled.size > 1 || !this.#unsettled.delete(send)) return false;

@@ -46,9 +46,9 @@ export interface Filter {
 }
 
 export interface Range extends Filter {
-  /** Changes after this id. */
+  /** Selects the changes after this id. */
   since?: number;
-  /** Up to this id, inclusive. */
+  /** Selects the changes up to and including this id. */
   until?: number;
   /** Selects changes whose log time is at or after `sinceTime`, and before `untilTime`. Each is a Date, or
    * nanoseconds. */
@@ -86,14 +86,16 @@ export interface FollowOptions extends Filter, CallOptions {
   /** The cluster stores the position under this name; the options above apply only until a position is stored. A change
    * counts as processed when the next one is requested, or at ack(). */
   consumer?: string;
-  /** The log is retained from the consumer's position for this many milliseconds after its last sign of life. */
+  /** The cluster does not trim the log past the consumer's position for this many milliseconds after the consumer last
+   * stored it. */
   hold?: number;
 }
 
 /** Options for a follower that starts from a checkpoint. `tags` is its only filter, and `cursor` its only start
  * option. */
 export interface StateOptions extends Pick<FollowOptions, "tags" | "cursor" | "consumer" | "hold" | "signal"> {
-  /** Starts from a checkpoint if there is no position, or if the log cannot continue from it. */
+  /** Starts from a checkpoint if there is no cursor or stored position, or if the log cannot be read from that position
+   * any more. */
   checkpoint: true;
 }
 
@@ -106,7 +108,7 @@ export interface GetOptions extends CallOptions {
 }
 
 export interface ScanOptions extends GetOptions {
-  /** Only the keys after this one. */
+  /** Returns only the keys that sort after this key. */
   after?: string;
   limit?: number;
 }
@@ -289,8 +291,8 @@ export function firstPage(fields: Fields, most: number): Fields {
   return { ...fields, limit: Math.min(most || 1000, PAGE_LIMIT_MAX) };
 }
 
-/** Returns the request fields for the previous page. Throws Truncated if the earlier matches were trimmed, which shows
- * as the node returning the same empty page again. */
+/** Returns the request fields for the previous page. If the node returned an empty page without moving its `prev`
+ * cursor, the earlier changes were trimmed, and this throws Truncated. */
 function pageBefore(fields: Fields, page: Page): Fields {
   if (page.changes.length > 0 || page.prev !== fields.before) return { ...fields, before: page.prev };
   throw new Truncated("E_TRUNCATED", `earlier changes were trimmed; the log begins at change ${page.firstId}`, undefined,
@@ -310,8 +312,8 @@ export function nextKeys(fields: Fields, page: Page): Fields | undefined {
   return page.atEnd ? undefined : { ...fields, after: page.next };
 }
 
-/** Like nextKeys(), for a scan at a past point. It uses the id that the first page resolved the time to, so that all
- * pages show the same point. */
+/** Like nextKeys(), for a scan at a past point. If the point is a time, the first reply converts it to a change id.
+ * Later requests send that id, so that all pages show the same state. */
 export function nextKeysAt({ time, ...fields }: Fields, page: Page): Fields | undefined {
   return nextKeys({ ...fields, id: page.lastId }, page);
 }

@@ -46,7 +46,8 @@ class StatusError extends Error {
   }
 }
 
-/** Returns the CA certificates in AWS_CA_BUNDLE for a trusted server, or undefined to use the default ones. */
+/** Returns the CA certificates in AWS_CA_BUNDLE if isTrusted() accepts the server at `address`. A result of undefined
+ * selects the default CA certificates. */
 async function readAuthorities(address: string): Promise<Buffer | undefined> {
   const bundle = process.env.AWS_CA_BUNDLE;
   return bundle && isTrusted(address, process.env) ? readFile(bundle).catch(() => undefined) : undefined;
@@ -74,7 +75,8 @@ async function readError(body: IncomingMessage): Promise<string> {
   return text.slice(0, BODY_MAX);
 }
 
-/** Follows redirects, and repeats the request with a signature if the store needs one. Throws StatusError or ProcessFailed. */
+/** Follows redirects, and repeats the request with an S3 signature if the server requires it. Throws StatusError or
+ * ProcessFailed. */
 async function request(address: string, offset: number, silenceMs: number, signal: AbortSignal): Promise<IncomingMessage> {
   const read = new S3Read(address, process.env), range: Record<string, string> = offset > 0 ? { range: `bytes=${offset}-` } : {};
   const ca = await readAuthorities(address);
@@ -115,7 +117,7 @@ export class CheckpointCopy {
   async fetch(silenceMs: number, signal: AbortSignal): Promise<void> {
     this.hasGrown = false;
     this.#restarts = 0;
-    // Keeps removeAbandoned() from deleting the file.
+    // Update the modification time, so that removeAbandoned() does not delete the file.
     await this.handle.utimes(new Date(), new Date()).catch(failLocally);
     try {
       await (this.listed.url.startsWith("file://") ? this.#copyFile(signal) : this.#download(silenceMs, signal));

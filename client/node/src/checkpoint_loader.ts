@@ -24,8 +24,8 @@ function covers(scope: string, tags: readonly string[]): boolean {
   return scope === "*" || (tags.length > 0 && tags.every(matches));
 }
 
-/** Returns a higher number for a narrower scope. Scopes that cover the same tag are nested: the tag itself is the
- * narrowest, followed by ever shorter paths. */
+/** Ranks a checkpoint by its scope, the tag or tag pattern that selects its changes. A narrower scope gets a higher
+ * number: an exact tag ranks highest, and a longer pattern ranks above a shorter pattern. */
 function narrowness({ scope }: Listed): number {
   return scope.endsWith("*") ? scope.length : Number.MAX_SAFE_INTEGER;
 }
@@ -39,7 +39,8 @@ function choose(list: Fields, tags: readonly string[]): Listed[] {
 }
 
 export class CheckpointLoader {
-  /** The first change in the log, when the checkpoints were last listed; 0 if the servers are too old to list them. */
+  /** The id of the oldest change in the log at the time when the checkpoints were last listed. It is 0 if the servers
+   * are too old to list checkpoints. */
   firstId = 0;
   /** The local copy. It is kept between attempts only if its download was interrupted. */
   #copy: CheckpointCopy | undefined;
@@ -53,8 +54,8 @@ export class CheckpointLoader {
     return this.tags.length > 0 ? this.tags : readableTags(this.engine.certificate);
   }
 
-  /** Loads a checkpoint, or returns undefined if no suitable one is listed. It keeps retrying while stores fail or
-   * files are corrupt, because stores recover and the checkpointer repairs files. */
+  /** Loads a checkpoint, or returns undefined if no suitable one is listed. It keeps retrying while the files are
+   * unreachable or corrupt, because their server may recover, and changeagent-checkpointer repairs corrupt files. */
   async load(): Promise<Loaded | undefined> {
     try {
       for (let attempt = 0; ; attempt++) {
@@ -98,7 +99,8 @@ export class CheckpointLoader {
         const reason = `${error.message}: ${listed.url}`;
         this.engine.warn("checkpoint not loaded:", reason);
         if (error.kind === "version" && listed === candidates.at(-1)) throw new Refused("E_VERSION", reason);
-        // Resuming this download later costs less than downloading another checkpoint in full.
+        // The download made progress, so skip the other candidates. Resuming it later costs less than downloading
+        // another checkpoint in full.
         if (error.kind === "unreachable" && this.#copy!.hasGrown) break;
         if (error.kind !== "unreachable") await this.#dropCopy();
       }

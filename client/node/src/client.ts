@@ -33,7 +33,8 @@ export interface ClientOptions {
   serverKey?: string;
   publicKey?: string;
   secretKey?: string;
-  /** Milliseconds for one call, with all its retries. Without it, a call ends after 30000 ms without progress. */
+  /** The time limit in milliseconds for one call, including its retries. By default, a call fails after 30000 ms
+   * without progress. */
   timeout?: number;
   /** Reads show every write that was acknowledged before the call. */
   linearizable?: boolean;
@@ -211,14 +212,14 @@ export class Client {
 
   /** Creates a write id. If you store it before put(), you can ask for the write's outcome after a crash. */
   async newWrite(options: CallOptions = {}): Promise<Write> {
-    // Learn the log time, which every reply carries.
+    // A write id includes a recent reading of the cluster's clock (the log time). Any reply provides that reading.
     while (!this.engine.hasRecentBorn(nowMs())) await this.#ask(new Request("head", {}), options.signal);
     return new WriteId(randomBytes(16), this.engine.born);
   }
 
-  /** Looks up the outcome of a write, and returns or throws what its put() would now. Throws OutcomeOpen if the write
-   * is not in the log yet. With `abort`, such a write is prevented from ever taking effect, and the call throws
-   * TimedOut with E_ABORTED. */
+  /** Looks up the outcome of a write, and returns the result or throws the error as put() would. Throws OutcomeOpen if
+   * the write is not in the log yet. With `abort`, a write that is not in the log is prevented from ever taking effect,
+   * and the call throws TimedOut with E_ABORTED. */
   async outcome(identity: Write | StoredWrite, options: CallOptions & { abort?: boolean } = {}): Promise<Result> {
     checkNames("outcome", options, ["abort", "signal"]);
     const write = checkWrite(identity);
@@ -272,8 +273,8 @@ export class Client {
     }, query, nextKeysAt);
   }
 
-  /** The changes of a key, including deletions, newest first. After a trim, the last change returned can precede the
-   * start of the log. */
+  /** The changes of a key, including deletions, newest first. If the log was trimmed, the oldest change returned can be
+   * older than the first change that the log retains. */
   history(key: string, options: HistoryOptions = {}): AsyncIterableIterator<Change> {
     return this.#history(checkHistory(key, options), options.signal);
   }
@@ -357,8 +358,8 @@ export class Client {
     return new Watcher(this, (request, signal) => this.#ask(request, signal), start, options.signal);
   }
 
-  /** Returns a read-only map of the keys that begin with `prefix`, which is kept current in the background. If the `file`
-   * has a state, it is read before this call returns. */
+  /** Returns a read-only map of the keys that begin with `prefix`, which is kept current in the background. If
+   * `options.file` contains a saved copy of the keys, the copy is loaded before this call returns. */
   mirror(prefix = "", options: MirrorOptions = {}): Mirror {
     const start = checkMirror(prefix, options);
     if (this.#closed) throw new UsageError("the client is closed", "E_CLOSED");

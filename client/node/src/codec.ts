@@ -94,7 +94,8 @@ export function checkTags(name: string, tags: unknown, paths: boolean): string[]
 
 const CHANGE_NAMES = ["data", "key", "tags", "type", "ctype", "headers", "delete", "ttl"];
 const TTL_HEADER = "changeagent-ttl", TTL_MAX_MS = 315360000 * 1000;
-/** A put with a TTL names this feature level, so that servers that would ignore the header reject the put. */
+/** A put with a TTL declares that it needs this feature level. Older servers then reject the put instead of ignoring
+ * its TTL header. */
 const TTL_FEATURE_LEVEL = 4;
 
 function checkType(type: unknown): number | bigint {
@@ -166,8 +167,8 @@ function expectFields(one: Expect): Fields {
   return { tag: checkTags("expect", [one.tag], false)[0], ...position };
 }
 
-/** Encodes the body of a put. The bytes are the same as in the other libraries, so that a write can be sent again from
- * any of them. A deadline is filled in later, by setDeadline. */
+/** Encodes the body of a put. The bytes are the same as in the client libraries for other languages, so that any
+ * library can retry a write that another library began. A deadline is filled in later, by setDeadline. */
 export function encodeBody(changes: readonly NewChange[], expect: readonly Expect[] = [], deadline = false): Buffer {
   if (!Array.isArray(changes) || changes.length < 1 || changes.length > CHANGES_MAX)
     throw new UsageError(`changes: a put must have 1 to ${CHANGES_MAX} of them`, "E_LIMIT");

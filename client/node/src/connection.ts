@@ -13,8 +13,9 @@ const PROBE_MS = 250, PROBE_MAX_MS = 1000, END_EVENT_MS = 1000;
  * for minutes. The keepalive times are seconds. */
 const TIMEOUTS = { connectTimeout: 3000, tcpMaxRetransmitTimeout: 5000, tcpKeepalive: 1, tcpKeepaliveIdle: 30, tcpKeepaliveInterval: 5 };
 const SLOW_TIMEOUTS = { ...TIMEOUTS, tcpMaxRetransmitTimeout: 30000 };
-/** After a check has found a server, the next check waits at least this many times the duration of that check. This
- * lets the handshake finish, which takes five round trips, whereas a check takes up to two. */
+/** After a probe (the plain TCP check described above) has found a server, the next probe waits at least this many
+ * times the probe's duration. The pause gives libzmq time to finish its handshake: a handshake takes five round trips,
+ * and a probe up to two. */
 const PROBE_PAUSES = 3;
 
 // Raise the socket limit. The default of 1023 allows only 341 connections, since each connection needs two extra
@@ -40,7 +41,7 @@ export interface ConnectionOwner {
 
 export class Connection {
   up = false;
-  /** The number of consecutive checks that found a server while the connection was down. */
+  /** The number of consecutive probes that found a server while the connection was down. */
   failures = 0;
   /** The endpoint with a numeric address; empty until the host name is resolved. */
   address = "";
@@ -82,8 +83,8 @@ export class Connection {
     void this.#read(dealer, this.#reader);
   }
 
-  /** Closes the socket, and its event stream after a delay. The `end` event does not always arrive, and a pending read
-   * of the events would keep the process from exiting. */
+  /** Closes the socket now, and closes its event stream after a delay. The stream normally stops at its `end` event,
+   * but that event does not always arrive, and a pending read would keep the process from exiting. */
   #closeDealer(dealer: Dealer | undefined): void {
     const events = this.#events;
     this.#events = undefined;
@@ -96,7 +97,7 @@ export class Connection {
     dealer.connect(this.address);
   }
 
-  /** Replaces the socket. If that fails, a later check leads to another attempt. */
+  /** Replaces the socket. If the new socket cannot be created, reopen() is called again after a later probe. */
   reopen(keys: Keys | undefined, serverKey: string | undefined): void {
     this.#keys = keys;
     this.serverKey = serverKey;
@@ -104,14 +105,15 @@ export class Connection {
     this.#dealer = undefined;
     this.#setUp(false);
     try {
-      if (!this.#dealer) this.#open(); // the owner may have reopened it meanwhile
+      // #setUp() calls owner.changed(), which may already have opened a new socket.
+      if (!this.#dealer) this.#open();
     } catch (error) {
       this.owner.log("cannot create a socket for", `${this.endpoint}: ${(error as Error).message}`);
     }
   }
 
-  /** Reopens the socket if it needs other TCP timeouts. libzmq keeps the timeouts that a socket was connected with, so
-   * call this when the connection has been lost. */
+  /** Switches between the normal TCP timeouts and the timeouts for a slow link. libzmq cannot change the timeouts of a
+   * connected socket, so a switch reopens the socket. Call this only after the connection has been lost. */
   fitTimeLimits(isSlow: boolean): void {
     if (isSlow === this.#isSlow) return;
     this.#isSlow = isSlow;
@@ -126,9 +128,9 @@ export class Connection {
     this.owner.changed();
   }
 
-  /** Updates `up` from the socket's events, because reading `dealer.writable` during a pending receive() would consume
-   * the wake-up for a reply. The events are read until `end`: if we closed them before the dealer, libzmq could wait
-   * forever. */
+  /** Updates `up` from the socket's events. Polling `dealer.writable` would not work: during a pending receive(), it
+   * would consume the notification that a reply has arrived. The event stream is read until its `end` event, because
+   * libzmq could wait forever if the stream were closed before the socket. */
   async #watch(dealer: Dealer, events: Dealer["events"]): Promise<void> {
     try {
       for await (const { type } of events)

@@ -9,7 +9,7 @@ const LINE = /^\s*([a-z-]+)\s*=\s*["']?([^"']*)["']?\s*$/;
 const NEEDED = ["public-key", "server-key", "certificate"];
 const PURPOSE = Buffer.from("changeagent certificate 1\n");
 const Z85 = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#";
-// The DER headers that turn 32 bytes into a key.
+// The DER prefixes that wrap a raw 32-byte key, so that node:crypto can import it.
 const ED25519_PUBLIC = Buffer.from("302a300506032b6570032100", "hex");
 const X25519_SECRET = Buffer.from("302e020100300506032b656e04220420", "hex");
 
@@ -134,9 +134,10 @@ export function defaultKeyFile(path: string, isDefault: boolean): string | undef
   }
 }
 
-/** Reads a credentials file. With a separate key file, the credentials may be distributed by the cluster itself, so
- * they are accepted only as a renewal of the last good credentials. KEYFILE.cred, if it exists, keeps the last good
- * credentials across restarts. */
+/** Reads a credentials file. If the secret key is in a separate key file, the cluster itself may be distributing the
+ * credentials file. New contents are therefore accepted only if they are a valid renewal of the last accepted
+ * credentials. If the file KEYFILE.cred exists beside the key file, it stores the last accepted credentials across
+ * restarts. */
 export class CredentialsFile {
   readonly #path: string;
   readonly #keyFile: string | undefined;

@@ -1,7 +1,11 @@
 /** Manages requests from start to reply: numbers them, chooses a node, handles timeouts, and tracks which connections
  * work.
  *
- * Pure: it gets the time, the replies and the state of the connections, and returns the messages to send. */
+ * Pure: it gets the time, the replies and the state of the connections, and returns the messages to send.
+ *
+ * A "slot" is an index into Engine.nodes. "Log time" is the cluster's clock, in nanoseconds. A "history" is the id of a
+ * log, and changes when the cluster is restored. A "hello" is the request that begins a connection; it also serves as a
+ * ping. */
 import { Attempt, type Outcome } from "./attempt.js";
 import { setDeadline } from "./codec.js";
 import { Refused, TimedOut, type ChangeagentError } from "./errors.js";
@@ -14,7 +18,7 @@ import { StaleNodes } from "./stale.js";
 import { WriteId, type Write } from "./types.js";
 
 const BORN_MS = 50, OLD_MS = 5000, TOO_OLD_MS = 10000, UNDER_WAY_MAX = 4096;
-/** After this time an estimate of the log time is refreshed. */
+/** The estimate of the log time is refreshed when it is older than this. */
 const DRIFT_MS = 60000;
 /** The default timeout of a call, and the longest `wait_ms` that is accepted from a node. */
 const TIMEOUT_MS = 30000, WAIT_MAX_MS = 60000;
@@ -61,7 +65,7 @@ export class Request {
   feature: [name: string, version: string] | null = null;
   /** The slots of the nodes that turned out to be too old for this request. */
   outdated: Set<number> | undefined;
-  /** See stale.ts. */
+  /** The slots of the nodes that were already tried in the search for a node that is not stale; see stale.ts. */
   tried: Set<number> | undefined;
   isForFollower = false;
   /** True for a call by the application, to which the configured timeout applies; false for a background request. */
@@ -77,7 +81,8 @@ export class Request {
   wasSlow = false;
   /** When we noticed that a later request was answered first, or 0. */
   overtakenMs = 0;
-  /** Called instead of `done` if a page reaches its timeout while it may still be arriving. */
+  /** Called if a page request reaches its timeout while the reply may still be arriving. The request then continues,
+   * and `done` is not called yet. */
   onOverdue: ((error: TimedOut) => void) | undefined;
   done: (request: Request, reply: Fields | undefined) => void = () => {};
 
@@ -111,7 +116,7 @@ export class Engine {
   history = "";
   #hasTwoHistories = false;
   /** `born` is the highest log time in any reply so far; new writes carry it as their creation time. `seen` is the
-   * highest change id noted from replies, which later reads wait for. */
+   * highest change id noted from replies; a later read waits until its node has that change. */
   born = 0n;
   seen = 0;
   /** The time passed to the last receive() or step(). */
@@ -132,7 +137,7 @@ export class Engine {
   readonly #pageSize = new PageSize();
   readonly #refresh = new Refresh();
   #current = 0;
-  /** When a reply last contained `born`, by both clocks. */
+  /** When a reply last contained `born`, by the monotonic clock and by the wall clock. */
   #bornMs = -Infinity;
   #bornWallMs = 0;
   #needsBorn = false;
@@ -144,11 +149,11 @@ export class Engine {
   #sends = new Map<number, { request: Request; send: number }>();
   #requests = new Set<Request>();
   #number = 0;
-  /** The heartbeat message of each named mirror, mapped to a callback that runs whenever a reply shows that the cluster
-   * supports `flags` in consumer reports. */
+  /** Has one entry for each mirror with a consumer name. The key is the mirror's heartbeat message. The value is a
+   * callback, which runs whenever a heartbeat reply shows that the cluster supports `flags` in consumer reports. */
   readonly heartbeats = new Map<Fields, () => void>();
   #heartbeatMs = 0;
-  /** No request has a timeout before this. */
+  /** The earliest time at which a timer of any request can expire. */
   #dueMs = Infinity;
 
   /** `givenTimeoutMs` bounds each call. Without it, a call ends after TIMEOUT_MS without progress. */
@@ -200,8 +205,8 @@ export class Engine {
     request.done(request, reply);
   }
 
-  /** Lists the unreachable nodes, for the end of an error message. A client that has never reached its cluster may be
-   * using the wrong port. */
+  /** Lists the unreachable nodes, for the end of an error message. If the client has never reached its cluster, the
+   * text also advises checking the port. */
   #unreachable(request: Request): string {
     const text = this.nodes
       .filter((node, slot) => (!node.up || node.state === "foreign") && (request.pinned ? slot === request.preferred : !node.isObsolete))
@@ -326,7 +331,8 @@ export class Engine {
     else if (request) this.#noteProgress(request, Math.min(working.wait_ms ?? 0, WAIT_MAX_MS) + link.slackMs, nowMs);
   }
 
-  /** Whether a long poll can be repeated without the risk that a slow link carries its reply twice. */
+  /** Returns true if a long poll may be cancelled and sent again. Returns false if its reply is already arriving, or is
+   * awaited on a slow link, because the reply might then be transferred twice. */
   mayReplace(request: Request): boolean {
     const link = this.nodes[request.slot]?.link;
     return !request.isPending || !(link!.isReceiving || link!.isSlow(this.nowMs));
@@ -347,8 +353,8 @@ export class Engine {
     this.#bornMs = nowMs;
   }
 
-  /** Returns true if the known log time is recent enough to be a new write's `born`. Nodes reject a new write whose
-   * `born` is older than the outcomes that they keep. */
+  /** Returns true if the known log time is recent enough to be a new write's `born`. Nodes keep the outcomes of writes
+   * for a limited period, and reject a write whose `born` is before that period. */
   hasRecentBorn(nowMs: number): boolean {
     return nowMs - this.#bornMs <= OLD_MS && this.wallMs() - this.#bornWallMs <= OLD_MS;
   }
@@ -424,9 +430,9 @@ export class Engine {
     if (this.nodes.every((node) => node.denials > 1 || !node.up)) this.denyAll(failed.detail);
   }
 
-  /** Returns true if a denied request should be retried, which happens once: the node may have restarted, or the
-   * certificate may have been renewed. The certificate is reloaded and sent to all nodes again, since each connection
-   * keeps the certificate that it presented. */
+  /** Returns true if a denied request should be retried. Each request gets one such retry, because the node may have
+   * restarted, or the certificate may have been renewed. The certificate is reloaded and sent to all nodes again, since
+   * each connection keeps the certificate that it presented. */
   #canRenew(request: Request, failed: Fields): boolean {
     if (failed.error !== "E_DENIED" || !this.certificate || request.renewed) return false;
     request.renewed = true;
@@ -450,8 +456,9 @@ export class Engine {
     return Boolean(failed.retryable);
   }
 
-  /** Resends a write that was rejected before this call began, as a new attempt with a newer `born`. Replies to the
-   * earlier sends are ignored from now on, because they say nothing about the new attempt. */
+  /** Handles a reply that only repeats a rejection of this write id from before the current call. The write is sent
+   * again as a new attempt with a newer `born`. Replies to the earlier sends are ignored from now on, because they say
+   * nothing about the new attempt. */
   #passRejection(request: Request, rejectedAt: bigint): void {
     for (const number of request.numbers) this.#sends.delete(number);
     if (request.fields.born < rejectedAt) request.fields.born = rejectedAt;
@@ -538,9 +545,10 @@ export class Engine {
     this.#refresh.restart(nowMs);
   }
 
-  /** Returns true if the request's last send, or its reply, may still be queued behind other data on the connection. A
-   * reply to a later request proves that this request has reached the node (`overtakenMs`). If a request sent after
-   * that moment is answered too, this request's reply cannot be queued, or it would have arrived first. */
+  /** Returns true if the request's last send, or its reply, may still be queued behind other data on the connection.
+   * Two observations together rule this out. First, a later request is answered, so this request must have reached the
+   * node; `overtakenMs` records when we noticed. Second, a request sent after `overtakenMs` is answered too; a queued
+   * reply to this request would have arrived before that answer. */
   #mayBeInLine(request: Request, nowMs: number): boolean {
     if (!request.isPending) return false;
     const { answeredMs } = this.nodes[request.slot]!.link;
@@ -614,7 +622,7 @@ export class Engine {
     node.helloDueMs = node.link.helloSent(nowMs);
   }
 
-  /** Later requests go to this node while it answers. */
+  /** Sends later requests to the node in `slot`, as long as it responds. */
   prefer(slot: number): void {
     this.#current = slot;
   }
@@ -635,9 +643,9 @@ export class Engine {
   }
 
   /** Returns true if the node must answer a hello before it gets the request. This avoids sending to a silent node that
-   * may be dead. It also avoids retrying on one node after another during a network stall, after which all those nodes
-   * would serve the request. The first send of a read skips this check where it costs too much: for distant nodes, and
-   * for background requests other than watches. */
+   * may be dead. It also avoids queuing a retry for every node during a network stall; all those nodes would serve the
+   * request when the stall ends. To save the cost of the hello, the first send of a read skips this check if the node
+   * is distant, or if the read is a background request other than a watch. */
   #needsProof(request: Request, slot: number, nowMs: number): boolean {
     const { link } = this.nodes[slot]!, { attempt } = request;
     if (request.pinned || this.nodes.length === 1) return false;

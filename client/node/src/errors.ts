@@ -8,7 +8,7 @@ import type { Write } from "./types.js";
 export class ChangeagentError extends Error {
   /** The error of the protocol, such as "E_NO_LEADER". */
   readonly code: string;
-  /** A sentence with advice. */
+  /** A description of the error for people, with advice on what to do. */
   readonly detail: string;
   /** For a failed write, its id. Pass it to outcome(), or use it to send the write again. */
   readonly write: Write | undefined;
@@ -18,7 +18,8 @@ export class ChangeagentError extends Error {
   readonly earliestId: number;
   /** For Truncated: a checkpoint from which the state can be loaded, if the cluster has one. */
   readonly checkpoint: Fields | undefined;
-  /** For E_HISTORY: the log's current history, the history that it forked from, and the last change that both share. */
+  /** For E_HISTORY, which means that the log was replaced, as by a restore. `history` identifies the current log,
+   * `parent` identifies the log that it forked from, and `forkId` is the last change that both logs share. */
   readonly history: string;
   readonly parent: string;
   readonly forkId: number;

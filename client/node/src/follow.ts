@@ -10,10 +10,10 @@ import { CONTACT_MS, Rules } from "./rules.js";
 import { Change } from "./types.js";
 
 const LIST_LIMIT = 1000, BLOCK_MS = 5000;
-/** The minimum time between two node switches, the minimum time on a node before leaving it for silence, and the pause
- * between requests to a lagging node. */
+/** STEP_MS is the minimum time between two node switches. MOVE_MS is how long the follower stays with a node even if
+ * the node is silent. LAG_MS is the pause between requests to a lagging node. */
 const STEP_MS = 50, MOVE_MS = 1000, LAG_MS = 50;
-/** How long the stream is avoided after a page that was slow. */
+/** After a page has arrived slowly, the follower polls for pages for this long instead of using the live stream. */
 const POLL_MS = 600000;
 
 /** A SUB socket. `open` closes any previous connection, and subscribes to the node in `slot`. */
@@ -29,7 +29,7 @@ export interface Start {
   tags: readonly string[];
   allTags: readonly string[];
   noTags: readonly string[];
-  /** Empty if there is no such filter. */
+  /** Filters by key or by key prefix. An empty string turns the filter off. */
   key: string;
   prefix: string;
   since: number;
@@ -52,7 +52,8 @@ class Position {
   /** The position before the change that was returned last. */
   #idBefore = 0;
   #hashBefore: Buffer = NO_HASH;
-  /** The history of the delivered changes; empty until it is known. */
+  /** The history id of the log that the delivered changes came from; a restore changes this id. Empty until it is
+   * known. */
   history: string;
   /** The starting cursor, which is sent until the first page has arrived. */
   start: string;
@@ -98,8 +99,8 @@ class Position {
     return hash.length > 0 && cluster && own ? printCursor({ cluster, history: own, id: this.id(beforeLast), hash }) : "";
   }
 
-  /** A cursor for reading after `id`; empty while the history is not known. A node checks the cursor's history id
-   * first, so after a restore the node does not wait for an id that its log may never reach. */
+  /** Returns a cursor for reading after `id`, or an empty string while the history id is not known. Unlike a plain id,
+   * a cursor lets the node detect a restore immediately, instead of waiting for an id that its log may never reach. */
   request(cluster: string, id: number): string {
     const hash = id === this.#id && this.#hash.length > 0 ? this.#hash : NO_HASH;
     return this.history && cluster ? printCursor({ cluster, history: this.history, id, hash }) : "";
@@ -129,7 +130,8 @@ export class FollowerCore {
   #movedMs = -MOVE_MS;
   #pauseMs = 0;
   #aheadDueMs = 0;
-  /** When to return to the stream; 0 unless it was left because the link is slow. */
+  /** When to switch from polling back to the live stream. It is 0 unless the follower is polling because the link is
+   * slow. */
   #streamDueMs = 0;
   /** Whether the last read was denied. */
   #wasDenied = false;
@@ -168,7 +170,8 @@ export class FollowerCore {
     this.place?.begin(id);
   }
 
-  /** A stored position replaces the start in the options. */
+  /** Called with the consumer's position as stored in the cluster, or with undefined for a new consumer. A stored
+   * position overrides the start given in the options. */
   #onPlace(id: number | undefined, history: string): void {
     if (id !== undefined) {
       this.#fromNow = this.#fromOldest = false;
@@ -269,8 +272,8 @@ export class FollowerCore {
     this.#moveTo(slot, nowMs);
   }
 
-  /** Switches to polling pages for POLL_MS. On a slow link the stream would duplicate the pages, and the transfer of a
-   * large event would look like silence. */
+  /** Switches to polling pages for POLL_MS. On a slow link, the live stream would transfer the same changes as the
+   * pages, and the node would seem silent while a large event is in transit. */
   #avoidStream(nowMs: number): void {
     if (this.#byPages && !this.#streamDueMs) return;
     this.stream.close();
@@ -304,7 +307,8 @@ export class FollowerCore {
     }
     this.#pauseMs = nowMs + LAG_MS;
     if (error instanceof Truncated && this.start.tags.length > 0 && !this.#byPages) {
-      // The trimmed changes may all have had other tags. A new subscription shows whether that is so.
+      // The follower can continue if none of the trimmed changes had one of its tags. Subscribe again to find out; see
+      // rules.ts.
       this.#truncated = error;
       this.position.start = "";
       this.rules.truncated();
@@ -357,8 +361,8 @@ export class FollowerCore {
     if (start.key) fields.key = start.key;
     if (start.prefix) fields.prefix = start.prefix;
     const blockMs = this.#byPages && rules.state === "live" ? Math.min(Math.floor(engine.timeoutMs / 2), BLOCK_MS) : 0;
-    // The node waits for a matching change. Bounded consistency requires it to have a leader, without which no change
-    // would ever arrive.
+    // When the follower polls, the node waits for a matching change. A node without a leader would never receive that
+    // change, so request bounded consistency, which only a node with a leader can serve.
     if (this.#byPages) Object.assign(fields, { consistency: "bounded", max_lag_ms: CONTACT_MS, block_ms: blockMs });
     const request = new Request("list", fields);
     request.patienceMs = engine.patienceMs + blockMs;

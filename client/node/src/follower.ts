@@ -4,7 +4,8 @@ import { Handover } from "./handover.js";
 import { Subscription, nowMs } from "./sockets.js";
 import type { Change } from "./types.js";
 
-/** While changes are waiting, the event loop still runs this often: for replies, timers and signals. */
+/** While a backlog of changes is delivered, the follower yields to the event loop at this interval, so that replies,
+ * timers and signals are handled. */
 const YIELD_MS = 20;
 /** If the application took longer than AWAY_MS to process a change, the next change is delayed until the consumer's
  * position is stored, for at most HOLD_MS. */
@@ -15,9 +16,9 @@ const KEEP_MS = 100, END_MS = 2000;
 
 type Next = IteratorResult<Change, undefined>;
 
-/** Iterates over changes as they arrive. It continues through restarts, elections and outages of all nodes. Three
- * things end it with an error: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED. A signal,
- * close() or leaving the loop ends it without an error. */
+/** Iterates over changes as they arrive. It continues through restarts, elections and outages of all nodes. It throws
+ * Truncated if changes were trimmed before it read them, Refused with E_HISTORY if the log was replaced, and Refused
+ * with E_DENIED if access is denied. A signal, close() or leaving the loop ends it without an error. */
 export class Follower implements AsyncIterableIterator<Change> {
   readonly #client: Client;
   readonly #core: FollowerCore;
@@ -29,8 +30,8 @@ export class Follower implements AsyncIterableIterator<Change> {
   #hasChange = false;
   #deliveredMs = Infinity;
   #yieldDueMs = 0;
-  /** Changes are held back at most until this time: while the stored position is being checked or, with
-   * `#holdsForStore`, until the position is stored. */
+  /** Delivery pauses while the consumer's stored position is being checked. If #holdsForStore is set, it also pauses
+   * until the position has been stored. #holdEndMs is the time at which the pause ends at the latest. */
   #holdEndMs = 0;
   #holdsForStore = false;
   #keeper: NodeJS.Timeout | undefined;
@@ -52,7 +53,8 @@ export class Follower implements AsyncIterableIterator<Change> {
   /** The position after the last change that was received. It also advances past changes that do not match the filter,
    * so store it periodically even if no change arrives. It is empty until the position is known. */
   get cursor(): string {
-    if (this.#core.place?.state === "reading") return ""; // a stored position may replace the start
+    // The consumer's stored position is still being read, and may override the start given in the options.
+    if (this.#core.place?.state === "reading") return "";
     return this.#core.position.print(this.#client.engine, this.#isUnreceived());
   }
 
@@ -67,7 +69,8 @@ export class Follower implements AsyncIterableIterator<Change> {
 
   // ---- the next change ----
 
-  /** If the previous call lost a Promise.race(), this one returns the change that the previous one did not deliver. */
+  /** Returns the next change. If the promise from the previous call lost a Promise.race(), its change was never
+   * received, so this call returns that change. */
   next(): Promise<Next> {
     if (this.#handover?.isUnread && !this.#closed) return this.#handover.offer();
     const now = nowMs();
@@ -137,8 +140,8 @@ export class Follower implements AsyncIterableIterator<Change> {
     this.#holdsForStore ||= forStore;
   }
 
-  /** Starts the read or write of the consumer's position if one is due. The event loop sends it before the next change
-   * is delivered. */
+  /** Starts the read or write of the consumer's position if one is due. The follower then yields to the event loop, so
+   * that the request is sent before the next change is delivered. */
   #keep(now: number): void {
     const { place, position, error } = this.#core;
     if (error || !place!.step(position.history, now)) return;

@@ -1,9 +1,12 @@
-/** Tells whether the application has received the result of Follower.next().
+/** Tracks whether the application has received the result of Follower.next().
  *
- * A promise cannot be cancelled. When next() loses a Promise.race(), it still takes the next change, and the race discards
- * it. Promise.race() subscribes by calling then(), which `await` and `for await` do not do for a native promise. So a
- * result that was requested through then() counts as received only when one of its properties has been read. A race that
- * accepts the result reads its property `then`, as the language requires; a race that is already settled does not. */
+ * A promise cannot be cancelled. When next() loses a Promise.race(), the call still consumes the next change, and the
+ * race discards that change. This module detects the loss, so that the change can be delivered again.
+ *
+ * Promise.race() calls then() on the promise, whereas `await` and `for await` do not call then() on a native promise.
+ * Once then() has been called, the result counts as received only when one of its properties is read. If next() wins
+ * the race, JavaScript reads the result's `then` property to check whether the result is itself a promise. If next()
+ * loses, no property is read. */
 
 /** The result of one next() call. If it was requested with then() but not read, the next call returns it again. */
 export class Handover<T> {
@@ -20,7 +23,7 @@ export class Handover<T> {
     return offer;
   }
 
-  /** Calls `onResult` with a copy of the result that notes when it is read. */
+  /** Calls `onResult` with a copy of the result. Reading a property of the copy marks the result as received. */
   pass<A>(result: IteratorResult<T, undefined>, onResult: (result: IteratorResult<T, undefined>) => A): A {
     const read = (): IteratorResult<T, undefined> => {
       this.isUnread = false;

@@ -1,7 +1,8 @@
 /** Converts this library's values for JSON.stringify(), which throws on a bigint. Bigints become decimal strings.
  * Pure. */
 
-/** A copy for JSON.stringify(). Bytes take the form that a Buffer has in JSON. */
+/** Returns a copy of `value` that JSON.stringify() accepts. Byte arrays are converted to Buffers, and serialized like
+ * them. */
 export function forJson(value: unknown): unknown {
   if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return value;

@@ -1,18 +1,18 @@
-/** Keeps the heartbeats of a named mirror going while a listener blocks the event loop, as a reload with execSync does.
- * The heartbeats then come from keepalive_worker.ts. */
+/** Keeps sending the heartbeats of a mirror with a consumer name while one of its "change" listeners blocks the event
+ * loop, for example in execSync(). During that time a worker thread (keepalive_worker.ts) sends the heartbeats. */
 import { Worker } from "node:worker_threads";
 import type { ClientOptions } from "./client.js";
 import type { Log } from "./engine.js";
 import type { Fields } from "./msgpack.js";
 
-/** Indexes into the array that both threads share. The value at PULSE keeps changing while listeners are pending and
- * the event loop turns. */
+/** Indexes into the array that both threads share. While listeners are pending, a timer keeps changing the value at
+ * PULSE. If the value stops changing, the worker knows that the event loop is blocked. */
 export const PULSE = 0, IS_CONNECTED = 1;
 /** Special values at PULSE. IDLE means that no listener is pending, and CLOSED that the mirror is closed. */
 export const IDLE = 0, CLOSED = -1;
 const PULSE_MS = 1000, EXIT_MS = 2000;
 
-/** What another client needs to reach the same cluster. */
+/** The settings with which the worker's own client connects to the same cluster. */
 export interface Access {
   endpoints: readonly string[];
   options: ClientOptions;

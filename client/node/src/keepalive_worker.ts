@@ -1,4 +1,5 @@
-/** The thread of keepalive.ts. It loads the library and connects only while a listener blocks the event loop. */
+/** The worker thread that keepalive.ts starts. While a mirror's listener blocks the event loop, this thread sends the
+ * mirror's heartbeats. It loads the client library on first need, and is connected only while the listener blocks. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { workerData } from "node:worker_threads";
 import { CLOSED, IDLE, IS_CONNECTED, PULSE, type KeepaliveData } from "./keepalive.js";

@@ -5,17 +5,17 @@
  * sends a large reply in parts, and sends `working` messages while it receives a large request. Fast replies do not
  * count as progress: they cannot have delayed another reply, and counting them would hide that a request was lost. */
 
-/** The initial and the maximum interval between unanswered hellos. Older nodes disconnect a client that is silent for 5
- * s. */
+/** The initial and the maximum interval between unanswered hellos, the requests that serve as pings. The maximum must
+ * be below 5 s, because older nodes disconnect a client that is silent for that long. */
 const HELLO_MS = 500, HELLO_MAX_MS = 3000;
 /** Round trips below NEAR_MS do not extend timeouts. Measurements above ROUND_TRIP_MAX_MS are ignored. */
 export const NEAR_MS = 100, ROUND_TRIP_MAX_MS = 4000;
-/** A node that was not heard for QUIET_MS must answer a hello within PROOF_MS. */
+/** A node that has been silent for QUIET_MS must prove that it is alive, by answering a hello within PROOF_MS. */
 export const QUIET_MS = 5000, PROOF_MS = 250;
 /** A transfer that takes longer than this can delay other requests. */
 export const SLOW_MS = 500;
-/** A slow transfer may pause for STALL_MS while TCP recovers from a loss, and its link counts as slow for
- * REMEMBER_MS. */
+/** A slow transfer may pause for STALL_MS while TCP recovers from packet loss. After a slow transfer, the link counts
+ * as slow for REMEMBER_MS. */
 export const STALL_MS = 5000, REMEMBER_MS = 600000;
 const REPLY_BYTES_MAX = 8 << 20;
 /** Nodes split a reply above this size into parts. Only older nodes send it in one piece. */
@@ -143,8 +143,9 @@ export class PageSize {
     this.transferMs = tookMs >= SLOW_MS ? Math.min(2 * tookMs, 2 * STALL_MS) : 0;
   }
 
-  /** Doubles the page size if a full page arrived quickly. The larger page must still arrive before the request is
-   * retried, because an older node does not send it in parts. */
+  /** Doubles the page size if a full page arrived quickly. After a slower page the size stays the same: an older node
+   * sends a page in one piece without reporting progress, so a larger page might not arrive before the request is
+   * retried. */
   onFullPage(tookMs: number, link: Link): void {
     if (tookMs < SLOW_MS + 2 * link.roundTripMs) this.bytes = Math.min(2 * this.bytes, PAGE_BYTES_MAX);
   }

@@ -1,7 +1,7 @@
 /** Handles the marker key that exists while `changeagent publish --large` changes a prefix in several puts. Pure.
  *
  * The marker's value is {} while the publisher has reserved the prefix but changed nothing. Once keys may have changed,
- * its field `base` has the id of the last complete state. */
+ * the value has a field `base`: the change id at which the keys under the prefix were last complete. */
 import { ChangeagentError } from "./errors.js";
 import type { Snapshot, Updates } from "./snapshot.js";
 
@@ -19,7 +19,7 @@ function baseOf(marker: Buffer): number | undefined {
 }
 
 export class MarkerHold {
-  /** The last complete state, if the marker names one. */
+  /** The marker's field `base`, or undefined if there is no marker or it has no such field. */
   base: number | undefined;
   /** The error to report once the marker has existed for OVERDUE_MS. */
   error: ChangeagentError | undefined;
@@ -33,8 +33,9 @@ export class MarkerHold {
     return isReset || updates.has(key) ? updates.get(key)?.data : state?.get(key);
   }
 
-  /** Returns true if the state must be held back because a large publish is incomplete. Call it for every "synced"
-   * event. A marker without `base` holds nothing back, and is removed from the new state. */
+  /** Returns true if the mirror must not show the new state to the application yet, because a large publish is
+   * incomplete. Call it for every "synced" event. A marker without `base` causes no delay, and is removed from the new
+   * state. */
   holds(state: Snapshot | undefined, updates: Updates, isReset: boolean, nowMs: number): boolean {
     const marker = this.#find(state, updates, isReset);
     this.base = marker && baseOf(marker);

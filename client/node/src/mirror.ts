@@ -1,5 +1,6 @@
-/** A local copy of the keys under a prefix. It collects the events of a watch, and publishes them as one state at each
- * "synced" event. snapshot.ts holds a state, mirror_file.ts saves it, and reporter.ts tells the cluster about it. */
+/** A local copy of the keys under a prefix. It collects the events of a watch, and at each "synced" event it publishes
+ * a new state: it makes all collected changes visible to the application together. snapshot.ts represents a state,
+ * mirror_file.ts saves states, and reporter.ts tells the cluster which state is in use. */
 import { EventEmitter } from "node:events";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
@@ -33,7 +34,8 @@ const STALE = "the node has no leader or has fallen behind it, so the cluster ma
 type Synced = WatchEvent & { type: "synced" };
 
 export interface MirrorEvents {
-  /** A new state is published. `keys` were written or deleted; for the first state, these are all keys. */
+  /** Emitted for each new state. `keys` lists the keys that were written or deleted. For the first state, it lists
+   * every key. */
   change: [keys: readonly string[], snapshot: Snapshot];
 }
 
@@ -63,7 +65,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   #confirmed = 0;
   #confirmedMs = -Infinity;
   #error: ChangeagentError | undefined;
-  /** When the last event of a state that is still incomplete arrived. */
+  /** When the last watch event arrived, or -Infinity if it was a "synced" event. It shows whether a download is making
+   * progress. */
   #eventMs = -Infinity;
   /** The current watch, or undefined while it has delivered events that are not published yet. */
   #idleWatcher: Watcher | undefined;
@@ -74,7 +77,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   #synced = 0;
   #reported = 0;
   /** #hasAnswer is set once the watch has delivered a state or an error. #fallbackMs is when waitReady() stops waiting
-   * for that, and uses the state in the file. */
+   * for the watch, and uses the state in the file. */
   #hasAnswer = false;
   #fallbackMs: number | undefined;
   #closed: Promise<void> | undefined;
@@ -160,7 +163,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     return this.#snapshot?.id ?? 0;
   }
 
-  /** Seconds since a node that was not stale confirmed the state; Infinity if none has. */
+  /** The number of seconds since an up-to-date node last confirmed that the state is current, or Infinity if that has
+   * never happened. */
   get age(): number {
     // Use the larger of both ages: the monotonic clock stops while the machine is suspended, and the wall clock can be
     // set back.
@@ -176,7 +180,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   // ---- waiting ----
 
   /** Waits for the first state from the cluster. Rejects with TimedOut, or with Refused if the cluster rejects the
-   * watch. If the file has a state, it waits for less than a second, and then uses the file's state. */
+   * watch. If a state was loaded from the mirror's file, the call waits less than a second for the cluster, and then
+   * falls back to the loaded state. */
   async waitReady(options: WaitOptions = {}): Promise<void> {
     checkNames("waitReady", options, ["timeout", "signal"]);
     if (this.ready && !this.#hasAnswer) await this.#waitForAnswer(options);
@@ -279,8 +284,9 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     this.#answered();
   }
 
-  /** Runs one watch. Returns when the watcher is closed, or after falling back to the last complete state before a
-   * large publish. Events after the last published state are then dropped, and the next watch repeats them. */
+  /** Runs one watch until the watcher is closed. It also returns after #publishBase() has published an earlier state,
+   * because a `publish --large` is incomplete (see marker.ts). In both cases, events after the last published state are
+   * dropped, and the next watch receives them again. */
   async #watch(): Promise<void> {
     const { engine } = this.#client, start = { prefix: this.prefix, ...(this.#cursor && { cursor: this.#cursor }) };
     const watcher = new Watcher(this.#client, this.#ask, start, this.#closing.signal);
@@ -363,7 +369,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     });
   }
 
-  /** Unlike emit(), it calls all listeners even if one throws, and waits for the promises that they return. */
+  /** Calls the "change" listeners. Unlike emit(), it calls every listener even if an earlier listener throws. The
+   * combined result of the promises that they return is stored in #outcome. */
   #notify(keys: readonly string[], snapshot: Snapshot): void {
     const listeners = this.rawListeners("change");
     const call = (): Promise<unknown> => Promise.all(listeners.map(async (listener) => listener.call(this, keys, snapshot)));

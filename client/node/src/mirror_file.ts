@@ -16,11 +16,11 @@ import { removeAbandoned, temporaryPath } from "./temporary.js";
 const CHUNK_BYTES = 256 << 10;
 /** The pause between two writes, and after one that has failed. */
 const PAUSE_MS = 100, RETRY_MS = 1000;
-/** GRACE_MS is how long we wait for another process to write the same state. That process's file counts as current if
- * its confirmation time is at most CONFIRMED_SLACK_MS older than ours, which covers the interval between "synced"
- * events. */
+/** GRACE_MS is how long we wait for another process to write the same state. A file also records when the cluster last
+ * confirmed its state. The other process's file counts as current if that time is at most CONFIRMED_SLACK_MS before our
+ * own last confirmation. This tolerance is longer than the interval between confirmations ("synced" events). */
 const GRACE_MS = 400, CONFIRMED_SLACK_MS = 6000;
-/** The file is rewritten when it has grown by its initial size plus this. */
+/** The file is rewritten when its records exceed twice their initial size by more than this many bytes. */
 const GROWTH_BYTES = 64 << 10;
 /** If more keys than this have changed in one state, rewriting the file is about as fast as appending them. */
 const APPEND_KEYS_MAX = 20000;
@@ -29,13 +29,14 @@ const CLOCK_SLACK_MS = 5000;
 const SYMLINKS_MAX = 40;
 /** The name of the change header that marks a value as private, as it appears in Entry.fields. */
 const PRIVATE_MARK = "changeagent-private";
-/** The temporary file of a process that has crashed may have private values, and is removed at this age. */
+/** Temporary files are removed at this age, because a file that a crashed process left behind may contain private
+ * values. */
 const ABANDONED_MS = 60000;
 
 export interface SavedState {
   readonly snapshot: Snapshot;
   readonly cursor: string;
-  /** See Header.confirmed. */
+  /** When the cluster last confirmed the state, in milliseconds since 1970; 0 if it never has. */
   readonly confirmed: number;
 }
 
@@ -45,7 +46,7 @@ function followSymlinks(path: string): string {
   try {
     for (let count = 0; count < SYMLINKS_MAX; count++) path = resolve(realpathSync(dirname(path)), readlinkSync(path));
   } catch {
-    // It is not a symlink.
+    // `path` is not a symlink, so it is the final target.
   }
   return path;
 }
@@ -148,7 +149,8 @@ export class MirrorFile {
     }
   }
 
-  /** Whether the file already has this state or a later one, with a confirmation that is at most `slackMs` older. */
+  /** Returns true if the file already has `state` or a later state, and the file's confirmation time is at most
+   * `slackMs` before `state.confirmed`. */
   async #isCurrent(state: SavedState & { changedAt: number }, slackMs: number): Promise<boolean> {
     const handle = await open(this.path).catch(() => undefined);
     if (!handle) return false;
@@ -164,8 +166,8 @@ export class MirrorFile {
   /** Writes the state in the background. `keys` are those that differ from the previous state. */
   save(state: SavedState, keys: readonly string[]): void {
     if (keys.length > 0 || state.snapshot.id < this.#changedAt) this.#changedAt = state.snapshot.id;
-    // A rewrite erases old values. The file is rewritten if the old or the new value of a changed key is marked
-    // private. The new value counts because it may replace a secret that was not marked.
+    // Appending leaves old values in the file, so rewrite the file if the old or the new value of a changed key is
+    // marked private. The new value's mark matters because the old value may have been a secret that was not marked.
     const hasPrivate = (snapshot?: Snapshot): boolean => keys.some((key) => snapshot?.entry(key)?.fields.includes(PRIVATE_MARK));
     if (keys.length > APPEND_KEYS_MAX || hasPrivate(this.#previous) || hasPrivate(state.snapshot)) this.#keys = undefined;
     this.#previous = state.snapshot;

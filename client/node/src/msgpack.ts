@@ -22,8 +22,9 @@ class Writer {
     this.#bytes = larger;
   }
 
-  /** Writes a type byte and a size. Sizes up to `most` are stored in the type byte `short`. `one`, `two` and `two + 1`
-   * are the type bytes for sizes of 1, 2 and 4 bytes; `one` is 0 if the type has no such form. */
+  /** Writes a type byte and a size. A size up to `most` is stored in the low bits of the type byte `short`. A larger
+   * size follows the type byte in a field of 1, 2 or 4 bytes, and the type byte is `one`, `two` or `two + 1`
+   * respectively. `one` is 0 if the type has no form with a 1-byte size. */
   #head(size: number, short: number, most: number, one: number, two: number): void {
     this.#reserve(5);
     if (size <= most) this.#bytes[this.#size++] = short | size;

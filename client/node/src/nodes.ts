@@ -24,7 +24,8 @@ export class Node {
   knowsBatch = false;
   readonly link = new Link();
 
-  /** `isGiven` is true if the program named the endpoint. The slot of such a node is never reused. */
+  /** `isGiven` is true if the program named the endpoint. Such a node keeps its slot (its index in the list of nodes)
+   * permanently. */
   constructor(readonly endpoint: string, public isGiven = true) {
     this.isMember = !isGiven;
   }
@@ -80,8 +81,9 @@ function hostOf(endpoint: string): string {
   return endpoint.slice(0, endpoint.lastIndexOf(":"));
 }
 
-/** Returns the endpoint at which to reach a node's stream. If the host in `stream` is a wildcard or the host of
- * `endpoint`, it is replaced with the host of `address`, to which we are connected. */
+/** Returns the endpoint at which to reach a node's live stream. `stream` is the endpoint that the node advertises,
+ * `endpoint` is its endpoint for requests, and `address` is the resolved address that we are connected to. If the host
+ * in `stream` is a wildcard or equals the host of `endpoint`, the host of `address` is used instead. */
 export function resolveStream(stream: string, endpoint: string, address: string): string {
   const host = hostOf(stream), isTcp = address.startsWith("tcp://");
   if (!["tcp://*", "tcp://0.0.0.0", "tcp://[::]"].includes(host) && !(isTcp && host === hostOf(endpoint))) return stream;

@@ -1,23 +1,25 @@
 /** The position of a named consumer, which the cluster stores. Pure: time is an argument.
  *
- * The stored position is read first. A new consumer stores its start before it receives anything, so that a restart
- * continues from there. After that the position is sent at most once a second, and at the end. */
+ * The stored position is read first. A new consumer stores its start position before it receives anything, so that a
+ * restart continues from there. After that the position is sent at most once a second, and once more when the consumer
+ * closes. */
 import { randomBytes } from "node:crypto";
 import { Request, type Engine } from "./engine.js";
 import { NoLeader, TimedOut, type ChangeagentError } from "./errors.js";
 import { encode, type Fields } from "./msgpack.js";
 
 const SEND_MS = 1000, RETRY_MS = 200, CHECK_MS = 10000;
-/** Longer names need feature level 5. */
+/** Consumer names longer than this need cluster feature level 5. */
 const SHORT_NAME_MAX = 32;
-/** After these errors the position can never be stored, which the application must know. */
+/** These errors mean that the position can never be stored, so they are reported to the application. */
 const FOR_EVER = ["E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT", "E_BAD_REQUEST"];
-/** Errors that mean that the start position is not in the log. The follower's first read then reports the error, or
- * finds a way to continue. */
+/** Errors that mean that the start position is not in the log. They are ignored here, because the follower's first read
+ * of the log either reports the error or recovers from it. */
 const BAD_START = ["E_TRUNCATED", "E_AHEAD", "E_HISTORY"];
 
 export interface PlaceOwner {
-  /** Called once, with the stored position (undefined for a new consumer) and the history of the node that sent it. */
+  /** Called once, with the stored position (undefined for a new consumer) and the history id (the id of the log) of the
+   * node that replied. */
   found(id: number | undefined, history: string): void;
   failed(error: ChangeagentError): void;
   /** Called when a request has ended. */
@@ -30,9 +32,10 @@ export class Place {
   state: "reading" | "new" | "registering" | "running" = "reading";
   /** All changes up to this id have been processed. */
   #done = 0;
-  /** Undefined while the cluster has no position for this consumer. */
+  /** The position that the cluster has stored for this consumer, or undefined if it has none. */
   #stored: number | undefined;
-  /** Log time of our last write; undefined if its outcome is unknown. */
+  /** The timestamp that the cluster gave our last write of the position, or undefined if that write's outcome is
+   * unknown. */
   #acked: bigint | undefined;
   #request: Request | undefined;
   /** The position in the write that is in flight. */
@@ -65,7 +68,8 @@ export class Place {
     return this.#stored !== undefined && this.#stored >= this.#done;
   }
 
-  /** Whether a read of the consumer's row is in flight. A position write waits for that read. */
+  /** Whether a read of this consumer's row in the cluster's consumer table is in flight. The next write of the position
+   * waits for that read. */
   get isChecking(): boolean {
     return this.#request !== undefined && this.#sending === undefined;
   }

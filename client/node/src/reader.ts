@@ -1,15 +1,15 @@
 /** Receives from a ZeroMQ socket.
  *
- * zeromq.js aborts the process if a worker thread ends while a receive() is pending (its issue 411), and a worker that is
- * terminated gets no chance to close its sockets. So in a worker a socket is polled, and receive() is called only when it
- * completes immediately. */
+ * zeromq.js aborts the process if a worker thread ends while a receive() is pending (zeromq.js issue 411), and a worker
+ * that is terminated gets no chance to close its sockets. So in a worker a socket is polled, and receive() is called
+ * only when a message is already waiting. */
 import { isMainThread } from "node:worker_threads";
 import type { Dealer, Subscriber } from "zeromq";
 
 export const IS_POLLED = !isMainThread;
 /** The pause between two polls is a fraction of the time since the last message, from 1 ms to PAUSE_MAX_MS. */
 const PAUSE_SHARE = 1 / 50, PAUSE_MAX_MS = 20;
-/** After this many messages in a row, the event loop runs. */
+/** The reader yields to the event loop after this many consecutive messages. */
 const BURST_MAX = 500;
 
 export class Reader {
@@ -23,7 +23,7 @@ export class Reader {
     if (IS_POLLED) socket.receiveTimeout = 0;
   }
 
-  /** Rejects when the socket is closed. */
+  /** Returns the frames of the next message. The promise rejects when the socket is closed. */
   receive(): Promise<Buffer[]> {
     return IS_POLLED ? this.#poll() : this.socket.receive();
   }

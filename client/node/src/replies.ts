@@ -82,8 +82,9 @@ export const SENTENCES: { [code: string]: string } = {
  * the node to repair the data. */
 export const REPAIRABLE = ["E_CORRUPT", "E_IO"], REPAIR_PAUSE_MS = 1000;
 
-/** Returns the error class for a failed request. For outcome(), only a final error describes the write itself; any
- * other error leaves the outcome unknown. */
+/** Returns the error class for a failed request. `asksOutcome` is true for Client.outcome(), which looks up an earlier
+ * write. In that case, only an error marked "final" means that the write failed. Any other error leaves the write's
+ * outcome unknown. */
 function classOf(attempt: Attempt, asksOutcome: boolean): typeof ChangeagentError {
   if ((attempt.isWrite && attempt.outcome === "open") || (asksOutcome && attempt.outcome !== "final")) return OutcomeOpen;
   if (attempt.error === "E_ABORTED" && (attempt.isWrite || asksOutcome)) return TimedOut;

@@ -1,5 +1,6 @@
-/** Tells the cluster which state a named mirror uses, or why it could not use one. A report that fails is retried, and
- * never affects the mirror. At most one report is in flight, and at most one is sent per second. */
+/** Sends the reports of a mirror with a consumer name. A report tells the cluster which state (version of the keys) the
+ * application uses, or why the application failed to use a new state. A report that fails is retried, and never affects
+ * the mirror. At most one report is in flight, and at most one is sent per second. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseCursor } from "./codec.js";
@@ -29,7 +30,7 @@ export class Reporter {
   /** The id of the last state that the application used successfully. */
   #position: number | undefined;
   #failure: { failure: string; failed_at: number } | undefined;
-  /** Whether the next position may be lower than the one that the cluster has. */
+  /** Whether the next report sets `move`, which allows the position stored in the cluster to go backwards. */
   #moves = true;
   #hasNews = false;
   #isStarting = false;
@@ -40,7 +41,7 @@ export class Reporter {
   #checking: AbortController | undefined;
   #isEnding = false;
   readonly #heartbeat: Fields;
-  /** The cluster is too old for `flags`. */
+  /** Set while reports omit the field `flags`, because the cluster is too old to accept it. */
   #omitsFlags = false;
 
   constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly name: string,
@@ -56,7 +57,8 @@ export class Reporter {
     this.#schedule();
   }
 
-  /** Makes a rollout wait for this mirror until its next state has been reported. */
+  /** Reports that the mirror is starting, so that `changeagent rollout` waits until the mirror reports its next
+   * state. */
   announce(): void {
     this.#hasNews = this.#isStarting = true;
     this.#schedule();
@@ -95,8 +97,8 @@ export class Reporter {
     });
   }
 
-  /** Periodically reads this consumer's row until the next report is due, and reports again if the row no longer
-   * matches `stored`. */
+  /** Until the next report is due, periodically reads this consumer's row in the cluster's consumer table. Reports
+   * again if the row no longer matches `stored`, the last report that the cluster accepted. */
   async #checkRow(stored: Fields, storedTs: bigint): Promise<void> {
     const { name } = this, { signal } = (this.#checking = new AbortController());
     // Starting the page just before the consumer's name in sort order lets the node find the row by binary search.
@@ -167,7 +169,7 @@ export class Reporter {
     this.#pauseMs = Math.min(4 * this.#pauseMs, RETRY_MAX_MS);
   }
 
-  /** Sends the report that is due, and waits for it for a short time. */
+  /** Sends any pending report, and waits briefly for the cluster to store it. */
   async close(): Promise<void> {
     this.#isEnding = true;
     this.#checking?.abort();

@@ -3,8 +3,9 @@
  * All matching changes up to `position` have been returned. Each event of the live stream contains the id of the
  * previous change on its topic. If that id is above `position`, an event was lost, and the follower catches up by
  * reading pages. A loss on one topic cannot be detected on another, so with several topics an event only signals that
- * there is something to read. If the log was trimmed past `position`, the follower subscribes again, and the first
- * progress message of each topic shows whether a change on that topic was missed. */
+ * there is something to read. If the log was trimmed past `position`, the follower subscribes again, and receives a
+ * progress message for each topic. That message has the id of the topic's last change, and so shows whether a change
+ * was missed. */
 
 export const SILENCE_MS = 2000, CONTACT_MS = 5000, QUIET_MS = 10000;
 
@@ -22,7 +23,7 @@ export class Rules {
   #proven = Infinity;
   /** When the follower last went live or delivered an event. */
   #quietMs = 0;
-  /** The deadline for all topics to join, or 0 before going live on this node. */
+  /** The deadline for all topics to join. It is 0 while the follower first catches up after switching to this node. */
   #joinDueMs = 0;
   /** When the stream last showed that the node is alive, and how long the node had been without leader contact at its
    * last heartbeat. */
@@ -113,14 +114,15 @@ export class Rules {
     this.position = Math.max(this.position, scannedTo);
     if (!atEnd || this.position < this.target) return false;
     this.state = "live";
-    this.#heardMs = this.#quietMs = nowMs; // the stream was not read while catching up, so that time is not silence
+    // Restart the silence timers, because the stream was not read while the follower was catching up.
+    this.#heardMs = this.#quietMs = nowMs;
     this.#joinDueMs ||= nowMs + SILENCE_MS;
     return true;
   }
 
   /** Returns true if the follower should switch nodes, because the node is silent, has not confirmed all topics in
-   * time, or has no leader. `slackMs` allows for network latency, and counts twice while joining, which takes a
-   * handshake. */
+   * time, or has no leader. `slackMs` is extra time for network latency. It is doubled until all topics have joined,
+   * because subscribing needs a handshake. */
   isSilent(nowMs: number, slackMs = 0): boolean {
     if (this.state === "catching up") return false;
     nowMs -= this.isJoined() ? slackMs : 2 * slackMs;

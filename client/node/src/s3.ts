@@ -1,7 +1,9 @@
-/** Decides which reads of a checkpoint are signed for S3, and signs them (AWS Signature Version 4). It sends nothing.
+/** Decides which reads of a checkpoint are signed for S3, and signs them (AWS Signature Version 4). The caller sends
+ * the requests.
  *
- * A read is unsigned at first. After a 400, 401 or 403 it is repeated with a signature, but only for a trusted server and
- * never after a redirect: the URL comes from the cluster, and a signed request reveals the key id and the session token. */
+ * A read is unsigned at first. After a 400, 401 or 403 it is repeated with a signature, but only for a trusted server
+ * and never after a redirect: the URL comes from the cluster, and a signed request reveals the key id and the session
+ * token. */
 import { createHash, createHmac } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -85,7 +87,7 @@ export class S3Read {
   url: URL;
   /** The region to sign for; empty if the request is not signed. */
   region = "";
-  /** Why a read that was denied is not signed. */
+  /** If the server denied the unsigned request and it cannot be retried with a signature, this says why. */
   advice = "";
   /** If not empty, a credential_process command. The caller must run it, and pass the result to setKeys() before the
    * next request. */
@@ -131,7 +133,9 @@ export class S3Read {
     if (!this.region) return {};
     const { AWS_ACCESS_KEY_ID: keyId, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token } = this.#keys;
     const date = now.toISOString().replace(/[-:]|\.\d+/g, ""), scope = `${date.slice(0, 8)}/${this.region}/s3/aws4_request`;
-    const headers: Record<string, string> = { host: this.url.host, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", "x-amz-date": date }; // sorted
+    // The signature requires the headers to be sorted by name.
+    const headers: Record<string, string> =
+      { host: this.url.host, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", "x-amz-date": date };
     if (token) headers["x-amz-security-token"] = token;
     const names = Object.keys(headers).join(";"), lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`);
     const request = ["GET", this.url.pathname, "", ...lines, "", names, "UNSIGNED-PAYLOAD"].join("\n");

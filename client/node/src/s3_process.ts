@@ -1,4 +1,5 @@
-/** Gets credentials from the credential_process of an AWS profile. No error contains the program's output. */
+/** Gets credentials from the credential_process of an AWS profile. Error messages never include the command's output,
+ * because it may contain secrets. */
 import { spawn, type ChildProcess } from "node:child_process";
 
 const LIMIT_MS = 30000, DRAIN_MS = 100, COMMAND_MAX = 4096, OUTPUT_MAX = 32768;
@@ -12,7 +13,7 @@ export class ProcessFailed extends Error {
   }
 }
 
-/** Uses the quoting rules of a shell, but expands nothing. */
+/** Splits a command into words by the quoting rules of a shell, without any expansion. */
 function split(command: string): string[] {
   if (Buffer.byteLength(command) > COMMAND_MAX || command.replace(WORD, "").trim())
     throw new ProcessFailed("must be a command of at most 4096 bytes with matching quotes");
@@ -21,7 +22,8 @@ function split(command: string): string[] {
   return command.match(WORD)!.map((word) => word.replace(QUOTED, unquote));
 }
 
-/** Node throws some errors of spawn(), and emits the others. */
+/** Starts the command. spawn() throws some errors, which are handled here. It emits other errors as events, which
+ * collect() handles. */
 function start([program, ...words]: string[]): ChildProcess {
   try {
     return spawn(program!, words, { stdio: ["ignore", "pipe", "ignore"], detached: true, windowsHide: true });
@@ -39,7 +41,8 @@ async function collect(child: ChildProcess, signal: AbortSignal): Promise<string
       signal.addEventListener("abort", cancel);
       timer = setTimeout(fail, LIMIT_MS, "did not finish within 30 s");
       child.on("error", (error: NodeJS.ErrnoException) => fail(`cannot be started: ${error.code}`));
-      // A background job may keep the pipe open. setImmediate() lets a busy event loop read the output first.
+      // Close the pipe shortly after the command exits, because a background job that it started may keep the pipe
+      // open. setImmediate() lets a busy event loop read the remaining output first.
       child.on("exit", () => setTimeout(() => setImmediate(() => child.stdout?.destroy()), DRAIN_MS).unref());
       child.on("close", (status) => status === 0 ? resolve(output.toString()) : fail("failed; run it as the same user to see its error"));
       child.stdout?.on("error", reject).on("data", (chunk: Buffer) => {
@@ -56,7 +59,7 @@ async function collect(child: ChildProcess, signal: AbortSignal): Promise<string
   }
 }
 
-/** A time without a zone is in UTC. */
+/** Returns true if `text` is a valid time in the future. A time without a zone is taken as UTC. */
 function isFuture(text: string): boolean {
   const [, day, clock = "00:00", hours = "+00", minutes = "00"] = TIME.exec(text) ?? [];
   return day !== undefined && Date.parse(`${day}T${clock}${hours}:${minutes}`) > Date.now();
@@ -67,7 +70,7 @@ function parse(output: string): Record<string, string> {
   try {
     fields = { ...JSON.parse(output.trim()) as object };
   } catch {
-    // The parser's error quotes the output.
+    // Discard the parser's error, because it quotes the output. The check below reports the failure.
   }
   const values = ["AccessKeyId", "SecretAccessKey", "SessionToken", "Expiration"].map((name) => fields[name] ?? "");
   const [keyId, secret, token = "", expiration] = values as string[];

@@ -9,8 +9,8 @@ import { decodeMap, encode, type Fields } from "./msgpack.js";
 import { Pacer } from "./pacer.js";
 import { Change } from "./types.js";
 
-/** The newest change of a key, in compact form. A Change would take several times the memory, and keep its whole reply
- * alive. */
+/** The newest change of a key, in compact form. A Change would take several times the memory, and would keep the whole
+ * reply that it came from in memory. */
 export interface Entry {
   readonly data: Buffer;
   /** The other fields, as msgpack in a latin1 string. */
@@ -20,8 +20,9 @@ export interface Entry {
 /** New entries by key; null deletes the key. */
 export type Updates = Map<string, Entry | null>;
 
-/** @internal Copies a change into an Entry. A small buffer from Node's pool keeps the whole pool in memory, so only the
- * values of a scan, which fill the pool together, may use it. */
+/** @internal Copies a change into an Entry. Node allocates small buffers from a shared pool, and one live buffer keeps
+ * its whole pool in memory. The values of a scan arrive together and fill a pool, so they use pooled buffers. Every
+ * other value gets its own allocation. */
 export function toEntry({ id, ts, type, tags, ctype, headers, hash, writer, data }: Change, isFromScan: boolean): Entry {
   const fields: Fields = { id, ts, hash };
   if (type) fields.type = type;
@@ -38,7 +39,7 @@ function isSame(one: Entry | null | undefined, other: Entry | null | undefined):
   return one && other ? one.fields === other.fields && one.data.equals(other.data) : !one && !other;
 }
 
-/** A small map is shared for at least this many states or replaced entries. */
+/** Even a map with few keys is not copied until Snapshot.#uses exceeds this number. */
 const REPLACED_MIN = 100;
 
 /** An immutable map of the keys under a prefix, as they were at one change. Do not modify the buffers. */
@@ -54,7 +55,7 @@ export class Snapshot implements Iterable<[string, Buffer]> {
   #next: Snapshot | undefined;
   #replaced: Updates | undefined;
 
-  /** @internal It takes ownership of the map. */
+  /** @internal The snapshot takes ownership of `entries`. */
   constructor(id: number, entries: Updates, size = entries.size, uses = 0) {
     this.id = id;
     this.size = size;
@@ -155,7 +156,8 @@ export class Snapshot implements Iterable<[string, Buffer]> {
     return copy;
   }
 
-  /** @internal As updated(), for a state that has only these entries. It takes ownership of the map. */
+  /** @internal Like updated(), but the new state consists of `entries` only. The new snapshot takes ownership of that
+   * map. */
   async replaced(id: number, entries: Map<string, Entry>): Promise<[Snapshot, string[]]> {
     const keys: string[] = [], pacer = new Pacer();
     for (const [key, entry] of entries) {

@@ -19,9 +19,9 @@ export function nowMs(): number {
   return Math.floor(performance.now());
 }
 
-/** The live stream of one node at a time. It stops reading while many messages wait. A silent node is detected in
- * rules.ts. ZMTP heartbeats are off: if a connection closes while the socket is not being read, libzmq aborts the
- * process at the next heartbeat. */
+/** A subscription to the live stream of one node at a time. It stops reading from the socket when BUFFERED_MAX messages
+ * are buffered. A silent node is detected in rules.ts. ZMTP heartbeats are off: if a connection closes while the socket
+ * is not being read, libzmq aborts the process at the next heartbeat. */
 export class Subscription implements Stream {
   /** Called when there may be something to receive. */
   wake: () => void = () => {};
@@ -32,8 +32,8 @@ export class Subscription implements Stream {
 
   constructor(private readonly sockets: Sockets) {}
 
-  /** Subscribes to a node's stream. If that fails, the stream stays silent, so the follower reads pages and opens it
-   * again. */
+  /** Subscribes to a node's stream. If that fails, the stream stays silent, so the follower reads pages instead, and
+   * later subscribes again. */
   open(slot: number, topics: readonly string[]): void {
     this.close();
     this.#open(slot, topics).catch((error: Error) => this.sockets.engine.log("cannot open the stream:", error.message));
@@ -82,7 +82,7 @@ export class Subscription implements Stream {
 /** Owns the connections to all nodes. `work` is called after a message has arrived or a connection has gone up or down.
  * The credentials file is reloaded when a node rejects our certificate, or has an unexpected public key. */
 export class Sockets {
-  /** One connection for each of engine.nodes, in the same order. */
+  /** One connection for each of engine.nodes, in the same order. An index into either array is called a slot. */
   #connections: Connection[] = [];
   #renews = false;
 
@@ -104,7 +104,7 @@ export class Sockets {
     return socketOptions(this.keys, this.#connections[slot]!.serverKey, this.engine.nodes[slot]!.link.isSlow(nowMs()));
   }
 
-  /** The endpoint of the stream of this node. */
+  /** Returns the endpoint of the live stream of the node in `slot`. */
   stream(slot: number): string {
     const { stream, endpoint } = this.engine.nodes[slot]!;
     return resolveStream(stream, endpoint, this.#connections[slot]!.address);
@@ -152,8 +152,9 @@ export class Sockets {
     return undefined;
   }
 
-  /** After 2, 4, 8 and then every 16 failures, tries a new socket; the credentials file may have other keys by then.
-   * While the cluster rotates its key, the file has both server keys, and each node uses one of them. */
+  /** Handles a failed handshake. After 2, 4, 8 and then every 16 failures, reloads the credentials file, which may have
+   * new keys, and reopens the socket. While the cluster rotates its key, the file has two server keys and a node may
+   * use either, so the new socket tries the other server key. */
   #onFailure(connection: Connection): void {
     const count = connection.failures;
     if (([2, 4, 8].includes(count) || count % 16 === 0) && !this.#readAgain()) {

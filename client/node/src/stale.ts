@@ -11,8 +11,8 @@ const TRY_OTHERS = { verb: "failed", error: "E_BEHIND", retryable: true, detail:
 
 const STILL_MS = 10000, HOLD_MAX_MS = 60000;
 
-/** Keeps a mirror from publishing outdated states. While a node that runs an older release catches up, it reports every
- * intermediate state, including values that were rolled back later. The mirror holds such states back until the node
+/** Keeps a mirror from publishing outdated states. A node with an older server version reports every intermediate state
+ * while it catches up, including values that were rolled back later. The mirror holds such states back until the node
  * has caught up, or its position has not changed for STILL_MS. If the node never catches up, a state is published after
  * HOLD_MAX_MS. */
 export class StaleHold {
@@ -52,8 +52,8 @@ export class StaleNodes {
     const { verb, fields } = request, isStale = Boolean(reply.stale), isResult = !reply.retryable;
     const needsConsent = NEED_CONSENT.has(verb), isRead = needsConsent || verb === "head" || verb === "watch_keys";
     if (!isRead && verb !== "put") return reply;
-    // For a write, only stale nodes count as tried, because a node that is not stale may get a leader soon, and is
-    // worth retrying.
+    // A write marks a node as tried only if the node is stale. Any other node may get a leader soon, so it is worth
+    // asking again.
     if (isStale || isRead) (request.tried ??= new Set()).add(slot);
     const hasOther = isStale && this.#hasOther(request);
     if (isResult && !isStale) this.#sinceMs = undefined;

@@ -1,6 +1,7 @@
-/** A follower that lets the application maintain the newest change of each key. It reads the log through a Follower.
- * Where the log cannot continue from its position, it tells the application to reset, delivers the rows of a
- * checkpoint, and starts another Follower after them. */
+/** A follower that lets the application maintain the newest change of each key. It reads the log through a Follower. If
+ * the log cannot be read from the current position, as after a trim or a restore, it sends a reset event, which tells
+ * the application to discard its data. It then delivers the rows of a checkpoint, and starts a new Follower at the
+ * checkpoint's position. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CheckpointLoader, type Loaded } from "./checkpoint_loader.js";
@@ -36,9 +37,10 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   readonly #onAbort = (): void => void this.close();
   readonly #closing = new AbortController();
   readonly #events: Events<undefined>;
-  /** Set while the log is read. */
+  /** The follower that reads the log. Undefined at the start, and while a checkpoint is loaded or delivered. */
   #follower: Follower | undefined;
-  /** Where to resume the log. It is set from the last event of a reset until the log is opened. */
+  /** Where to resume the log after a reset. It is set when the checkpoint's last row is delivered (or the reset event,
+   * if there are no rows), and cleared by #openLog(). */
   #continuation: Start | undefined;
   /** #cursor is the position while #follower is unset. #cursorBefore is the position before the last call of next(). */
   #cursor: string;
@@ -73,7 +75,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     return this.#hasEvent && this.#handover!.isUnread;
   }
 
-  /** If the previous call lost a Promise.race(), this one returns the event that the previous one did not deliver. */
+  /** Returns the next event. If the promise from the previous call lost a Promise.race(), its event was never received,
+   * so this call returns that event. */
   next(): Promise<Next> {
     if (this.#error) return Promise.reject(this.#error);
     if (this.#closing.signal.aborted) return this.return();
@@ -125,7 +128,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     this.#follower = new Follower(this.#client, start, undefined);
   }
 
-  /** Returns the error that makes a reset necessary, or undefined if the follower was closed. */
+  /** Yields the changes of `follower` until it ends. Returns the error that makes a reset necessary, or undefined if
+   * the follower was closed. */
   async *#readLog(follower: Follower): Events<ChangeagentError | undefined> {
     try {
       for (let next = await follower.next(); !next.done; next = await follower.next()) {
@@ -149,7 +153,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     if (isTrimmed && this.#loadedCursor && this.#cursor === this.#loadedCursor)
       engine.warn("checkpoint loaded too late:", "the log after it was trimmed in the meantime; raise every_s of the checkpointer");
     if (cause && !isTrimmed) {
-      engine.seen = 0; // other reads must not wait for the ids of a lost history
+      // The log was replaced, so other reads must not wait for change ids that were seen in the old log.
+      engine.seen = 0;
       await this.#removePosition();
     }
     await sleep(Math.max(0, this.#resetMs + RESET_MS - nowMs()), undefined, { signal });
@@ -163,9 +168,9 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
       return;
     }
     try {
-      // Remove the consumer's stored position before delivering the checkpoint. Otherwise, after an interruption,
-      // another node might find that no change with these tags was trimmed, and let the consumer resume with only some
-      // of the checkpoint's rows.
+      // Remove the consumer's stored position before delivering the checkpoint. Otherwise a consumer that is
+      // interrupted would restart from its old position. Another node might accept that position, if it has trimmed no
+      // change with these tags. The consumer would then continue with only some of the checkpoint's rows.
       if (isTrimmed && loader.selectedTags.length > 0) await this.#removePosition();
       yield* this.#readRows(loaded);
     } finally {
@@ -237,7 +242,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     const name = this.#start.consumer;
     if (!name) return;
     await this.#askUntilAnswered("put", () => ({ txid: randomBytes(16), born: 0n, consumer: true, body: encode({ name }) }))
-      .catch(() => {}); // either no position is stored, or storing the next one reports the same error
+      .catch(() => {}); // ignored: either no position was stored, or the next position write gets the same error
   }
 
   // ---- the end ----

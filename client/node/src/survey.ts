@@ -2,7 +2,8 @@
  * restored.
  *
  * A single node that was restored by mistake looks like a restored cluster. So before a watch accepts a page of another
- * history, it asks the other endpoints for a linearizable head, which only a node with a leader can give. */
+ * history, it checks whether another node still serves the watch's current history. The check is a linearizable `head`
+ * request, because only a node with a leader can answer it. */
 import { parseCursor } from "./codec.js";
 import { Request, type Engine } from "./engine.js";
 import type { Fields } from "./msgpack.js";
@@ -16,7 +17,8 @@ export function historyIn({ cursor, resume }: Fields): string {
   return parseCursor(cursor ?? "")?.history ?? Buffer.from(resume?.subarray(...RESUME_HISTORY) ?? []).reverse().toString("hex");
 }
 
-/** Returns the slot of a node other than `except` that serves `history` with a leader, or -1. */
+/** Returns the slot (the index in engine.nodes) of a node that has a leader and serves `history`, or -1 if there is no
+ * such node. The node in slot `except` is not asked. */
 export async function findHistory(engine: Engine, ask: (request: Request) => Promise<Fields>, history: string,
   except: number): Promise<number> {
   const requests: Request[] = [];
@@ -27,7 +29,8 @@ export async function findHistory(engine: Engine, ask: (request: Request) => Pro
     request.pinned = true;
     request.isCall = false;
     const head = ask(request);
-    node.isGiven = isGiven; // undo the permanent reservation of the slot that a pinned request makes
+    // Starting a pinned request sets `isGiven`, which would keep the node in the list forever. Undo that.
+    node.isGiven = isGiven;
     requests.push(request);
     if (historyIn(await head) !== history) throw new Error("the node has another history");
     return slot;

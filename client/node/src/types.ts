@@ -24,9 +24,9 @@ export class WriteId implements Write {
   }
 }
 
-/** A condition of a write: the newest change of this key, or of this tag, must have this id, where 0 means that no such
- * change exists. With a prefix: no key that begins with it has changed after this id. A cursor takes the place of the
- * id, and also makes the write fail if a restore has discarded that position. */
+/** A condition of a write. With `key` or `tag`, the newest change of that key or tag must have the given id; an id of 0
+ * requires that no such change exists. With `prefix`, no key under the prefix may have changed after the given id. A
+ * cursor can be given instead of the id. The write then also fails if a restore has discarded the cursor's position. */
 export type Expect = ({ key: string } | { tag: string } | { prefix: string }) & ({ id: number } | { cursor: string });
 
 /** A change to be written. All fields are optional. */
@@ -128,7 +128,8 @@ export type StateEvent =
 
 /** The result of a successful write. */
 export interface Result {
-  /** The id of the write's first change. It is 0 with the ack "sent", whose result only identifies the write. */
+  /** The id of the write's first change. It is 0 if the write used `ack: "sent"`, because the node then replies before
+   * the write is committed. */
   readonly id: number;
   readonly lastId: number;
   readonly ts: bigint;
@@ -152,14 +153,14 @@ export interface Page {
   /** True if no later change matches. A short or empty page is not necessarily the last one. */
   readonly atEnd: boolean;
   readonly firstId: number;
-  /** In a scan with `at`, the id of that point: pass it as `at` for the next page. */
+  /** In a scan with `at`, the id of the change at which the keys were read. Pass it as `at` to read the next page. */
   readonly lastId: number;
   /** The log was searched for matches up to this id. */
   readonly scannedTo: number;
 }
 
 export interface Count {
-  /** Always exact. */
+  /** The number of matching changes. Unlike `bytes`, it is never an estimate. */
   readonly count: number;
   /** The size of the changes as list() would transfer them. It is estimated from a sample unless `exact` is true. */
   readonly bytes: number;

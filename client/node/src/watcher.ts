@@ -1,6 +1,6 @@
-/** A watch. The node decides whether to answer with a scan, changes from the log, a difference between two states, or a
- * reset. Nodes keep no state for a watch: each request carries the position of the last page, and can go to any
- * node. */
+/** Watches the keys under a prefix by requesting one page of events after another. The node decides whether to answer
+ * with a scan, changes from the log, a difference between two states, or a reset. Nodes keep no state for a watch: each
+ * request carries the position of the last page, and can go to any node. */
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "./client.js";
 import { DECODED_MAX, ENCODINGS } from "./encodings.js";
@@ -13,11 +13,13 @@ import { nowMs } from "./sockets.js";
 import { findHistory, historyIn } from "./survey.js";
 import { Change, type WatchEvent } from "./types.js";
 
-/** A node waits this long for a change, which is the interval of "synced" events while nothing changes. */
+/** How long a node waits for a change before it replies. An idle watch therefore gets a "synced" event at this
+ * interval. */
 const BLOCK_MS = 5000;
-/** While events are waiting, the event loop still runs this often. */
+/** While a backlog of events is delivered, the watch yields to the event loop at this interval. */
 const YIELD_MS = 20;
-/** The pause after ignoring a page from another history. */
+/** The pause after ignoring a page from another history, that is, from a node whose log was restored (see
+ * survey.ts). */
 const PAUSE_MS = 50;
 
 type Next = IteratorResult<WatchEvent, undefined>;
@@ -59,7 +61,8 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
     else signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
 
-  /** If the previous call lost a Promise.race(), this one returns the event that the previous one did not deliver. */
+  /** Returns the next event. If the promise from the previous call lost a Promise.race(), its event was never received,
+   * so this call returns that event. */
   next(): Promise<Next> {
     if (this.#error) return Promise.reject(this.#error);
     if (this.#closing.signal.aborted) return this.return();
@@ -122,7 +125,8 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
     if (!history || history === historyIn(page)) return false;
     const found = await findHistory(engine, (request) => this.#ask(request, signal), history, slot);
     if (found < 0) {
-      engine.seen = page.id ?? 0; // reads must not wait for ids of the lost history
+      // The watch accepts the restored log, so reads must not wait for change ids that were seen in the old log.
+      engine.seen = page.id ?? 0;
       return false;
     }
     engine.warn("watch ignores a node with another history:", engine.nodes[slot]!.endpoint);
@@ -137,7 +141,8 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
     await sleep(REPAIR_PAUSE_MS, undefined, { signal: this.#closing.signal });
   }
 
-  /** @internal Whether a new watch can take over without the risk that a slow link carries a page twice. */
+  /** @internal Whether this watch may be closed and replaced by a new watch. False if a page is already arriving, or is
+   * awaited on a slow link, because the page might then be transferred twice. */
   get isReplaceable(): boolean {
     return this.#request === undefined || this.#client.engine.mayReplace(this.#request);
   }
