@@ -158,10 +158,11 @@ static bool check_size(struct http_request *request)
 /* Stores one request header, or rejects it if it is malformed.
  *
  * A folded header, which continues on a second line, is rejected because libmicrohttpd 0.9.75
- * misparses it: the library copies the header's name and appends the second line to that copy. This
- * can be detected only by address: a name normally precedes its value in memory, but the copy does
- * not. Version 1.0 is exempt from this check: it joins the lines with spaces, as RFC 9112 permits,
- * and may store values at any address. */
+ * misparses it: the library copies the header's name and appends the second line to that copy. The
+ * only way to detect a folded header is to compare pointers: a name normally precedes its value in
+ * memory, but a copied name comes after the value. The check is skipped for libmicrohttpd 1.0 and
+ * later, which joins the lines with spaces, as RFC 9112 permits, and may store values at any
+ * address. */
 static enum MHD_Result add_header(void *owner, enum MHD_ValueKind kind, const char *name,
                                   const char *value)
 {
@@ -179,8 +180,8 @@ static enum MHD_Result add_header(void *owner, enum MHD_ValueKind kind, const ch
     return MHD_NO;
 }
 
-/* Reads the headers. If one is rejected, returns false and skips the body, because it is then
- * unknown where the body ends. */
+/* Reads the headers. If a header is rejected, returns false and leaves the body unread, because the
+ * length of the body cannot be determined from invalid headers. */
 static bool read_headers(struct http_request *request)
 {
     MHD_get_connection_values(request->connection, MHD_HEADER_KIND, add_header, request);
@@ -282,8 +283,8 @@ static struct span read_token(const char *header, struct bytes *decoded)
     return (struct span){0};
 }
 
-/* Returns the token of the request. Under /v1/, the order of precedence is the same as in Consul:
- * the query parameter, X-Consul-Token, and then Authorization. */
+/* Returns the token of the request. In the Consul-compatible API (/v1/), the order of precedence is
+ * the same as in Consul: the query parameter, X-Consul-Token, and then Authorization. */
 static struct span find_token(const struct http_request *request, struct bytes *decoded)
 {
     const char *consul = request->is_consul ? http_request_header(request, "X-Consul-Token") : NULL;
@@ -341,8 +342,8 @@ static bool check_token(struct http_request *request)
     return request->reply.status == 0;
 }
 
-/* Rejects requests with 503 while the gateway is stopping, except for /health and event streams. A
- * browser would not reconnect a stream after a 503. */
+/* Rejects requests with 503 while the gateway is stopping, except for /health and event streams.
+ * Streams are exempt because a browser would not reconnect a stream after a 503. */
 static bool check_running(struct http_request *request)
 {
     if (gateway_stops(request->gateway) && request->route->name != ROUTE_health &&
@@ -352,8 +353,8 @@ static bool check_running(struct http_request *request)
 }
 
 /* Applies the client's limits. If the gateway requires a token or a certificate, requests for
- * public routes are not charged to any client. Such requests occupy no thread, and their
- * connections still count as idle. */
+ * public routes are not charged to any client. They need no limit, because they occupy no thread,
+ * and their connections still count as idle and can be closed to make room for new connections. */
 static bool check_limits(struct http_request *request, const struct http_peer *peer)
 {
     const char *length = http_request_header(request, "Content-Length");
@@ -417,7 +418,8 @@ static bool read_params(struct http_request *request)
     return err == ERR_NONE;
 }
 
-/* Returns false for a preflight request, whose reply has only the headers of cors_add_headers. */
+/* Answers a CORS preflight request with an empty reply, and returns false to stop further
+ * processing; cors_add_headers adds the headers later. Returns true for any other request. */
 static bool pass_preflight(struct http_request *request, const char *method)
 {
     if (cors_is_preflight(request, method))

@@ -1,5 +1,5 @@
-/* http_dispatch.h - what is checked before a request is served: address, size, host, token,
- * parameters, limits. */
+/* http_dispatch.h - routes a request, and checks its address, size, host, token, parameters and
+ * limits before it is served. */
 #ifndef GATEWAY_HTTP_DISPATCH_H
 #define GATEWAY_HTTP_DISPATCH_H
 
@@ -13,8 +13,8 @@ struct http_peer {
     bool has_no_certificate; /* a client certificate is required, but is missing or invalid */
 };
 
-/* Checks a request once its headers have arrived, and sets its first step. If the request is
- * rejected, that step only sends the error reply. */
+/* Checks a request once its headers have arrived, and sets `request->step` to the handler of its
+ * route. A rejected request instead gets a handler that only sends the error reply. */
 void http_dispatch(struct http_request *request, const char *method, const char *prefix,
                    const struct http_peer *peer);
 

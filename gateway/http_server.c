@@ -19,7 +19,8 @@
 #include <sys/socket.h>
 
 enum {
-    CONNECTION_MEMORY = 48 << 10, /* for headers of the allowed size, and a little more */
+    /* The memory per connection: enough for the largest allowed headers, plus a margin. */
+    CONNECTION_MEMORY = 48 << 10,
     /* Connections accepted beyond the capacity, so that clients can be told that the gateway is
      * full. */
     SPARE_CONNECTIONS = 64,

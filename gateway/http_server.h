@@ -28,8 +28,8 @@ MUST_USE enum err http_server_open(struct http_server *server, struct gateway *g
 /* Returns the number of requests and streams in progress. */
 uint32_t http_server_active(const struct http_server *server);
 
-/* Stops the server. Call this only when no request is active and gateway->stops is set, so that new
- * requests are rejected immediately. */
+/* Stops the server. No request may be active. The caller must already have set gateway->stops,
+ * which causes new requests to be rejected immediately. */
 void http_server_close(struct http_server *server);
 
 #endif

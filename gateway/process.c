@@ -129,8 +129,8 @@ static enum err check_origins(const struct process *process)
     return ERR_NONE;
 }
 
-/* Copies the configured addresses into the list of endpoints. The gateway watches each endpoint as
- * one node. */
+/* Copies the configured addresses into the list of endpoints. The gateway treats each endpoint as a
+ * separate node to monitor. */
 static enum err list_nodes(struct cluster_access *access)
 {
     if (access->config.address_count > ACCESS_ENDPOINTS_MAX)
@@ -140,8 +140,8 @@ static enum err list_nodes(struct cluster_access *access)
     return ERR_NONE;
 }
 
-/* Returns true if the file holds server credentials. The gateway falls back to the credentials in
- * the configuration section `node`, but only if they are not server credentials. */
+/* Returns true if the file holds server credentials. A gateway without credentials of its own uses
+ * the credentials from the configuration section `node`, unless they are server credentials. */
 static bool are_of_server(const char *path)
 {
     SCOPED(credentials) credentials = {0};
@@ -281,7 +281,8 @@ static void on_stop_tick(void *owner)
     uint32_t active = http_server_active(&process->server);
     if (since_ms < STOP_SEEN_MS || (active > 0 && since_ms < STOP_MS))
         return;
-    /* Exit without cleanup, because the threads of these requests still use the gateway. */
+    /* If requests are still active, exit without cleanup, because the threads that serve them still
+     * use the gateway's state. */
     if (active > 0) {
         log_warn("requests_cut_off", kv_u64("requests", active));
         _exit(EXIT_DONE);

@@ -68,8 +68,8 @@ static bool has_changed(struct token_file *file)
 void token_file_check(struct token_file *file, struct gateway *gateway)
 {
     char wrong[TOKENS_WRONG_MAX];
-    /* Check the streams again, because some may have begun with an old token during the last
-     * reload. */
+    /* If the previous call reloaded the tokens, end the streams of outdated tokens a second time. A
+     * stream that was still starting during that reload may have been missed. */
     if (file->has_new)
         ring_end(&gateway->ring, gateway->tokens);
     file->has_new = false;

@@ -1,8 +1,9 @@
 /* token_cpu.h - PURE: applies the limit cpu_percent (cpu_budget.h) to one token.
  *
  * The gateway connects to the cluster with the same credentials for all tokens, so the nodes cannot
- * tell tokens apart. The gateway therefore tracks their usage itself. Call these functions only
- * while another token is active, and with the gateway's tokens_lock held. */
+ * tell tokens apart. The gateway therefore tracks their usage itself. The limit applies to a token
+ * only while some other token is also sending requests; the caller checks this condition. The
+ * caller must hold the gateway's tokens_lock. */
 #ifndef GATEWAY_HTTP_TOKEN_CPU_H
 #define GATEWAY_HTTP_TOKEN_CPU_H
 
@@ -14,13 +15,13 @@ struct token_cpu {
     struct cpu_stalls long_reads, rejected_writes;
     /* Set when a large write is rejected. Until this time, large writes are charged in advance. */
     uint64_t rejected_until_ms;
-    /* Used only by http_loop.c: the number of a loop pass, and how many requests of the token
-     * became ready to resume in that pass. */
+    /* Used only by http_loop.c. `resumed` counts the token's suspended requests that became ready
+     * to resume during one iteration of the event loop, and `pass` identifies that iteration. */
     uint64_t pass, resumed;
 };
 
-/* Returns true if the token has used up its budget for long reads. Its reads must then be short,
- * and only a few may run at a time. */
+/* Returns true if the token has used up its budget for long reads. In that case, the token's reads
+ * get a short time limit, and only a few of them may run at a time. */
 bool token_cpu_has_costly_reads(const struct token_cpu *cpu, uint64_t now_us);
 
 /* Charges a finished read to the token, and returns how many microseconds the reader thread must
@@ -28,9 +29,9 @@ bool token_cpu_has_costly_reads(const struct token_cpu *cpu, uint64_t now_us);
 uint64_t token_cpu_count_read(struct token_cpu *cpu, uint64_t cost_us, uint64_t percent,
                               bool has_backlog, uint64_t now_us);
 
-/* Counts an error reply to a request with a body of this size, and returns how long to delay the
- * reply. Without the delay, a client that retries immediately could keep the thread of
- * libmicrohttpd busy. */
+/* Charges an error reply to the token, and returns how many microseconds to delay the reply.
+ * `bytes` is the size of the request body. Without the delay, a client that retries immediately
+ * could keep the thread of libmicrohttpd busy. */
 uint64_t token_cpu_count_error(struct token_cpu *cpu, uint64_t bytes, uint64_t percent,
                                uint64_t now_us);
 

@@ -97,8 +97,8 @@ static struct span next_word(struct span *line)
     return word;
 }
 
-/* Decodes the key prefix that follows `name` in `word`, and adds it to `prefixes`. The prefix is
- * stored in `text`, in which the caller must have reserved enough memory. */
+/* Decodes the key prefix that follows `name` in `word`, and adds it to `prefixes`. The decoded
+ * bytes are appended to `text`. The caller must have reserved enough memory in `text`. */
 static bool take_prefix(struct key_prefixes *prefixes, struct bytes *text, const char *name,
                         struct span word, const char **reason)
 {
@@ -150,7 +150,7 @@ static bool take_option(struct rights *rights, struct span word, const char **re
     return http_limits_parse(&rights->limits, word);
 }
 
-/* Reads the words after the first four, and removes them from the line. */
+/* Parses the options that follow NAME READ WRITE HASH, and shortens `line` to those four words. */
 static bool take_options(struct rights *rights, struct span *line, const char **reason)
 {
     struct span rest = *line, word;
@@ -275,8 +275,8 @@ static void add_word(struct bytes *list, const char *name, const char *value)
     bytes_append_span(list, SPAN_TEXT(value));
 }
 
-/* Appends the option `name` with a percent-encoded prefix. An invalid prefix is reported when the
- * line is checked. */
+/* Appends the option `name` with a percent-encoded prefix. An invalid prefix is not rejected here;
+ * print_token reports it when it parses the finished line. */
 static void add_prefix(struct bytes *list, const char *name, const char *prefix)
 {
     const char *reason;

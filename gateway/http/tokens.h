@@ -21,7 +21,8 @@
 
 enum { TOKENS_MAX = 4096, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 384 };
 
-/* What one token may do. Shared by its requests; only `references` and the counters change. */
+/* The permissions of one token, shared by all requests that use the token. After parsing, only
+ * `references` and the usage counters change. */
 struct rights {
     uint32_t references;
     char name[TOKEN_NAME_MAX + 1];
@@ -29,15 +30,16 @@ struct rights {
     struct terms read, write;
     struct key_prefixes read_keys, write_keys;
     struct texts report_as; /* the consumer names under which the token may report */
-    /* For a monitor token, `read.all` is set, but applies only to routes that show no values. */
+    /* True for a token created with --monitor. Such a token has `read.all` set, but may use only
+     * routes that show no stored values. */
     bool is_monitor;
     struct http_limits limits;
     struct token_cpu cpu;
     /* `reports` counts the consumer reports during the second `report_second`. Only the thread of
      * libmicrohttpd uses these fields. */
     uint64_t report_second, reports;
-    /* The number of the token's consumers, which is cached if it is large, and the time at which
-     * the cached number expires. */
+    /* `names` caches the number of existing consumers whose names match `report_as`, and is valid
+     * until `names_until_ms`. Only a large count is cached. */
     _Atomic uint64_t names, names_until_ms;
     struct bytes text; /* storage for the strings of `read` and `write` */
     /* Storage for the key prefixes and consumer names. Each is preceded by its option name, such as
@@ -74,14 +76,14 @@ static inline bool rights_read_version(const struct rights *rights, const struct
     return rights_read_keys(rights, change->key) || terms_let_read(&rights->read, &change->tags);
 }
 
-/* True if the token may make a write depend on the keys under this prefix. */
+/* True if the token may make a write conditional on the keys under this prefix being unchanged. */
 bool rights_expect_prefix(const struct rights *rights, struct span prefix);
 
 /* True if the token may send reports for the consumer `name`, and may remove that consumer. */
 bool rights_report_as(const struct rights *rights, struct span name);
 
-/* Replaces the hash in a cursor with zeros unless the token may read everything, because the hash
- * also covers changes that the token may not read. */
+/* Replaces the log hash at the end of a cursor with zeros, unless the token may read everything.
+ * The hash is hidden because it also covers changes that the token may not read. */
 void rights_hide_hash(const struct rights *rights, char *cursor);
 
 /* A zeroed struct is empty. */

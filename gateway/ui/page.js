@@ -117,8 +117,8 @@ function closeView() {
   replace(main);
 }
 
-// Shows the sign-in form. A view with an unsaved edit stays below the form, so that the edit can be saved with the next
-// token.
+// Shows the sign-in form. A view with an unsaved edit stays below the form, so that the edit can be saved after the
+// user has signed in again.
 function askForToken(wasRejected) {
   const form = signInForm(wasRejected, () => {
     form.remove();
@@ -168,8 +168,9 @@ async function startSession() {
   }
 }
 
-// Restores the address of the current view after a canceled navigation. If the browser moved to an entry that was
-// visited before, as with the back button, a new entry is pushed so that the old entry is not overwritten.
+// Restores the address of the current view after a canceled navigation. The browser has already moved to another
+// history entry. If that entry was visited before, as with the back button, it must not be overwritten, so a new entry
+// is pushed.
 function undoNavigation(url) {
   if (history.state === VISITED) history.pushState(VISITED, "", url);
   else history.replaceState(VISITED, "", url);

@@ -6,7 +6,8 @@ import { parseReply } from "./json.js";
 // The storage key includes the path, because a proxy can serve several gateways under one host name.
 const TOKEN = `token ${location.pathname}`;
 const TIMEOUT_MS = 30000; // a request is aborted if no data arrives for this long
-// Extends the timeout for uploads. A browser does not report upload progress, so a slow link is assumed.
+// The assumed upload rate, used to extend the timeout of a request with a body. A browser does not report upload
+// progress, so the rate is that of a slow link.
 const UPLOAD_BYTES_PER_MS = 10;
 
 export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
@@ -31,7 +32,7 @@ function errorOf(reply, bytes) {
     const body = JSON.parse(new TextDecoder().decode(bytes));
     if (typeof body.error === "string") return new ApiError(reply.status, body.error, body);
   } catch {
-    // A proxy has sent its own error page.
+    // The body is not the gateway's JSON, for example a proxy's error page. Use the generic message below.
   }
   return new ApiError(reply.status, `The request failed with HTTP status ${reply.status}.`);
 }

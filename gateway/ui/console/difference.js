@@ -1,5 +1,5 @@
-// Shows how one key differs between two points in the log, as GET /diff, GET /rollback and GET /release/diff describe
-// it.
+// Shows how one key differs between two points in the log. The differences come from GET /diff, GET /rollback or GET
+// /release/diff.
 
 import { get } from "./api.js";
 import { h, replace } from "./dom.js";
@@ -67,8 +67,8 @@ function differenceCard(difference, reveal, signal) {
     difference.private ? privateData(difference, reveal, signal) : changedData(difference));
 }
 
-// Returns the collapsible element that holds the parts of a large file. Appends it to `list` unless it is already the
-// last child.
+// Returns the collapsible element that groups the diffs of a large file, which is stored as several keys (its parts).
+// Reuses the last child of `list` if that child belongs to `file`, and otherwise appends a new element.
 function partsOf(list, file) {
   if (list.lastElementChild?.dataset.file !== file)
     list.append(h("details.card", { "data-file": file }, h("summary"), h("div.sections")));
@@ -76,7 +76,7 @@ function partsOf(list, file) {
 }
 
 // Appends a card for each difference to `list`. `reveal(key)` is called when the user asks to see the diff of a private
-// value, and resolves to a gateway reply that includes that diff. Returns the number of entries that were added.
+// value, and resolves to a gateway reply that includes that diff. Returns the number of children added to `list`.
 export function appendDifferences(list, differences, reveal, signal) {
   const before = list.children.length;
   for (const difference of differences) {
@@ -93,5 +93,5 @@ export function appendDifferences(list, differences, reveal, signal) {
 }
 
 // Returns the `reveal` callback of appendDifferences() for a diff between two states of the log. `points` is {from, to,
-// history}.
+// history}: the two change ids, and the log's history id, with which the gateway detects a restore.
 export const revealBetween = (points, signal) => key => get("diff", { key, ...points, reveal: 1 }, signal);

@@ -25,8 +25,8 @@ export function duration(seconds) {
 // Formats a cluster timestamp, which is in nanoseconds since 1970, as UTC.
 export const utc = ns => new Date(ns / 1e6).toISOString().slice(0, 19).replace("T", " ");
 
-// Marks a time without a zone as UTC. The console shows times in UTC without a zone, so a time that the user types or
-// copies is interpreted the same way.
+// Appends the UTC zone designator to a time that has no zone. The console displays times in UTC without a zone, so
+// times that the user types or copies must also be read as UTC.
 export const withZone = text => text.trim().replace(/^(\d{4}-\d\d-\d\d)[ T]([\d:]+)$/, "$1T$2Z");
 
 const HIDDEN = /[\p{Cc}\p{Default_Ignorable_Code_Point}\p{Zl}\p{Zp}\u2800\ufff9-\ufffb]|(?! )\p{Zs}/gu;

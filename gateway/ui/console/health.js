@@ -1,4 +1,5 @@
-// Polls GET /overview in every view, to show the health verdict in the header and to collect samples for the charts.
+// Polls GET /overview regardless of the current view, to show the cluster's overall health (the verdict) in the page
+// header and to collect samples for the charts.
 
 import { call, pause } from "./api.js";
 
@@ -58,8 +59,8 @@ export async function watchHealth(signal) {
       if (signal.aborted) return;
       health = { verdict: { level: "bad", text: error.message }, overview, samples, isStale: true };
     }
-    // Adapt the timeout to the duration of this poll. A reply takes many round trips, which is slow if the gateway is
-    // far from its nodes.
+    // Adapt the timeout to the duration of this poll. The gateway needs many round trips to the nodes to build an
+    // overview, so a poll is slow if the nodes are far away.
     timeoutMs = Math.min(TIMEOUT_MS + 2 * (performance.now() - beganMs), TIMEOUT_MAX_MS);
     for (const listener of listeners) listener(health);
     await pause(INTERVAL_MS, signal);

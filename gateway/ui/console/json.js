@@ -1,4 +1,4 @@
-// Handles JSON values as text. JSON.parse would round large numbers, and reorder or drop members.
+// Handles JSON values as text, because JSON.parse would round large numbers, and reorder or drop members.
 
 const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
 const TOKENS = new RegExp(String.raw`${STRING}|[{}[\],:]|[^\s{}[\],:"]+`, "g");

@@ -4,11 +4,11 @@ import { pause } from "./api.js";
 import { h, replace, update } from "./dom.js";
 import { actionButton, empty, errorNotice } from "./widgets.js";
 
-// poll() extends its pause to PAUSE_FACTOR times the duration of the last refresh, up to PAUSE_MAX_MS, so that a view
-// that loads slowly, as with a large fleet, is refreshed less often.
+// poll() refreshes a slow view, such as a list of many machines, less often. It extends the pause between refreshes to
+// PAUSE_FACTOR times the duration of the last refresh, up to PAUSE_MAX_MS.
 const PAUSE_FACTOR = 3, PAUSE_MAX_MS = 10000;
 
-// Shows what `render` resolves to, or its error.
+// Calls the async function `render`, and shows its result or its error in `parent`.
 export async function load(parent, signal, render) {
   replace(parent, empty("Loading…"));
   const content = await render().catch(error =>
@@ -40,9 +40,11 @@ export async function poll(parent, signal, intervalMs, render) {
 }
 
 // Loads a list incrementally. Returns an element with a "show more" button, to be placed after the list. `loadPage`
-// fetches and shows one more page, and resolves to {count, atEnd, progress}. A page can be short, because the gateway
-// limits the time that it spends on it, so each step loads pages until `wanted` items were added. While loading, the
-// element shows the last page's `progress` text, if any, or else `busyText`.
+// fetches and shows one more page, and resolves to {count, atEnd, progress}.
+//
+// The gateway limits the time spent on a request, so a page can have fewer items than requested. The initial load and
+// each click therefore fetch pages until `wanted` items have been added or the list ends. While loading, the element
+// shows the last page's `progress` text, if any, or else `busyText`.
 export function pager({ signal, loadPage, wanted, moreLabel, emptyText = "", busyText = "Loading…" }) {
   const status = h("div"), more = actionButton("button.small", moreLabel, step);
   const element = h("div", { tabindex: -1 }, status, more);

@@ -1,4 +1,5 @@
-// What the token may do. The console uses this only to decide what to offer; the gateway checks every request.
+// The permissions of the user's token. The console uses them only to decide which views and buttons to show; the
+// gateway checks every request.
 
 import { get } from "./api.js";
 
@@ -22,12 +23,12 @@ export function writes(key) {
   return permissions.write.includes(key) || covers([...pathsOf(permissions.write), ...permissions.writeKeys], key);
 }
 
-// The prefixes whose keys the token may list. None of them lies within another.
+// Returns the prefixes whose keys the token may list, omitting any prefix that a shorter prefix already covers.
 export function readablePrefixes() {
   const prefixes = [...new Set([...pathsOf(permissions.read), ...permissions.readKeys])].sort();
   return prefixes.filter((prefix, at) => !covers(prefixes.slice(0, at), prefix));
 }
 
-// Returns the default prefix filter. A token without tag permissions can read changes only by requesting one of its key
-// prefixes.
+// Returns the default prefix filter for the list of changes. A token without tag permissions can read changes only by
+// key prefix, so its first prefix is the default. For other tokens, returns undefined.
 export const defaultPrefix = () => permissions.read.length === 0 ? permissions.readKeys[0] : undefined;

@@ -7,8 +7,8 @@ import { link, notice } from "./widgets.js";
 
 export const releaseKeys = prefix => `.release/${prefix}`;
 
-// Given the key of an index or a part, these functions return the key of its large file. Otherwise they return
-// undefined.
+// fileOfIndex maps FILE//index to FILE, and fileOfPart maps the key of a part, such as FILE//3, to FILE. Both return
+// undefined for any other key.
 export const fileOfIndex = key => key.match(/^(.*[^/:])\/\/index$/s)?.[1];
 export const fileOfPart = key => key.match(/^(.*[^/:])\/\/\d+$/s)?.[1];
 

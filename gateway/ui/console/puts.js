@@ -1,4 +1,4 @@
-// The columns that describe a put, as GET /puts and GET /rollouts list it.
+// Table columns for the puts (atomic writes of one or more changes) that GET /puts and GET /rollouts return.
 
 import { h } from "./dom.js";
 import { number } from "./format.js";

@@ -5,7 +5,8 @@ import { size } from "./format.js";
 import { formatJson, jsonError } from "./json.js";
 import { isSecret } from "./version.js";
 
-const SHOWN_BYTES = 64 << 10; // laying out a whole large value takes seconds, so that is done only on request
+// Only this many bytes are shown until the user asks for the rest, because laying out a large value takes seconds.
+const SHOWN_BYTES = 64 << 10;
 
 const hexDigits = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, "0"));
 
@@ -13,7 +14,8 @@ function rowsOf(bytes, width) {
   return Array.from({ length: Math.ceil(bytes.length / width) }, (_, row) => bytes.subarray(row * width, (row + 1) * width));
 }
 
-// Returns null unless the bytes are UTF-8 without control characters other than tabs and line breaks.
+// Decodes the bytes as UTF-8. Returns null if they are invalid, or contain control characters other than tabs and line
+// breaks.
 export function toText(bytes) {
   if (bytes.some(byte => byte < 32 && byte !== 9 && byte !== 10 && byte !== 13)) return null;
   try {

@@ -1,4 +1,4 @@
-// The parts that all views are made of.
+// UI components that the views share.
 
 import { address } from "./address.js";
 import { h, svg } from "./dom.js";
@@ -50,7 +50,8 @@ export function hasUnknownOutcome({ status, body, wasNotSent }) {
   return !wasNotSent && (status === 0 || body?.outcome === "open" || (status >= 500 && !body.code));
 }
 
-// Explains why a write has failed. Conflicts are left to the caller, which knows what to offer.
+// Returns a notice that explains why a write has failed. The caller handles conflicts (status 412) itself, because the
+// ways to resolve a conflict depend on the view.
 export function writeErrorNotice(error) {
   if (hasUnknownOutcome(error))
     return notice("bad", "The outcome is unknown", capitalized(error.message),
@@ -59,7 +60,7 @@ export function writeErrorNotice(error) {
   return notice("bad", title, error.message);
 }
 
-// A list of names and values, without those that are empty.
+// Renders a list of names and values. Entries with an empty value are omitted.
 export function facts(values) {
   return h("dl.facts", Object.entries(values).filter(([, value]) => value || value === 0)
     .map(([name, value]) => [h("dt", name), h("dd", value)]));
@@ -92,7 +93,8 @@ export function table(label, columns, items) {
     h("tbody", items.map((item, index) => tableRow(columns, item, index))));
 }
 
-// Renders the Previous and Next links. The current page starts at `params.offset` and has `shown` of `matched` items.
+// Renders the Previous and Next links. The current page starts at `params.offset` and has `shown` items. `matched` is
+// the number of items on all pages.
 export function pageLinks(view, params, shown, matched, pageSize) {
   const offset = Number(params.offset ?? 0), end = offset + shown;
   const pageLink = (to, text) => linkButton(view, { ...params, offset: to > 0 ? to : undefined }, text);
@@ -101,7 +103,8 @@ export function pageLinks(view, params, shown, matched, pageSize) {
     offset > 0 && pageLink(offset - pageSize, "Previous"), end < matched && pageLink(end, "Next"));
 }
 
-// A button that ignores clicks while its action runs. Disabling it instead would take the focus away.
+// Creates a button that ignores clicks while its action runs. The `disabled` attribute is not used, because a disabled
+// button loses the keyboard focus.
 export function actionButton(selector, label, action) {
   const button = h(selector, { type: "button", onclick: () => whileBusy(button, action) }, label);
   return button;

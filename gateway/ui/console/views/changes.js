@@ -46,9 +46,9 @@ async function readBackward(filter, before, signal) {
   return result;
 }
 
-// Keeps the table body `rows` filled with the newest changes. A long poll waits for the next change, and the end of the
-// log is then read again, so that the view does not fall behind however fast the log grows. The callback `shown` is
-// called with each result or error.
+// Keeps the table body `rows` filled with the newest changes. Waits for the next change with a long poll, and then
+// rereads only the last page of the log. Older changes are skipped, so the view keeps up even if the log grows quickly.
+// The callback `shown` is called with each result or error.
 async function followLog(filter, rows, signal, shown) {
   while (!signal.aborted) {
     try {

@@ -21,7 +21,8 @@ function scopeForm({ key, prefix }) {
 }
 
 // Returns the table columns. A row is a put under a prefix, or a version of a key. In both cases, `lastId` is the row's
-// last change id, and `previousId`, if known, is the change id at which the row's diff starts.
+// last change id, and `previousId`, if known, is an earlier change id. The row's Diff link compares the states at these
+// two ids.
 function columns(scope, chosen) {
   const radio = (name, { lastId }) => h("input", {
     type: "radio", name, value: lastId, checked: chosen[name] === lastId, "aria-label": `Compare ${name} change ${lastId}`,

@@ -39,8 +39,9 @@ function confirmDeletion(parent, version, { key, signal, written }) {
   dialog.showModal();
 }
 
-// Reads a version of the key, or returns null if it does not exist. After a write (`report` is set), the read is
-// linearizable, so that it sees the write whichever node replies.
+// Reads a version of the key, or returns null if it does not exist. `report` is the success notice of a write that the
+// user has just made. If it is set, the read is linearizable, so that the result includes the write no matter which
+// node replies.
 async function readVersion({ key, id, report, signal }) {
   try {
     return await get("value", { key, id, linearizable: report ? 1 : undefined }, signal);

@@ -20,7 +20,8 @@ function editableText(bytes) {
   return plain.replaceAll("\n", lineBreak) === text ? { plain, lineBreak } : null;
 }
 
-// The controls for a value, as text or as hex. bytes() throws if the hex is not valid.
+// Creates the controls for editing a value as text or as hex. Returns {bytes, elements}, where bytes() returns the
+// edited value, and throws if the user has entered invalid hex.
 function valueInput(initial, showError) {
   const area = h("textarea", { rows: 14, spellcheck: "false", autocapitalize: "off" });
   const mode = select("", "", { text: "Text", hex: "Hex" });
@@ -108,8 +109,8 @@ export function keyEditor({ key, version, signal, written, cancel }) {
     }
   }
 
-  // Saves the value, but warns first if it should be JSON and is not. A value that was JSON most likely has to remain
-  // JSON.
+  // Saves the value, but warns first if JSON is expected and the value is not valid JSON. JSON is expected if the
+  // entered content type says so, or if the value was JSON before the edit.
   function save() {
     const expectsJson = wasJson || /json/.test(values().ctype ?? "");
     let error;

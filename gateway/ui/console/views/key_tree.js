@@ -44,8 +44,8 @@ function level(prefix, tree) {
   return list;
 }
 
-// Renders the keys that contain the search text. A search reads all names in order, which takes a while. The keys that
-// begin with the text can be found quickly in an index, so they are listed first.
+// Renders the keys that contain the search text. A substring search is slow, because it scans all key names. Keys that
+// begin with the search text can be found quickly in an index, so they are requested and listed first.
 function searchResults(readable, tree) {
   const list = h("ul"), shown = new Set();
   const prefixes = readable.some(prefix => tree.search.startsWith(prefix)) ? [tree.search, ...readable] : readable;
@@ -65,7 +65,7 @@ function searchResults(readable, tree) {
 }
 
 // Renders the tree or the search results. `tree` is {search, selected(), opened, linearizable, signal}. `opened` is the
-// set of open folders, and is kept current.
+// set of open folders, and is updated when the user opens or closes a folder.
 export function keyTree(tree) {
   const prefixes = readablePrefixes();
   if (prefixes.length === 0) return empty("Your token cannot list keys. It needs --read-keys, or --read with a path.");

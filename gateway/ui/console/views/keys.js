@@ -1,4 +1,4 @@
-// The tree of keys beside the selected key.
+// The Keys view, which shows the tree of keys next to the details of the selected key.
 
 import { currentAddress, go, rewrite } from "../address.js";
 import { h, replace } from "../dom.js";
@@ -49,7 +49,7 @@ export function showKeys(root, firstParams, signal) {
     showTree();
   }
 
-  // Called after a write, with the notice that reports it.
+  // Shows `key` after a successful write. `report` is the success notice to display above the key.
   function written(key, report) {
     outcome = report;
     go("keys", { key, search: searched });

@@ -14,8 +14,8 @@ const TONES = {
 };
 const STATES = Object.keys(TONES);
 
-// Renders a link for each state with a nonzero count. It leads to the machines that are in that state and match
-// `filter`.
+// Renders a link for each state with a nonzero count. Each link opens the list of the machines that are in that state
+// and match `filter`.
 export function stateLinks({ counts }, filter) {
   return h("span.bar", STATES.filter(state => counts[state] > 0)
     .map(state => link("machines", { ...filter, state }, badge(TONES[state], `${number(counts[state])} ${state}`))));

@@ -1,4 +1,5 @@
-// The state of the cluster: verdict, findings, failed and open releases, rollouts, charts, members, disks and retention.
+// Shows the state of the cluster: its overall health (the verdict), the results of health checks (findings), failed and
+// unfinished releases, rollouts, charts, members, disks and retention.
 
 import { chart } from "../chart.js";
 import { h, update } from "../dom.js";
@@ -35,7 +36,7 @@ const MEMBER_COLUMNS = [
   { title: "Disk", look: "whole nowrap disk", isLabeled: true, cell: diskOf },
 ];
 
-// Renders text between backticks as code. The remedy of a finding marks its commands this way.
+// Renders text between backticks as code. The advice in a health finding uses backticks to mark commands.
 const withCode = text => text.split("`").map((part, at) => at % 2 === 1 ? h("code", part) : part);
 
 function machinesLink(kind) {

@@ -1,4 +1,5 @@
-// A staged release of a prefix: its message, state and changes, its stages and machines, and the other releases.
+// Shows one staged release of a prefix, with its message, state, changes, stages and machines. Also lists the other
+// releases of the same prefix.
 
 import { call, get } from "../api.js";
 import { appendDifferences } from "../difference.js";
@@ -18,11 +19,12 @@ const MACHINE_TONES = {
 const isOpen = ({ state }) => state === "calling" || state === "running";
 const stateName = state => state.replace("_", " ");
 
-// Quotes a word for the shell. The user pastes the displayed command into a shell, and the prefix in it is untrusted,
-// because any client that may publish can choose it.
+// Quotes a word for a command that the user will paste into a shell. Quoting is needed because the command contains the
+// release's prefix, which is untrusted: any client that may publish can choose the prefix.
 const shellWord = word => /^[\w./][\w./:@+-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
-// Renders the state of a release as a badge. Also accepts the entries of release lists, which have fewer fields.
+// Renders the state of a release as a badge. The argument can be a full release, or a summary from a list of releases,
+// which has fewer fields.
 export function releaseBadge({ state, stage, stageCount, passed, awaitsApproval, publisherLost }) {
   if (publisherLost) return badge("bad", "publisher lost");
   if (awaitsApproval) return badge("accent", "awaits approval");
@@ -170,16 +172,19 @@ function confirmAbort(parent, { prefix, id }, signal) {
   dialog.showModal();
 }
 
-// Returns a function that reads the release `wantedId`, or else the latest one, and resolves to null if there is none.
-// Each call reads the status of the prefix's current release. Earlier releases cannot change, so the release's record
-// from the log is cached until the current release has a different id or state.
+// Returns an async function that reads the release `wantedId`, or the latest release if no id is given. The function
+// resolves to null if the prefix has no release.
+//
+// Each call fetches the live status of the prefix's current release (`stored`). A second request reads the wanted
+// release from the log (`record`). Finished releases cannot change, so the second request is repeated only when the id
+// or state of the current release has changed.
 function releaseReader(prefix, wantedId, signal) {
   let record, version;
   return async () => {
     const stored = await get("release", { prefix, limit: MACHINES_SHOWN }, signal), id = wantedId ?? stored.id;
     if (version !== `${stored.id} ${stored.state}`)
       record = id ? await get("release", { prefix, release: id }, signal) : (await get("releases", { prefix, limit: 1 }, signal)).releases[0];
-    // If a release began between the two requests above, return null now and show it on the next call.
+    // If a release began between the two requests above, return null now and return the new release on the next call.
     version = record && isOpen(record) && record.id !== stored.id ? null : `${stored.id} ${stored.state}`;
     return record && version ? { ...record, ...record.id === stored.id && stored, version } : null;
   };

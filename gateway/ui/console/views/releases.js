@@ -58,7 +58,7 @@ export const failedReleases = (releases = []) => releases.length > 0 &&
   card("Failed releases", table("Failed releases", FAILED_COLUMNS, releases.map(release => ({ ...release, _ts: release.written }))));
 
 // Marks the newest put of each prefix. Only that put's row shows how many machines are silent, unhealthy and so on,
-// because those counts describe the present.
+// because those counts describe the machines' current state and do not apply to older puts.
 const markNewest = puts => puts.map(put => ({ ...put, isNewest: put === puts.find(({ prefix }) => prefix === put.prefix) }));
 
 function rolloutsNote({ complete, ageMs }) {
@@ -66,8 +66,8 @@ function rolloutsNote({ complete, ageMs }) {
   return notes.length > 0 && h("p.quiet", notes.join(" "));
 }
 
-// Polls and shows the latest rollouts. After an error, the last list is only marked as stale, because the health
-// verdict already says why the cluster does not reply.
+// Polls and shows the latest rollouts. If a request fails, the previous list stays and is marked as stale. No error is
+// shown here, because the console's health status already says why the cluster does not reply.
 export async function followRollouts(parent, signal) {
   while (!signal.aborted) {
     const reply = await get("rollouts", {}, signal).catch(() => null);
