@@ -1,4 +1,4 @@
-/* batch.h - chooses the outbox rows for the next put.
+/* batch.h - chooses the outbox rows for the next put (one atomic write to the log).
  *
  * A batch consists of whole transactions, ordered by the id of their last outbox row. This
  * preserves the order of updates: if transaction B updates an application row after transaction A,
@@ -18,7 +18,8 @@ enum {
 
 struct batch_row {
     uint64_t id, xid;
-    /* The highest row id of the transaction, including rows that were not supplied. */
+    /* The highest row id of the transaction, including rows that the caller did not pass to this
+     * module. */
     uint64_t last_id;
     uint64_t bytes; /* the size of the row's strings and data */
 };
@@ -31,9 +32,12 @@ struct batch {
 };
 
 /* Fills `batch` from the first rows of the outbox, which must be sorted by id. With `only_one`,
- * takes a single transaction. Normally returns 0. If no transaction ends within the rows that fit
- * into a put, leaves the batch empty and returns the xid of the transaction that ends first, which
- * must be sent alone. */
+ * takes a single transaction. Returns 0, unless the leading rows that fit into one put contain no
+ * complete transaction.
+ *
+ * In that case, leaves the batch empty and returns an xid: among the transactions of those rows,
+ * the one with the lowest `last_id`. The caller must first send any transactions that end earlier,
+ * and then use batch_take_alone for the returned transaction. */
 uint64_t batch_choose(const struct batch_row *rows, uint32_t count, bool only_one,
                       struct batch *batch);
 

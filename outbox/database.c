@@ -98,8 +98,8 @@ static void ignore_notice(void *owner, const char *text)
 {
 }
 
-/* Connects to the database. Settings in the connection string `postgres` override the keywords that
- * precede "dbname" in the list. */
+/* Connects to the database. The connection string `postgres` is passed as "dbname". libpq lets
+ * later keywords override earlier ones, so the keywords before "dbname" are only defaults. */
 static PGconn *connect_to(const char *postgres)
 {
     const char *const words[] = {"connect_timeout",
@@ -157,9 +157,12 @@ static enum err run_where(struct database *database, enum statement statement)
     return run(database, statement, 2, (const char *const[]){from, seen});
 }
 
-/* Advances the scan position to the start of `rows`, which are the first visible rows. Also saves
- * the snapshot from the start of this transaction as `seen`. A row with a lower id may still be
- * committed, but it is invisible in `seen`, so later queries use that snapshot to find it. */
+/* Advances the scan position to the first of `rows`, which are the visible rows with the lowest
+ * ids. If there are no rows, advances past the highest id read so far.
+ *
+ * An open transaction may still commit a row below the new position. To find such rows, the
+ * snapshot from the start of the current transaction is saved as `seen`, and later queries also
+ * select the rows that were invisible in that snapshot. */
 static void advance(struct database *database, const struct batch_row *rows, uint32_t count)
 {
     database->from = count > 0 ? rows[0].id : database->newest + 1;
@@ -318,9 +321,10 @@ static enum err choose(struct database *database, bool only_one, struct batch *b
     TRY(run_where(database, STATEMENT_FIRST_ROWS));
     uint32_t count = copy_rows(database, rows);
     advance(database, rows, count);
-    /* batch_choose returns an xid if no transaction ends within the rows that fit into a put. That
-     * transaction may have waited for other transactions whose rows were not fetched yet. So first
-     * send any transactions that end before it, and send it alone only if there are none. */
+    /* batch_choose returns an xid, `alone`, if the rows that fit into a put contain no complete
+     * transaction. Transaction `alone` may depend on other transactions whose rows have not been
+     * fetched yet. Therefore, first send the transactions whose last row precedes the last row of
+     * `alone`. Only if there is no such transaction is `alone` sent, in a put of its own. */
     for (uint64_t alone; (alone = batch_choose(rows, count, only_one, batch)) != 0;) {
         TRY(run_with(database, STATEMENT_ROWS_ENDING_BEFORE, alone));
         count = copy_rows(database, rows);
@@ -367,7 +371,7 @@ enum err database_next(struct database *database, const struct ca_write *write, 
         TRY(choose(database, only_one, &next.batch));
     }
     /* Record the put in changeagent.relay even if another relay has already recorded it, because
-     * that relay's commit may not have reached the standby. */
+     * that relay's commit may not have reached the PostgreSQL standby yet. */
     TRY(write_note(database, &next));
     TRY(read_rows(database, &next));
     TRY(run_text(database, "COMMIT"));

@@ -24,9 +24,10 @@ struct database {
     /* The oid that the table changeagent.relay had when this relay began to wait for another
      * relay's advisory lock, or 0 if the relay is not waiting. */
     uint64_t awaited_oid;
-    /* Every pending row has an id of at least `from`, or was not visible in the snapshot `seen`.
-     * Queries rely on this to avoid rescanning rows that are deleted but not yet vacuumed. This
-     * invariant holds only while the table's filenode and the server's start time stay the same. */
+    /* The scan position, which lets queries skip rows that are deleted but not yet vacuumed. Every
+     * pending row either has an id of at least `from`, or was not visible in the PostgreSQL
+     * snapshot `seen`. `newest` is the highest row id read so far. The position is valid only while
+     * the table's filenode and the server's start time stay the same. */
     uint64_t from, newest;
     struct bytes seen; /* empty if there is no earlier snapshot */
     uint64_t filenode, server_start;
@@ -53,14 +54,17 @@ bool database_is_open(const struct database *database);
 
 /* The next two functions return ERR_LOCKED if another relay holds the advisory lock on the outbox,
  * and ERR_CLOSED if the database failed. A relay with a direct connection keeps the lock until its
- * session ends. Relays behind a pooler share the lock, and take turns. */
+ * session ends. Relays behind a pooler hold the lock in shared mode, so several can be active, but
+ * their transactions run one at a time. */
 MUST_USE enum err database_has_rows(struct database *database, bool *has);
 
 /* Replaces `put`, whose outcome must be known, with the next put, and reads the new put's rows into
- * database->rows. In one transaction, it removes the rows of `put` if they reached the log, chooses
- * the next rows, and records them under the write id `write`. If another relay or an earlier
- * process has recorded a put, that put is returned instead, without any rows that were deleted
- * meanwhile. With `only_one`, a single transaction is chosen. After an error, `put` is
+ * database->rows. One database transaction removes the old put's rows if they reached the log,
+ * chooses the next rows, and records them under the write id `write`. With `only_one`, the chosen
+ * rows all come from a single application transaction.
+ *
+ * If another relay or an earlier process has already recorded a put, that put is returned instead,
+ * and database->rows omits any rows that have since been deleted. After an error, `put` is
  * unchanged. */
 MUST_USE enum err database_next(struct database *database, const struct ca_write *write,
                                 bool only_one, struct noted_put *put);

@@ -51,9 +51,9 @@ static uint32_t add_texts(struct outbox_changes *changes, struct span array,
     return count;
 }
 
-/* Reserves memory for all strings in advance, because the changes point into it. The size of a
- * binary text[] is enough for copies of its strings, because each copy replaces a 4-byte length
- * with a 1-byte NUL. */
+/* Reserves memory for all strings in advance. The changes point into the buffer, so it must not be
+ * reallocated later. The strings copied from a binary text[] need no more space than the array
+ * itself, because each copy replaces a 4-byte length with a 1-byte NUL. */
 static void reserve(const PGresult *result, struct outbox_changes *changes)
 {
     size_t bytes = 0, count = 0;

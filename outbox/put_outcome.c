@@ -63,8 +63,8 @@ static enum put_outcome search_log(struct ca *ca, const struct noted_put *put,
     return outcome;
 }
 
-/* Asks the cluster for the outcome of a put, and aborts the put if it is not in the log, so that
- * another copy that is still in flight cannot take effect later. */
+/* Asks the cluster for the outcome of a put, and aborts the put if it is not in the log. Aborting
+ * ensures that an earlier attempt that is still in flight cannot take effect later. */
 static enum put_outcome settle(struct ca *ca, const struct noted_put *put,
                                const struct outbox_changes *changes, struct ca_error *error)
 {
@@ -75,7 +75,8 @@ static enum put_outcome settle(struct ca *ca, const struct noted_put *put,
         return PUT_REFUSED;
     if (strcmp(ca_last_error(ca)->name, "E_OUTCOME_EXPIRED") != 0)
         return PUT_OPEN;
-    /* With no row left to remove or to send again, the outcome does not matter. */
+    /* The cluster no longer remembers the outcome, so search the log. If all rows of the put have
+     * been deleted from the outbox, skip the search: there is nothing to remove or to resend. */
     return changes->count > 0 ? search_log(ca, put, &changes->at[0], error) : PUT_REFUSED;
 }
 

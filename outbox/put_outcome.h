@@ -1,4 +1,5 @@
-/* put_outcome.h - sends a put and determines its outcome, however long that takes. */
+/* put_outcome.h - sends a put and determines its outcome, even if the put was first sent long
+ * ago. */
 #ifndef OUTBOX_PUT_OUTCOME_H
 #define OUTBOX_PUT_OUTCOME_H
 
@@ -11,8 +12,8 @@ enum put_outcome {
     PUT_LOST,    /* the outcome can no longer be determined */
 };
 
-/* Sends a put, which an earlier process may already have sent, and returns its outcome. Unless the
- * put arrived, `error` holds the reason. */
+/* Sends a put, which an earlier process may already have sent, and returns its outcome. For any
+ * outcome other than PUT_ARRIVED, `error` holds the reason. */
 enum put_outcome put_send(struct ca *ca, const struct noted_put *put,
                           const struct outbox_changes *changes, struct ca_error *error);
 

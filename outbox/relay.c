@@ -73,8 +73,8 @@ static void on_refused(struct relay *relay, const struct ca_error *error)
     bool is_aborted = strcmp(error->name, "E_ABORTED") == 0;
     if (batch->transactions > 1)
         relay->one_by_one = batch->count;
-    /* An aborted put does not mean that the log rejects its rows: an earlier process may have
-     * aborted it in order to choose other rows. */
+    /* Do not report an aborted put as stuck. Its rows may be valid, because an earlier relay
+     * process may have aborted the put only in order to choose other rows. */
     else if (!is_aborted)
         report_stuck(relay, error);
 }
@@ -89,7 +89,8 @@ static void on_arrived(struct relay *relay)
     note_wait(relay, WORKS, "");
 }
 
-/* Sends the recorded put until its outcome is known or lost. Returns true if it reached the log. */
+/* Sends relay->put, and retries until its outcome is known or can no longer be determined. Returns
+ * true if the put reached the log. */
 static bool send_noted(struct relay *relay, enum put_outcome *outcome)
 {
     struct ca_error error = {0};

@@ -5,14 +5,14 @@
 
 // clang-format off
 
-/* The size of a string in UTF-8. The string is converted only if necessary, because octet_length
- * alone does not have to read a large value. */
+/* The size of a string in UTF-8. Conversion is skipped if the database encoding does not require
+ * it, because octet_length can then return the size without reading a large value. */
 #define UTF8_BYTES(text)                                                                    \
     "coalesce(CASE WHEN getdatabaseencoding() IN ('UTF8', 'SQL_ASCII') "                    \
     "THEN octet_length(" text ") ELSE octet_length(convert_to(" text ", 'UTF8')) END, 0) "
 
-/* The size of a row's strings and data. Each tag counts for 2 bytes more than it takes in the text
- * form of the array. */
+/* The size of a row's strings and data. The size of the tags is estimated as the length of the
+ * array's text form, plus 2 bytes per tag. */
 #define ROW_BYTES                                                                           \
     "(" UTF8_BYTES("key") "+ " UTF8_BYTES("ctype") "+ " UTF8_BYTES("tags::text")            \
     "+ 2 * cardinality(tags) + " UTF8_BYTES("headers::text") "+ " UTF8_BYTES("data")        \
@@ -20,7 +20,7 @@
 
 #define LAST_ID_OF(xid) "(SELECT max(id) FROM changeagent.outbox WHERE xid = " xid ") "
 
-/* The first 1024 of the rows that a query selects, as struct batch_row. */
+/* Selects the first 1024 rows of `query` by id, with the columns of struct batch_row. */
 #define BATCH_ROWS(query)                                                                   \
     "WITH first AS MATERIALIZED (" query " ORDER BY id LIMIT 1024), "                       \
     "ends AS MATERIALIZED (SELECT xid, " LAST_ID_OF("each.xid") "AS last_id "               \
@@ -29,10 +29,12 @@
 
 #define CURRENT_XMAX "(SELECT pg_snapshot_xmax(pg_current_snapshot())) "
 
-/* The rows below id $1 that were not visible in snapshot $2. A snapshot lists only the open
- * transactions below its xmax; all transactions from xmax on are invisible too. Rows that were
- * restored from another server can have an xid that this server has not reached yet; the comparison
- * with CURRENT_XMAX excludes them. `id + 0` keeps the planner from using the primary key. */
+/* Selects the rows below id $1 that were not visible in snapshot $2. The first SELECT covers the
+ * transactions that the snapshot lists as in progress. The second covers the transactions from the
+ * snapshot's xmax on, which are also invisible but not listed.
+ *
+ * The comparison with CURRENT_XMAX excludes rows that were restored from another server with an xid
+ * that this server has not reached yet. `id + 0` keeps the planner from using the primary key. */
 #define LATE_ROWS(columns)                                                                  \
     "SELECT " columns "FROM changeagent.outbox WHERE id + 0 < $1::bigint "                  \
     "AND xid = ANY (ARRAY(SELECT pg_snapshot_xip($2::pg_snapshot))) UNION ALL "             \
@@ -48,7 +50,8 @@
  * current oid are locked.
  *
  * Returns whether all locks were taken, the current oid, the outbox table's filenode, the server's
- * start time, and the snapshot. The filenode and start time identify the table's contents. */
+ * start time, and the snapshot. The caller uses the filenode and start time to detect a TRUNCATE, a
+ * restore or a failover. */
 #define TRY_LOCKS(try_lock)                                                                 \
     "SELECT CASE WHEN NOT " try_lock "(" LOCK_CLASS ", 1) THEN false "                      \
     "WHEN NOT " try_lock "(coalesce(nullif($1::oid, 0), relay)::int, 0) THEN false "        \
@@ -57,7 +60,8 @@
     "pg_current_snapshot()::text "                                                          \
     "FROM (SELECT to_regclass('changeagent.relay')::oid) AS tables (relay)"
 
-/* The subqueries and IS TRUE in REMOVE leave the planner no choice but the primary key. */
+/* The name and SQL of each statement. REMOVE uses subqueries and IS TRUE to force the planner to
+ * look rows up by primary key. */
 #define STATEMENT_TABLE(X)                                                                  \
     X(LOCK_FOR_SESSION, TRY_LOCKS("pg_try_advisory_lock"))                                  \
     X(LOCK_FOR_TRANSACTION, TRY_LOCKS("pg_try_advisory_xact_lock_shared"))                  \
@@ -109,11 +113,15 @@ enum statement {
     "SELECT pg_catalog.set_config(name, value, " is_local ") FROM (VALUES " settings ") "   \
     "AS settings (name, value) WHERE pg_catalog.current_setting(name, true) IS NOT NULL; "
 
-/* Sequential and bitmap scans are disabled: a queue table alternates between empty and full, so its
+/* The settings for every connection.
+ *
+ * Sequential and bitmap scans are disabled: a queue table alternates between empty and full, so its
  * statistics mislead the planner, and every statement has an index to use. Commits are synchronous,
  * because a put must not be sent before its record in changeagent.relay would survive a failover.
- * Text of an SQL_ASCII database is read unchecked, so that the log rejects invalid text and the
- * error is reported with the id of the row. */
+ *
+ * For an SQL_ASCII database, the client encoding is also SQL_ASCII, so that PostgreSQL does not
+ * validate the text. Invalid UTF-8 is instead rejected when it is written to the log, where the
+ * relay can report the error with a row id. */
 #define SETTINGS                                                                            \
     "('search_path', 'pg_catalog'), ('enable_seqscan', 'off'), ('enable_bitmapscan', 'off'), " \
     "('jit', 'off'), ('plan_cache_mode', 'force_generic_plan'), ('synchronous_commit', 'on'), " \
@@ -131,8 +139,9 @@ enum statement {
     "('tcp_user_timeout', '10000'), ('idle_session_timeout', '15s')")
 
 /* Begins a transaction, with locks that serialize the transactions of all relays and block
- * TRUNCATE. A restore locks the two tables in the other order; the short timeout makes the relay
- * give way before PostgreSQL reports a deadlock to the restore. */
+ * TRUNCATE. A database restore locks the two tables in the opposite order, so it can deadlock with
+ * the relay. The short lock_timeout makes the relay's transaction fail first, before PostgreSQL
+ * would abort the restore. */
 #define BEGIN_WITH(settings)                                                                \
     "BEGIN ISOLATION LEVEL READ COMMITTED; " settings                                       \
     "SELECT pg_advisory_xact_lock(" LOCK_CLASS ", 2); "                                     \
