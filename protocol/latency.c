@@ -14,7 +14,8 @@ static uint64_t load(const uint64_t *counter)
     return __atomic_load_n(counter, __ATOMIC_RELAXED);
 }
 
-/* There is only one writer, so no locked instruction is needed. */
+/* Only one thread updates a histogram, so a load followed by a store is enough, and no atomic
+ * increment is needed. */
 void latency_add(struct latency *latency, uint64_t duration_us)
 {
     uint32_t at = 0;

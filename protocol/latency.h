@@ -28,8 +28,8 @@ void latency_add(struct latency *latency, uint64_t duration_us);
  * sum. */
 const char *latency_counter_name(const char *name, uint32_t position, char text[LATENCY_NAME_SIZE]);
 
-/* Appends a map with `counters` and the counters of the histogram. There may be at most 64 in
- * total, because wire_check rejects a larger map. */
+/* Appends a msgpack map that holds the caller's `counters`, followed by the counters of the
+ * histogram. There may be at most 64 counters in total, because wire_check rejects a larger map. */
 void latency_pack(const struct latency *latency, const char *name,
                   const struct wire_counter *counters, uint32_t count, struct bytes *out);
 

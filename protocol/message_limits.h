@@ -1,7 +1,8 @@
-/* message_limits.h - the sizes that messages share with the log, and the bounded list of texts.
+/* message_limits.h - size constants used by both messages and the log, and a bounded list of
+ * strings.
  *
- * Nothing here depends on messages.def. A file that needs no message includes this header instead
- * of message.h, so that it is not compiled again when a message changes. */
+ * Nothing here depends on messages.def. A file that needs no message definitions includes this
+ * header instead of message.h, so that it is not compiled again when a message changes. */
 #ifndef PROTOCOL_MESSAGE_LIMITS_H
 #define PROTOCOL_MESSAGE_LIMITS_H
 
@@ -11,10 +12,11 @@ enum {
     TEXTS_MAX = 64,
     CLUSTER_ID_SIZE = 16,
     TXID_SIZE = 16,
-    FRAME_BYTES_MAX = 10 << 20, /* of a message between processes or between servers */
+    /* The maximum size of a message between processes or between servers. */
+    FRAME_BYTES_MAX = 10 << 20,
 };
 
-/* A bounded list of texts. */
+/* A list of at most TEXTS_MAX strings. */
 struct texts {
     struct span at[TEXTS_MAX];
     uint32_t count;

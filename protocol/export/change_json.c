@@ -118,7 +118,7 @@ enum dialect {
     ALL = 7
 };
 
-/* The fields of a line are checked in this order. */
+/* The fields of a line in a dump or import file are checked in this order. */
 enum field {
     FIELD_ID,
     FIELD_TS,
@@ -344,8 +344,8 @@ static enum err take_data_base64(struct reader *reader, struct span value)
 /* clang-format off */
 static const struct {
     const char *name;
-    /* `known` has the formats that accept the field, and `used` has the formats that read its
-     * value. A format that is only in `known` ignores the field. */
+    /* Two sets of input formats. The formats in `known` accept the field. Of these, the formats in
+     * `used` parse its value, and the others ignore it. */
     enum dialect known, used;
     enum err (*take)(struct reader *reader, struct span value);
     const char *rule; /* the error message if the field is invalid in a line of a file */

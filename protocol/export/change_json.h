@@ -5,16 +5,16 @@
  *
  * Empty fields are omitted, except for the data. JSON data is written to `data` unchanged, except
  * that line breaks become spaces. Other UTF-8 is written to `data_text`, and anything else to
- * `data_base64`. `data` is never used if the change has a content type other than JSON. Numbers are
- * never converted. Dump files use a different format (dump_json.h), from which a change can be
- * restored with its hash. */
+ * `data_base64`. `data` is never used if the change has a content type other than JSON. Numbers in
+ * the data are copied as text, so they are never rounded. Dump files use a different format
+ * (dump_json.h), from which a change can be restored with its hash. */
 #ifndef PROTOCOL_EXPORT_CHANGE_JSON_H
 #define PROTOCOL_EXPORT_CHANGE_JSON_H
 
 #include "common/json_out.h"
 #include "protocol/log/change.h"
 
-/* Appends the object, without line breaks. An id or time of 0 is left out. */
+/* Appends the change to `out` as a JSON object on one line. `_id` and `_ts` are omitted if 0. */
 void change_json_write(uint64_t id, uint64_t ts, const struct change *change, struct bytes *out);
 
 /* Writes the fields of a change, except for its data, into the current JSON object. */
@@ -31,8 +31,8 @@ bool change_json_is_json(struct span ctype, struct span data);
 
 enum { CHANGE_JSON_WRONG_MAX = 256 };
 
-/* A parsed change. Its spans point into `texts` or into the input. A zeroed struct counts as
- * closed. */
+/* A parsed change. Its spans point into `texts` or into the input. It is safe to call
+ * change_json_close on a zeroed struct. */
 struct change_json {
     struct change change;
     struct bytes texts;
@@ -51,14 +51,15 @@ MUST_USE enum err change_json_read(struct change_json *json, struct span value,
  * accepted, without surrounding whitespace. The change does not point into the line, and its key,
  * ctype and tags are followed by a NUL.
  *
- * A line of a dump (dump_json.h) must have everything that the hash covers: id, time or ts, hash,
- * type, tags and data. `time` takes precedence over `ts`, because other programs may round the
- * large number in `ts`. Unknown names are ignored.
+ * If `is_dump` is true, the line comes from a dump (dump_json.h), and must have the fields needed
+ * to verify the change's hash: id, time or ts, hash, type, tags and data. `time` takes precedence
+ * over `ts`, because other programs may round the large number in `ts`. Unknown fields are ignored.
  *
- * Any other line is a change to be imported. Fields that the log assigns are ignored, and
- * everything else may be missing or null. If `data` is not a string, its JSON text is the data; in
- * a line with `_id`, the JSON text is used even for a string. An unknown name is rejected, because
- * its value would be lost.
+ * If `is_dump` is false, the line is a change to be imported. Fields that the log assigns are
+ * ignored, and everything else may be missing or null. A string in `data` is decoded, and any other
+ * JSON value is stored as its JSON text. As an exception, a line with `_id` is taken to be gateway
+ * output, where `data` is always JSON, so a string keeps its quotes. An unknown field is rejected,
+ * because its value would be lost.
  *
  * Returns ERR_BAD_REQUEST with the reason in `wrong`. The caller closes `json` even after an
  * error. */

@@ -7,8 +7,9 @@
 #include <stdio.h>
 
 /* Removes the group's and others' permissions from `file` if `change` is private. Call this before
- * writing the change. Pipes and devices are left unchanged. If the mode cannot be set, the dump is
- * still useful, so this only warns on stderr, and sets `*has_warned` so that it warns only once. */
+ * writing the change. Pipes and devices are left unchanged. A failure to set the mode only causes a
+ * warning on stderr, because the dump is still useful. The warning sets `*has_warned`, which
+ * suppresses further warnings. */
 void dump_mode_restrict(FILE *file, const struct change *change, bool *has_warned);
 
 #endif

@@ -3,8 +3,8 @@
 #include "common/text.h"
 #include "protocol/wire.h"
 
-/* This string is prepended to the signed message, so that the signature is valid only for a
- * certificate. */
+/* This string is prepended to the signed message, so that the signature cannot be reused for
+ * anything other than a certificate. */
 static const char purpose[] = "changeagent certificate 1\n";
 static const char form[] = "it is corrupt, or was made by a newer version";
 

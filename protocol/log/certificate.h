@@ -4,9 +4,9 @@
  * A certificate is a 64-byte Ed25519 signature followed by the body, a msgpack map {key, role,
  * name, until, read, write, changes_s, bytes_s, limits, read_keys, write_keys}. Its text form is
  * base64url. Permissions are given as tag patterns, called terms, and as key prefixes (terms.h).
- * The last three fields are left out unless they are set, because older servers reject them. There
- * is no start time, so that a server with a slow clock does not reject a new certificate. This
- * module does not check for revocation. */
+ * The fields limits, read_keys and write_keys are omitted unless they are set, because older
+ * servers reject these fields. There is no start time, so that a server with a slow clock does not
+ * reject a new certificate. This module does not check for revocation. */
 #ifndef PROTOCOL_LOG_CERTIFICATE_H
 #define PROTOCOL_LOG_CERTIFICATE_H
 
@@ -19,8 +19,8 @@ enum {
     CERTIFICATE_TEXT_MAX = 4096,
     CERTIFICATE_NAME_MAX = 100,
     CERTIFICATE_SERVER_NAME_MAX = 63,   /* a server's name becomes its member name */
-    CERTIFICATE_SHORT_NAME_MAX = 32,    /* the name limit below feature level 9 */
-    CERTIFICATE_AUTHORITIES_MAX = 2,    /* two are trusted while the authority is replaced */
+    CERTIFICATE_SHORT_NAME_MAX = 32,    /* the longest name before feature level 9 */
+    CERTIFICATE_AUTHORITIES_MAX = 2,    /* the old and the new authority, during a rotation */
     CERTIFICATE_WARNING_S = 30 * 86400, /* warnings begin this long before expiry */
 };
 
@@ -35,7 +35,7 @@ struct certificate {
     struct span name;
     uint64_t until; /* seconds since 1970 */
     struct terms read, write;
-    uint64_t changes_s, bytes_s; /* rate limits per second, on each node; 0: no limit */
+    uint64_t changes_s, bytes_s; /* rate limits per second on each node; 0 means unlimited */
     struct client_limits limits;
     struct key_prefixes read_keys, write_keys;
 };
@@ -75,7 +75,8 @@ MUST_USE enum err certificate_verify(struct span text, const struct authorities 
                                      struct bytes *body, const char **reason);
 
 /* Parses the body of a certificate. Returns ERR_DENIED, with a static message in `*reason`, if the
- * body is invalid. An unknown field makes it invalid, because the field might be a restriction. */
+ * body is invalid. A body with an unknown field is rejected, because the field might be a
+ * restriction that this version cannot enforce. */
 MUST_USE enum err certificate_read(struct span body, struct certificate *certificate,
                                    const char **reason);
 

@@ -41,8 +41,8 @@ bool client_limits_parse(struct client_limits *limits, struct span text, const c
 void client_limits_encode(const struct client_limits *limits, struct bytes *out);
 
 /* Reads a map written by client_limits_encode, whose header is `map` and whose pairs follow in
- * `rest`. An unknown name is skipped, so that a version that adds a limit can sign certificates for
- * older servers. Returns false if the map is invalid. */
+ * `rest`. Unknown limit names are skipped, so that an older server still accepts a certificate that
+ * contains a limit added in a newer version. Returns false if the map is invalid. */
 bool client_limits_decode(const struct wire_value *map, struct span *rest,
                           struct client_limits *limits);
 

@@ -2,13 +2,15 @@
  * tag or prefix.
  *
  * In the body of a put, `expect` is an array of maps {"key" or "tag": text, "id": integer}. Such a
- * condition holds if the newest change with that key or tag has this id; 0, the default, requires
- * that there is no such change. From feature level 4 on there is also {"prefix": text, "id":
- * integer}, which holds if no key under the prefix has changed after that id. From
- * CONDITIONS_LEVEL_CURSORS on, each condition can also have a field "history" with 16 hex digits.
- * This is the history id that the log had when the client read the change id; a restore gives the
- * log a new history id. The conditions are evaluated when the entry is applied
- * (storage/apply/apply_conditions.h). */
+ * condition holds if the newest change with that key or tag has this id; an id of 0, the default,
+ * requires that there is no such change. From feature level 4 on there is also {"prefix": text,
+ * "id": integer}, which holds if no key under the prefix has changed after that id.
+ *
+ * From feature level CONDITIONS_LEVEL_CURSORS on, each condition can also have a field "history"
+ * with 16 hex digits. The log has a history id, which changes with every restore. The field holds
+ * the history id at the time when the client read the change id.
+ *
+ * The conditions are evaluated when the entry is applied (storage/apply/apply_conditions.h). */
 #ifndef PROTOCOL_LOG_CONDITIONS_H
 #define PROTOCOL_LOG_CONDITIONS_H
 
@@ -18,7 +20,8 @@
 enum {
     CONDITIONS_LEVEL_CURSORS = 8,
     CONDITIONS_MAX = 1024,
-    /* The limit for prefix conditions, each of which costs much more than a key condition. */
+    /* The maximum number of prefix conditions in a put. It is lower than CONDITIONS_MAX, because a
+     * prefix costs much more to check than a key. */
     CONDITIONS_PREFIXES_MAX = 128,
     /* The maximum number of conditions while the cluster's feature level is lower than
      * CONDITIONS_LEVEL_CURSORS. */
@@ -32,8 +35,10 @@ struct condition {
     bool is_tag;      /* `name` is a tag, not a key or a prefix */
     struct span name; /* borrowed from the body of the put */
     uint64_t id;
-    bool is_prefix;   /* `name` is a key prefix */
-    uint64_t history; /* the log's history id (cursor.h) when `id` was read; 0 matches any */
+    bool is_prefix; /* `name` is a key prefix */
+    /* The log's history id (cursor.h) at the time when `id` was read. If 0, the history id is not
+     * checked. */
+    uint64_t history;
 };
 
 /* Validates `expect`, which must be well-formed msgpack, and counts its conditions. Returns

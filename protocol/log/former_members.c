@@ -10,8 +10,8 @@
 #include <limits.h>
 #include <stdio.h>
 
-/* The first line of the file has the history id. Each further line has the fields of a member, with
- * spaces between them, and all but the endpoint in hex. */
+/* The first line of the file has the history id. Each further line has the fields of one struct
+ * former_member, separated by spaces. All fields except the endpoint are in hex. */
 enum { LINE_BYTES_MAX = 3 * 17 + 2 * MEMBERS_KEY_SIZE + 1 + MEMBERS_ENDPOINT_MAX + 1 };
 
 static const char file_name[] = "identity/former-members";

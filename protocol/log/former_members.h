@@ -2,9 +2,9 @@
  * their removal.
  *
  * The list is stored in the file identity/former-members on the node where the command ran. The
- * file also records the node's history id, which changes with each restore or forced start. The
- * list applies only while the node still has that id, so after a restore into the same directory,
- * no member is told that it was removed. */
+ * file also records the node's history id, which changes with each restore or force-new-cluster.
+ * The list is ignored once the node has a different history id. A list that is left over after a
+ * restore into the same directory therefore causes no notifications. */
 #ifndef PROTOCOL_LOG_FORMER_MEMBERS_H
 #define PROTOCOL_LOG_FORMER_MEMBERS_H
 
@@ -13,7 +13,8 @@
 enum { FORMER_MEMBERS_MAX = 2 * MEMBERS_ACTIVE_MAX };
 
 struct former_member {
-    /* The history id that the removed member has, and the history id that replaced it. */
+    /* `history` is the history id from before force-new-cluster, which the removed member still
+     * has. `successor` is the new history id that the command assigned. */
     uint64_t history, successor;
     /* The incarnation of the local node while its history id was `history`. An incarnation
      * identifies one lifetime of a data directory. */

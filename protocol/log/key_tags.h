@@ -22,7 +22,8 @@ struct key_tags {
 void key_tags_open(struct key_tags *table, const uint8_t hash_key[16]);
 void key_tags_close(struct key_tags *table);
 
-/* Copies the key and its tags, which must not be borrowed from this table. */
+/* Sets the tags of a key. The key and the tags are copied, and must not point into this table's own
+ * memory. */
 void key_tags_set(struct key_tags *table, struct span key, const struct texts *tags);
 
 /* Returns false if the key was not set. The tags are borrowed until the table changes. */

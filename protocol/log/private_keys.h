@@ -3,8 +3,8 @@
  *
  * The filter is a Bloom filter with one hash function. A key is added whenever a private change to
  * it is applied, and state_source.h adds the keys that were already private at startup. No key is
- * ever removed, so the filter only saves reads and never changes a result. The api process keeps a
- * copy, which storage updates through FEED messages. */
+ * ever removed, so there are no false negatives. A false positive only costs a read of state.db.
+ * The api process keeps a copy of the filter, which storage updates through FEED messages. */
 #ifndef PROTOCOL_LOG_PRIVATE_KEYS_H
 #define PROTOCOL_LOG_PRIVATE_KEYS_H
 
@@ -14,7 +14,7 @@ enum { PRIVATE_KEYS_BITS = 1 << 20 };
 
 /* A zeroed filter reports that any key may be private. */
 struct private_keys {
-    uint8_t *bits; /* NULL: no key was added */
+    uint8_t *bits; /* NULL until the first key is added */
     /* The positions of the set bits, 4 bytes each, in the order in which they were set. */
     struct bytes numbers;
     bool is_complete; /* the private keys of state.db have been added */

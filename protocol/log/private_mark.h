@@ -1,6 +1,7 @@
 /* private_mark.h - the header that marks a value as private.
  *
- * It tells programs how to store and show the value. It is not a permission. */
+ * This header of a change tells programs how to store and show the value. It does not restrict who
+ * may read the value. */
 #ifndef PROTOCOL_LOG_PRIVATE_MARK_H
 #define PROTOCOL_LOG_PRIVATE_MARK_H
 

@@ -15,8 +15,8 @@ enum { TAG_BYTES_MAX = 256 };
 bool tag_check(struct span tag, const char **reason);
 
 /* Like tag_check(), but for a search or permission term, which is either a tag or a wildcard (PATH/
- * followed by a star). A star anywhere else is rejected, because it would match only a literal
- * star. */
+ * followed by a star). A star anywhere else is rejected, because it would look like a wildcard but
+ * match only a literal star. */
 bool tag_check_term(struct span term, const char **reason);
 
 #endif

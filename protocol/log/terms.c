@@ -18,9 +18,9 @@ bool terms_add(struct terms *terms, struct span term, const char **reason)
     return true;
 }
 
-/* `tag` may itself be a wildcard term (PATH/ followed by a star). This needs no special case: it
- * begins with PATH/, so it is covered by the identical term and by the wildcards of all parent
- * paths. */
+/* `tag` may itself be a wildcard term (PATH/ followed by a star). Matching a wildcard as an
+ * ordinary tag gives the right result: because it begins with PATH/, it is covered by the same
+ * wildcard and by the wildcards of all parent paths. */
 bool terms_cover(const struct terms *terms, struct span tag)
 {
     bool covered = terms->all;

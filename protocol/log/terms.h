@@ -40,8 +40,9 @@ bool terms_let_read(const struct terms *terms, const struct texts *tags);
 
 /* Returns true if the change may be written: the terms allow everything, or the change has a tag
  * and the terms cover its key and all of its tags. A deletion needs no tag, because it inherits
- * tags (inheritance.h); the caller checks that the feature level supports this. Such a deletion
- * must have no data, since the inherited tags may lie outside the terms. */
+ * tags (inheritance.h); the caller checks that the feature level supports this. A deletion without
+ * tags must have no data, because the client could otherwise write data under inherited tags that
+ * its terms do not cover. */
 bool terms_let_write(const struct terms *terms, const struct change *change);
 
 /* ---- permissions by key ---------------------------------------------------------------------- */
@@ -53,24 +54,25 @@ struct key_prefixes {
     struct texts list;
 };
 
-/* Returns false if the prefix is empty, ends in a star, is longer than KEY_PREFIX_MAX, or is not
- * UTF-8 without control characters; `*reason` is then set to a static message. */
+/* Returns false if the prefix is empty, ends in a star, is longer than KEY_PREFIX_MAX, is not valid
+ * UTF-8, or contains control characters; `*reason` is then set to a static message. */
 bool key_prefix_check(struct span prefix, const char **reason);
 
 /* Returns true if the prefix does not end in a slash. Tools warn about such a prefix, because
  * "flags" also covers "flagship". */
 bool key_prefix_is_open_ended(struct span prefix);
 
-/* Adds one prefix. Returns false if key_prefix_check rejects it or there are more than TERMS_MAX;
- * `*reason` is then set to a static message. */
+/* Adds one prefix. Returns false if key_prefix_check rejects it or the list already has TERMS_MAX
+ * prefixes; `*reason` is then set to a static message. */
 bool key_prefixes_add(struct key_prefixes *prefixes, struct span prefix, const char **reason);
 
 /* Returns true if a key, or the prefix of a request, lies within one of the prefixes. */
 bool key_prefixes_cover(const struct key_prefixes *prefixes, struct span key_or_prefix);
 
-/* Returns true if the prefixes allow this change: its key lies within one of them, and `write`
- * covers every tag that it has. A deletion without tags must have no data, as in terms_let_write.
- * A change can be written if this function or terms_let_write allows it. */
+/* Returns true if the prefixes allow this change: the change's key begins with one of the prefixes,
+ * and the terms in `write` cover all of the change's tags. A deletion without tags must have no
+ * data, as in terms_let_write. A change can be written if this function or terms_let_write allows
+ * it. */
 bool key_prefixes_let_write(const struct key_prefixes *prefixes, const struct terms *write,
                             const struct change *change);
 

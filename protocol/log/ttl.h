@@ -1,7 +1,7 @@
-/* ttl.h - PURE: the time to live of a key, which is a header of its newest change.
+/* ttl.h - PURE: the time to live of a key, which is stored in a header of the key's newest change.
  *
- * Because it is a header, hashes, dumps and older clients need no new field. storage/apply/expiry.h
- * decides when keys expire. */
+ * Using a header avoids a new field in changes, so hashes, dumps and older clients are unaffected.
+ * storage/apply/expiry.h decides when keys expire. */
 #ifndef PROTOCOL_LOG_TTL_H
 #define PROTOCOL_LOG_TTL_H
 
@@ -19,7 +19,8 @@ enum {
 /* Returns the TTL in seconds, or 0 if the change has no valid TTL. */
 uint64_t ttl_of(const struct change *change);
 
-/* Returns a static message that says what is wrong with the TTL of a change, or NULL. */
+/* Returns a static message that says what is wrong with the TTL of a change. Returns NULL if the
+ * TTL is valid or absent. */
 const char *ttl_check(const struct change *change);
 
 #endif

@@ -1,10 +1,12 @@
 /* watch_position.h - PURE: the progress of a watch.
  *
  * A node keeps no state for a watch. A watch is "synced" when the client's copy of the keys equals
- * the state at one change id. Until the next such point, the client receives its position in the
- * opaque field `resume`, and can send it to any node to continue. At each position, the client's
- * copy agrees with the state at `id` for every key that has not changed since, except for keys that
- * a scan has yet to reach. storage/reads/read_watch.c advances the position. */
+ * the state at one change id. While the watch is not synced, each reply carries a watch_position,
+ * encoded in the opaque field `resume`. The client can send that field to any node to continue.
+ *
+ * A watch may first scan the current keys, and then follows the log. At each position, the client's
+ * copy of a key agrees with the state at `id`, unless the key has changed after `id` or the scan
+ * has not reached the key yet. storage/reads/read_watch.c advances the position. */
 #ifndef PROTOCOL_LOG_WATCH_POSITION_H
 #define PROTOCOL_LOG_WATCH_POSITION_H
 
@@ -22,14 +24,16 @@ struct watch_position {
     enum watch_phase phase;
     uint8_t cluster[CLUSTER_ID_SIZE];
     uint64_t history;
-    uint64_t id;    /* the log is read from here, after a scan if there is one */
+    /* The change id after which the watch reads the log, once any scan has finished. */
+    uint64_t id;
     uint64_t since; /* the id that WATCH_DIFFERENCE compares against */
     /* The client's copy may contain changes up to this id, so it cannot be synced at a lower id. */
     uint64_t seen;
-    /* The id at which the watch will be synced even if newer changes keep arriving, or 0 if it is
-     * not chosen yet. It is always the last change of a put. */
+    /* The change id that the watch must reach to be synced, or 0 if not chosen yet. A fixed target
+     * lets the watch become synced even if newer changes keep arriving. The target is always the
+     * last change of a put. */
     uint64_t target;
-    struct span after; /* borrowed: the last key that the scan has passed */
+    struct span after; /* the scan continues after this key; the memory is borrowed */
 };
 
 void watch_position_encode(const struct watch_position *position, struct bytes *out);
@@ -37,8 +41,8 @@ void watch_position_encode(const struct watch_position *position, struct bytes *
 /* Returns ERR_BAD_REQUEST if the bytes are not a position. */
 MUST_USE enum err watch_position_decode(struct span bytes, struct watch_position *position);
 
-/* Returns the change id that a node must have applied, in the position's history, before it can
- * continue the watch. */
+/* Returns the change id that a node must have applied before it can continue the watch. The id
+ * refers to the log identified by `position->history`; a restore gives the log a new history id. */
 static inline uint64_t watch_position_needed_id(const struct watch_position *position)
 {
     return max_u64(position->id, max_u64(position->seen, position->target));

@@ -1,7 +1,8 @@
 /* bound_endpoint.h - a listening descriptor that is handed to a socket of libzmq.
  *
- * We bind it ourselves (listener.h), so that all endpoints accept the same addresses and can wait
- * for an address that the machine does not have yet. */
+ * The descriptor is bound by listener.h rather than by libzmq. As a result, all endpoints support
+ * the same address formats, and can listen on an IP address that is not yet assigned to the
+ * machine. */
 #ifndef PROTOCOL_NET_BOUND_ENDPOINT_H
 #define PROTOCOL_NET_BOUND_ENDPOINT_H
 
@@ -15,7 +16,7 @@ struct bound_endpoint {
     bool is_lost; /* the ipc:// socket file was removed, and could not be recreated yet */
 };
 
-/* Returns the errors of listener_open. */
+/* Starts listening on `endpoint`. Returns the same errors as listener_open. */
 MUST_USE enum err bound_endpoint_open(struct bound_endpoint *bound, const char *endpoint);
 void bound_endpoint_close(struct bound_endpoint *bound);
 
@@ -23,8 +24,9 @@ void bound_endpoint_close(struct bound_endpoint *bound);
  * options. Returns ERR_SYSTEM if no descriptor is free. */
 MUST_USE enum err bound_endpoint_attach(const struct bound_endpoint *bound, void *socket);
 
-/* Binds an ipc:// path again if it was removed, as cleaners of /tmp do. Returns true if it did; the
- * caller must then attach the endpoint again. Existing connections are not affected. */
+/* Recreates the socket file of an ipc:// endpoint if the file was removed, for example by a program
+ * that cleans /tmp. Returns true if the file was recreated; the caller must then attach the
+ * endpoint again. Existing connections are not affected. */
 bool bound_endpoint_restore(struct bound_endpoint *bound);
 
 /* Returns the path of an ipc:// endpoint, or NULL if it has none. */

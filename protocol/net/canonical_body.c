@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 struct pair {
-    struct span name;  /* the content of the key */
-    struct span whole; /* the key and its value */
+    struct span name;  /* the map key; for a string, without its msgpack header */
+    struct span whole; /* the encoded key, followed by the encoded value */
     bool is_first;
 };
 

@@ -1,8 +1,9 @@
 /* canonical_body.h - PURE: encodes the body of a put that a client has sent as a map.
  *
- * A retry is recognized by the bytes of its body, and languages such as Perl and Go reorder maps.
- * The body is therefore re-encoded in a canonical form. Every server version must produce the same
- * bytes, because a retry may reach another node. */
+ * The server recognizes a retried put by the bytes of its body, but clients in languages such as
+ * Perl and Go may order the keys of a map differently on each attempt. The body is therefore
+ * re-encoded in a canonical form. Every server version must produce the same bytes, because a retry
+ * may reach another node. */
 #ifndef PROTOCOL_NET_CANONICAL_BODY_H
 #define PROTOCOL_NET_CANONICAL_BODY_H
 

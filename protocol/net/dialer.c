@@ -60,7 +60,9 @@ static void set_up(struct dialer *dialer)
     dialer->state = DIALER_UP;
     dialer->retry_ms = dialer->options->retry_ms;
     dialer->unproven = 0;
-    dialer->attempts--; /* this address works, so it is the first to try next time */
+    /* Undo the increment in connect_to, so that the next attempt starts with this working
+     * address. */
+    dialer->attempts--;
     dialer->options->up(dialer->owner);
 }
 
@@ -76,8 +78,9 @@ static void on_event(void *owner, enum channel_event event, int fd)
 }
 
 /* Returns true if the server seems to have aborted the handshake because of a wrong CURVE key. A
- * server that objects to a key aborts immediately, whereas a frozen server aborts only at its
- * handshake timeout, which is one second in earlier releases. */
+ * server aborts immediately if a key is wrong, so an early abort counts as a key problem. A frozen
+ * server also aborts, but only at its handshake timeout, which is one second in older server
+ * versions. OBJECTION_MS is just below that timeout. */
 static bool has_objected(const struct dialer *dialer)
 {
     bool is_early = clock_now_ms() - dialer->began_ms < OBJECTION_MS + dialer->allowance_ms / 2;
@@ -156,7 +159,8 @@ static enum err begin_attempt(struct dialer *dialer)
     return ERR_NONE;
 }
 
-/* Polls the lookup, and connects once it is done. Successive attempts use the addresses in turn. */
+/* Polls the name lookup, and connects once it is done. If the name has several addresses,
+ * successive attempts cycle through them. */
 static enum err check_lookup(struct dialer *dialer)
 {
     struct address found[ADDRESSES_MAX];
@@ -177,8 +181,9 @@ static enum err check_lookup(struct dialer *dialer)
     return connect_to(dialer, &found[dialer->attempts % count]);
 }
 
-/* Returns ERR_TIMEOUT unless a pending event changes the state. If this process was paused, the
- * awaited event may have arrived without being read. */
+/* Called when the connect or handshake timer expires. Reads pending events first, because the
+ * awaited event may have arrived while this process was paused. Returns ERR_TIMEOUT if the state is
+ * still unchanged. */
 static enum err check_progress(struct dialer *dialer)
 {
     enum dialer_state before = dialer->state;

@@ -1,8 +1,9 @@
 /* dialer.h - a ZeroMQ DEALER socket that keeps one connection to an endpoint open.
  *
- * Each attempt uses a new socket. Left to itself, libzmq gives up silently after a protocol error,
- * resolves names in its I/O thread, where a slow name server would delay all connections, and tries
- * only one address of a name. A new socket also carries no message over from the old connection. */
+ * Each connection attempt uses a new socket, because libzmq's own reconnection has three problems.
+ * It gives up silently after a protocol error. It resolves names in the I/O thread, where a slow
+ * name server would delay all connections. And it tries only one address of a name. A new socket
+ * also carries no message over from the old connection. */
 #ifndef PROTOCOL_NET_DIALER_H
 #define PROTOCOL_NET_DIALER_H
 
@@ -13,7 +14,8 @@
 /* Handlers may close the dialer. */
 struct dialer_options {
     void (*up)(void *owner);
-    /* The connection was up and has ended. Its last messages have been handled. */
+    /* Called when an established connection has ended, after its last messages have been
+     * handled. */
     void (*down)(void *owner);
     /* Called for each received message and ping, like the handlers in channel.h. */
     void (*message)(void *owner, struct span body);
@@ -28,7 +30,7 @@ struct dialer_options {
     /* The timeout for TCP to acknowledge sent data, or 0 for no limit. tcp_path_allowance_ms() is
      * added to it. */
     uint32_t acknowledge_ms;
-    /* The pause between attempts doubles up to the maximum. */
+    /* The pause between attempts starts at `retry_ms`, and doubles up to `retry_max_ms`. */
     uint32_t retry_ms, retry_max_ms;
 };
 
@@ -50,27 +52,28 @@ struct dialer {
     const struct dialer_options *options;
     void *owner;
     const char *endpoint;
-    const struct keys *keys; /* NULL: without CURVE */
+    const struct keys *keys; /* NULL if CURVE encryption is not used */
     const uint8_t *server_key;
     struct address_lookup *lookup;
     const char *lookup_failure; /* why the last lookup failed; NULL if it succeeded */
     struct address address;     /* the address of the current attempt */
     struct tcp_path path;       /* the current connection, once it is established */
-    uint32_t allowance_ms;      /* tcp_path_allowance_ms, as last measured */
+    /* The time added to timeouts to allow for a distant server (tcp_path_allowance_ms). */
+    uint32_t allowance_ms;
     uint32_t timer, retry_ms, attempts, unproven;
     uint64_t began_ms; /* when the current attempt began */
     bool is_rejected;  /* the server rejected our key in the current attempt */
 };
 
-/* The first attempt is made in the next turn of the event loop. The options, the endpoint and the
- * keys are borrowed until the dialer is closed; both keys may be NULL. Returns ERR_CONFIG if
- * `endpoint` is invalid. */
+/* Starts connecting to `endpoint`. The first attempt is made in the next iteration of the event
+ * loop. The options, the endpoint and the keys are borrowed until the dialer is closed; `keys` and
+ * `server_key` may be NULL. Returns ERR_CONFIG if `endpoint` is invalid. */
 MUST_USE enum err dialer_open(struct dialer *dialer, struct loop *loop, const char *endpoint,
                               const struct keys *keys, const uint8_t *server_key,
                               const struct dialer_options *options, void *owner);
 
-/* Closes the dialer without calling `down`. If `lingers` is true, flushed messages are still sent
- * for a short time. */
+/* Closes the dialer without calling `down`. If `lingers` is true, libzmq keeps trying for a short
+ * time to deliver the messages that were already flushed to the socket. */
 void dialer_close(struct dialer *dialer, bool lingers);
 
 /* If the dialer is pausing between two attempts, shortens that pause to the minimum. */
