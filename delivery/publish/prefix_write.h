@@ -1,6 +1,6 @@
 /* prefix_write.h - writes any number of changes under a prefix, or rehearses the write as a dry
- * run. The changes are sent in one put if they fit, and otherwise in several puts guarded by a
- * marker (prefix_steps.h). */
+ * run. The changes are sent in one put if they fit. Otherwise they are sent in several puts, and a
+ * marker key shows that the prefix is incomplete until the last put (prefix_steps.h). */
 #ifndef DELIVERY_PUBLISH_PREFIX_WRITE_H
 #define DELIVERY_PUBLISH_PREFIX_WRITE_H
 
@@ -10,24 +10,27 @@
 #include "delivery/publish/prefix_steps.h"
 #include "protocol/log/conditions.h"
 
-/* Everything is borrowed. */
+/* Describes one write. All pointers are borrowed from the caller. */
 struct prefix_write {
     struct ca *ca;
     const char *prefix; /* ends in / */
     const struct change_limits *limits;
     const struct prefix_changes *changes;
-    uint64_t base;                    /* the prefix must be unchanged after this id */
-    uint64_t history;                 /* history id of `base` (struct cursor); 0: not compared */
+    uint64_t base; /* the prefix must be unchanged after this id */
+    /* The log's history id when `base` was read, to detect a restore. 0 skips this check. */
+    uint64_t history;
     const struct prefix_needs *needs; /* may be NULL */
-    bool is_large;                    /* false: one put, even if the cluster will reject it */
-    const char *tree;                 /* stored in the marker to identify this publish */
+    /* Allows several puts. If false, all changes are sent in one put, even if that put exceeds the
+     * cluster's limits. */
+    bool is_large;
+    const char *tree; /* stored in the marker to identify this publish */
     /* The markers that exist at `base`, or NULL if there are none. The markers that the changes
      * need are added to this set. The caller has checked with prefix_markers_find_foreign that it
      * may take over the existing markers. */
     struct prefix_markers *markers;
-    /* An optional extra change and condition. They are added to the put after which the publish
-     * cannot be withdrawn: the single put of a small publish, or the PREFIX_STEP_BEGIN put of a
-     * large one. */
+    /* An optional extra change and condition. Both are added to the put that makes the publish
+     * irrevocable: the single put of a small publish, or the PREFIX_STEP_BEGIN put of a large
+     * one. */
     const struct change *extra;
     const struct condition *extra_condition;
     /* Reports how many changes are done. May be NULL. */
@@ -36,13 +39,15 @@ struct prefix_write {
 };
 
 struct prefix_outcome {
-    /* The result of the last put, or of the first failure. A failure of the temporary file is also
-     * reported as CA_NOMEM. */
+    /* The result of the last put, or of the first failure. An I/O error on the temporary file that
+     * holds the changes is reported as CA_NOMEM. */
     struct ca_result result;
-    enum prefix_verdict verdict; /* after CA_CONFLICT, as with prefix_batch_write */
+    enum prefix_verdict verdict; /* the cause of a CA_CONFLICT; see prefix_batch_write */
     bool is_extra_unmet;         /* `extra_condition` caused the conflict */
-    bool has_begun;              /* `extra` was written; after a failure, the marker remains */
-    bool is_undone;              /* after a failure, the markers were deleted again */
+    /* True once the put that carries `extra` has succeeded. If a later put fails, the marker key
+     * remains. */
+    bool has_begun;
+    bool is_undone; /* after a failure, the markers were deleted again */
     uint32_t put_count;
     struct prefix_edit_totals edits; /* changes by other clients during the write */
 };
@@ -59,9 +64,9 @@ void prefix_write_rehearse(const struct prefix_write *write, struct ca_result *r
  */
 void prefix_write_run(const struct prefix_write *write, struct prefix_outcome *outcome);
 
-/* Scans a prefix at `id`, for a caller that has not scanned it already. Records its markers in
- * `markers`, which must be open, and adds the keys of its locks to `locks`. Returns an error of
- * ca_scan_at. */
+/* Scans a prefix at `id`, for a caller that has not scanned it already. Records the marker keys
+ * under the prefix in `markers`, which must be open, and adds the keys that are used as locks
+ * (row_lock.h) to `locks`. Returns an error of ca_scan_at. */
 enum ca_code prefix_write_read_keys(struct ca *ca, const char *prefix, uint64_t id,
                                     struct prefix_markers *markers, struct string_table *locks);
 

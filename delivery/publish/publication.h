@@ -6,18 +6,21 @@
 #include "delivery/publish/prefix_batch.h"
 #include "delivery/publish/prefix_write.h"
 
-/* Set the first two members, and zero the rest. It must not be moved after it is opened. */
+/* Set the first two members, and zero the rest. The struct must not be moved after it is opened. */
 struct publication {
-    struct ca *ca; /* linearizable; it is closed with the publication */
+    struct ca *ca; /* a linearizable client handle, closed by publication_close */
     const char *prefix;
     struct prefix_batch batch;
-    struct prefix_markers markers; /* the caller records the markers that it reads */
+    /* The keys that mark an unfinished publish under the prefix (prefix_marker.h). The caller adds
+     * the markers that it finds while reading the prefix. */
+    struct prefix_markers markers;
     /* Identifies the files being published. The caller sets it, and a large publish stores it in
      * its marker key (prefix_marker.h). */
     char tree[PREFIX_MARKER_TREE_SIZE];
     uint32_t put_count;
     struct prefix_edit_totals edits; /* changes by other clients during the last write */
-    /* The change at which the prefix is read; after a write, the last change written. */
+    /* The change id at which the prefix is read. A successful write advances `id` to the last
+     * change written. */
     uint64_t id;
     char cursor[CURSOR_TEXT_MAX]; /* the cursor for `id` */
 };
@@ -36,11 +39,11 @@ uint64_t publication_history(const struct publication *target);
 bool publication_has_work(const struct publication *target);
 
 /* Adds a deletion of each existing marker to the batch. If the writer that created a marker is
- * still running, the deletion makes its next put fail. */
+ * still running, the deletion makes that writer's next put fail. */
 void publication_delete_markers(struct publication *target);
 
-/* Returns a prefix_write for all changes of the batch, which must not use `in_parts`. The result
- * borrows from the publication. */
+/* Returns a prefix_write for all changes of the batch. The publication must have been opened
+ * without `in_parts`. The result borrows from the publication. */
 struct prefix_write publication_writer(struct publication *target,
                                        const struct prefix_needs *needs);
 

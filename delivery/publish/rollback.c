@@ -28,8 +28,9 @@ static enum ca_code keep_mark(const struct differences *differences, struct diff
     return CA_OK;
 }
 
-/* A key that a Consul session held at the earlier point and has since released counts as an
- * ordinary key. Its earlier value is restored, but without the session. */
+/* Decides what the rollback does with one key. Locks are skipped, with one exception: if a Consul
+ * session held the key at the rollback target and has since released it, the key's earlier value is
+ * restored without the session. */
 static enum rollback_action choose_action(const struct difference *difference)
 {
     const struct ca_row *from = difference->from, *to = difference->to;
@@ -111,7 +112,8 @@ enum ca_code rollback_next(struct differences *differences, struct difference *d
     return code;
 }
 
-/* If the rollback headers would exceed the header limits, the value is restored without them. */
+/* The headers that record the rollback are omitted if adding them would exceed the header limits.
+ * The value is still restored. */
 void rollback_change(const struct differences *differences, const struct difference *difference,
                      uint64_t undone_id, const char *message, struct bytes *headers,
                      struct change *change)

@@ -1,6 +1,6 @@
 /* rollback.h - decides what a rollback does with each key.
  *
- * The changes are collected in a put of prefix_put.h. */
+ * The resulting changes are assembled into a put request by prefix_put.h. */
 #ifndef DELIVERY_PUBLISH_ROLLBACK_H
 #define DELIVERY_PUBLISH_ROLLBACK_H
 
@@ -8,20 +8,20 @@
 #include "protocol/log/change.h"
 
 enum rollback_action {
-    ROLLBACK_KEEP,    /* the key is the same at both points */
+    ROLLBACK_KEEP,    /* the key is the same now as at the rollback target */
     ROLLBACK_SKIP,    /* the key is a lock (row_lock.h), or would be restored as a lock */
     ROLLBACK_RESTORE, /* the key is set to `difference->to` */
 };
 
-/* If the rollback target lies in the middle of a large publish (prefix_marker.h), moves it back to
- * the last complete state, and sets `*inside` to the original target id. Returns an error of
- * ca_get_key_at. */
+/* If the rollback target lies in the middle of a large publish (prefix_marker.h), moves the target
+ * back to the last complete state of the prefix, and sets `*inside` to the original target id.
+ * Returns an error of ca_get_key_at. */
 enum ca_code rollback_resolve_point(struct differences *differences, uint64_t *inside);
 
-/* Returns the next key as differences_next_key does, and what to do with it. In `differences`,
- * `from` is the current state and `to` is the earlier state. A private key stays private, even if
- * it has been deleted. Marker keys (prefix_marker.h) get ROLLBACK_KEEP, and are left to the
- * caller. */
+/* Returns the next key as differences_next_key does, and sets `*action` to what the rollback does
+ * with that key. In `differences`, `from` is the current state and `to` is the earlier state. A
+ * private key stays private, even if it has been deleted. Marker keys (prefix_marker.h) get
+ * ROLLBACK_KEEP, and are left to the caller. */
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action);
 

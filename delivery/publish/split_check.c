@@ -28,7 +28,8 @@ static bool covers(const struct ca_validator *validator, const struct change *fi
 }
 
 /* Sends a dry run of a put with a dummy value, to see whether a validator rejects it. ERR_DENIED is
- * ignored: a client without permission to write the key can only be previewing the publish. */
+ * not treated as a failure: a client that may not write the key can only preview the publish, so it
+ * cannot bypass a validator. */
 static bool probe(struct split_check *check, const struct change *file, bool *is_covered)
 {
     char prefix[CHANGE_KEY_MAX + 1];

@@ -1,8 +1,8 @@
 /* split_check.h - finds out whether a validator covers a file that is about to be stored in parts.
  *
- * The validator would see the parts, but never the file. Only operators may list validators. Any
- * other client sends a dry run that writes a dummy value to the file's key, and so detects a
- * validator only if it rejects that value. */
+ * Such a validator could not check the file, because it would only see the individual parts. Only
+ * operators may list validators. Any other client sends a dry run that writes a dummy value to the
+ * file's key. The dry run detects a validator only if the validator rejects the dummy value. */
 #ifndef DELIVERY_PUBLISH_SPLIT_CHECK_H
 #define DELIVERY_PUBLISH_SPLIT_CHECK_H
 
@@ -19,8 +19,8 @@ struct split_check {
     struct ca_error error;
 };
 
-/* Returns true if the difference creates the index key of a split file. It then sets `*name` to the
- * file's own key. That span is borrowed from the difference. */
+/* Returns true if the difference creates the index key of a split file. In that case, sets `*name`
+ * to the key that the file would have if it were not split. `*name` borrows from the difference. */
 bool split_check_begins_file(const struct difference *difference, struct span *name);
 
 /* Sets `*is_covered` if a validator applies to the key and the tags in `file`. Returns false, with

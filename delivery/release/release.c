@@ -136,8 +136,8 @@ void release_apply_presence(struct release *release, const struct presence_map *
                             uint64_t age_ms)
 {
     bool is_complete = presence->gap_count == 0 && !presence->is_starting;
-    /* Report ages are measured in log time, which stands still while nothing is written, so the
-     * idle time since then is added to them. */
+    /* Report ages are measured up to the log time of the consumer listing, but that time stands
+     * still while nothing is written. Add the time for which the log has been idle. */
     uint64_t idle_ms = sub_or_zero(presence->now_ns, release->consumers.all.now) / 1000000;
     for (size_t i = 0; i < release->report_count; i++) {
         struct release_report *report = &release->reports[i];
@@ -258,7 +258,8 @@ enum ca_code release_watch_slice(struct ca *ca, const char *key, struct ca_page 
     const struct ca_row *row = code == CA_OK ? ca_page_row(*page, 0) : NULL;
     if (code != CA_OK || (row != NULL && span_is(SPAN_OF(row->key), key)))
         return code;
-    ca_page_close(*page); /* the prefix body/1 also matches body/10 */
+    /* A different key matched: for example, the prefix body/1 also matches body/10. */
+    ca_page_close(*page);
     return CA_NOT_FOUND;
 }
 
@@ -355,8 +356,8 @@ static bool shrink_puts(const struct ca_error *error, uint32_t *most)
     return *most > 0 && strcmp(error->name, err_name(ERR_LIMIT)) == 0;
 }
 
-/* Writes as many lists as fit into one put, starting at `first` and at most `most`. Returns the
- * number of lists sent. */
+/* Writes the machine lists (release_roster.h) that fit into one put, starting with list number
+ * `first`. Sends no more than `most` lists. Returns the number of lists sent. */
 static uint32_t put_some_lists(struct ca *ca, const char *prefix,
                                const struct release_action *action, const struct bytes *lists,
                                uint32_t first, uint32_t most, struct ca_result *result)
@@ -424,11 +425,12 @@ enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_
     return put_changes(ca, prefix, plan_change, &change, 1, result);
 }
 
-/* Writes the key of a slice or a list. */
+/* A function that builds the name of a numbered key. The key holds either a slice (one piece of the
+ * release's stored changes) or a machine list. */
 typedef void key_writer(const char *prefix, uint64_t number, char key[RELEASE_KEY_SIZE]);
 
 /* Counts the stored slices or lists by binary search, because a scan would download their values.
- * They are written in ascending order and deleted in descending order, so the existing keys are
+ * The keys are written in ascending order and deleted in descending order, so the existing keys are
  * always numbered from 0 without gaps. */
 static enum ca_code count_keys(struct ca *ca, const char *prefix, key_writer *write_key,
                                uint64_t *count)

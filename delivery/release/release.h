@@ -1,8 +1,8 @@
 /* release.h - reads and aborts the staged release of a prefix.
  *
  * release_plan.h explains the plan, the stages and the promotion. The body of a release is its list
- * of changes, which is stored in slices (release_body.h). Use a linearizable handle. Functions that
- * return enum ca_code leave the detail in ca_last_error. */
+ * of changes. The body is stored in several keys, called slices (release_body.h). Use a
+ * linearizable handle. Functions that return enum ca_code leave the detail in ca_last_error. */
 #ifndef DELIVERY_RELEASE_RELEASE_H
 #define DELIVERY_RELEASE_RELEASE_H
 
@@ -17,7 +17,7 @@ struct release {
     struct release_plan plan;
     uint64_t change, written_ns; /* id and log time of the plan's last write; 0 if absent */
     uint64_t history, head;      /* the cluster's history id and head, read after the plan */
-    /* From release_read_reports, in the order of the consumers' names. */
+    /* The machines' reports, sorted by consumer name. Filled in by release_read_reports. */
     struct release_report *reports;
     size_t report_count;
     /* The number of machines that signed off (left the fleet) during another release. They are not
@@ -30,24 +30,25 @@ struct release {
  * error. */
 enum ca_code release_read(struct release *release, struct ca *ca, const char *prefix);
 
-/* Reads the machine lists of a large release. Until then, its plan has no machines. */
+/* Loads the machines of a release that stores their names in separate keys, the machine lists
+ * (release_roster.h). The plan of such a release has no machines until this function is called. */
 enum ca_code release_read_machines(struct release *release, struct ca *ca, const char *prefix);
 
-/* Reads what the machines have answered to the plan that was written as `change`.
- * release_read_reports is for the release that was read last, and release_read_answers for the
- * release `id`. */
+/* These functions read the machines' answers to the version of the plan that has the change id
+ * `change`. release_read_reports reads the answers for `release->plan`, and release_read_answers
+ * for the release with the given `id`. */
 enum ca_code release_read_reports(struct release *release, struct ca *ca, const char *prefix,
                                   uint64_t change);
 enum ca_code release_read_answers(struct release *release, struct ca *ca, const char *prefix,
                                   const char *id, uint64_t change);
 
-/* Sets `is_silent` in the reports of machines that no member has heard from recently. `age_ms` is
- * the time since `presence` was read from the members. */
+/* Sets `is_silent` in the reports of machines that no cluster member has heard from recently.
+ * `age_ms` is the time since `presence` was read from the members. */
 void release_apply_presence(struct release *release, const struct presence_map *presence,
                             uint64_t age_ms);
 
-/* For status output: reads the machines of the plan that was read last, their reports, and whether
- * the members still hear from them. */
+/* Reads the data for status output: the machines of `release->plan`, their reports, and whether the
+ * cluster still hears from each machine. */
 enum ca_code release_read_status(struct release *release, struct ca *ca, const char *prefix);
 void release_close(struct release *release);
 
@@ -57,10 +58,11 @@ bool release_is_open(const struct release *release);
  * was restored. */
 const char *release_state(const struct release *release);
 
-/* Returns "ready", "checking", "left_out" or "silent" while the publisher is asking which machines
- * are ready; "passed", "failed", "trying", "silent" or "left" for an admitted machine;
- * "unaffected"; "waiting" for a machine of a later stage or round, and "left_out" for a machine
- * that no stage includes. Returns "idle" if the release is not open. */
+/* Returns the machine's state for status output. While the publisher is asking which machines are
+ * ready, the state is "ready", "checking", "left_out" or "silent". A machine that was admitted to a
+ * stage is "passed", "failed", "trying", "silent" or "left". Any other machine is "unaffected" if
+ * the change does not alter its files, "waiting" if it will be admitted later, or "left_out" if it
+ * has dropped out or no stage includes it. Returns "idle" if the release is not open. */
 const char *release_machine_state(const struct release *release,
                                   const struct release_report *report);
 
@@ -98,22 +100,25 @@ enum ca_code release_put_plan(struct ca *ca, const char *prefix,
 enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_change,
                                const struct release_slice *slice, struct ca_result *result);
 
-/* Deletes all slices and lists, if `plan_change` is still the last change of the plan's key. */
+/* Deletes all slices and machine lists, if `plan_change` is still the last change of the plan's
+ * key. */
 enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t plan_change,
                                  struct ca_result *result);
 
-/* Deletes the prefix's marker key (prefix_marker.h) if it is older than the change `before` and is
- * only a claim, which means that its writer has changed no key. An interrupted large promotion
- * leaves such a claim. `result->last_id` is 0 if nothing was deleted. */
+/* Deletes the prefix's marker key (prefix_marker.h) if the marker is a claim and is older than the
+ * change `before`. A claim is a marker whose writer has reserved the prefix but has not changed any
+ * key. An interrupted large promotion leaves such a claim. `result->last_id` is 0 if nothing was
+ * deleted. */
 enum ca_code release_delete_claim(struct ca *ca, const char *prefix, uint64_t before,
                                   struct ca_result *result);
 
 struct release_abort {
-    const char *id;     /* only this release; NULL: any */
+    const char *id;     /* id of the release to abort, or NULL for any release */
     const char *reason; /* stored in the aborted plan */
-    bool keeps_claim;   /* set if the caller deletes the claim marker with its own changes */
-    /* The results. The outcome is RELEASE_OUTCOME_ABORTED even if the release was already
-     * aborted. */
+    /* Leave the claim marker in place, because the caller deletes it along with its own changes. */
+    bool keeps_claim;
+    /* release_abort sets the remaining fields. The outcome is RELEASE_OUTCOME_ABORTED even if the
+     * release was already aborted. */
     enum release_outcome outcome;
     char aborted_id[RELEASE_ID_SIZE]; /* set only if this call aborted the release */
     char found_id[RELEASE_ID_SIZE];   /* id of the stored plan, if any */

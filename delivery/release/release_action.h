@@ -12,7 +12,7 @@ enum release_outcome {
     RELEASE_OUTCOME_EXPIRED,
     RELEASE_OUTCOME_VOID,     /* the cluster was restored */
     RELEASE_OUTCOME_MISSING,  /* there is no release */
-    RELEASE_OUTCOME_OTHER,    /* another release is open, or the id differs */
+    RELEASE_OUTCOME_OTHER,    /* the stored release is not the requested release */
     RELEASE_OUTCOME_OUTDATED, /* the prefix changed before the plan was written */
     RELEASE_OUTCOME_AWAITS_APPROVAL,
     /* The intent is RELEASE_INTENT_APPROVE, but the release has not reached an `approve` stage. */
@@ -28,18 +28,18 @@ enum release_step {
     RELEASE_STEP_WRITE_BODY, /* replace the stored changes (release_body.h) with the new ones */
     RELEASE_STEP_PROMOTE,    /* write the stored changes to the prefix, together with `plan` */
     RELEASE_STEP_STOP,
-    /* Write `plan`, which aborts another release, and wait for that release's machines to
-     * revert. */
+    /* Abort another release by writing `plan`, and wait for that release's machines to revert. */
     RELEASE_STEP_SUPERSEDE,
 };
 
-/* A zeroed action is empty. Close `plan` at the end. */
+/* A zeroed action is empty. The owner must free `plan` with release_plan_close. */
 struct release_action {
     enum release_step step;
     struct release_plan plan;
-    bool writes_lists;    /* write the machine lists (release_roster.h) before `plan` */
-    uint64_t plan_change; /* every put requires that this is the last change of the plan's key */
-    bool checks_prefix;   /* the put also requires that the prefix is unchanged since plan.base */
+    bool writes_lists; /* write the machine lists (release_roster.h) before `plan` */
+    /* Each put of this action succeeds only if the last change of the plan's key has this id. */
+    uint64_t plan_change;
+    bool checks_prefix; /* the put also requires that the prefix is unchanged since plan.base */
     enum release_outcome outcome; /* set for RELEASE_STEP_STOP */
 };
 

@@ -52,9 +52,9 @@ static void queue_close(struct queue *queue)
     bytes_free(queue->at);
 }
 
-/* Returns how many machines are left out when stage sizes are computed. Once the machines have been
- * surveyed on whether the change affects them, unaffected machines count neither toward filling a
- * stage nor toward the total to which a percentage applies. */
+/* Returns how many machines are left out when stage sizes are computed. After the machines have
+ * been asked whether the change affects them, the unaffected machines are left out: they do not
+ * fill a stage, and percentages apply only to the other machines. */
 static size_t count_excluded(const struct release_plan *plan)
 {
     return plan->survey == RELEASE_SURVEY_DONE ? release_plan_count(plan, RELEASE_ROLE_UNAFFECTED)
@@ -73,8 +73,9 @@ static bool wants(const struct release_stage *stage, const char *name, size_t ta
     return taken < size;
 }
 
-/* Assigns a stage to each machine in the queue. A plan from an older publisher is left unchanged,
- * because it lists too few machines to recompute its percentages. */
+/* Assigns a stage to each machine in the queue. A plan written by an older version of the publisher
+ * is left unchanged. Such a plan does not list every ready machine, so the sizes of its percentage
+ * stages cannot be recomputed. */
 static void assign(struct release_plan *plan, const struct queue *queue)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];

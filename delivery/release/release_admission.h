@@ -8,14 +8,17 @@
 
 #include "delivery/format/release_plan.h"
 
-/* Assigns each waiting machine to the stage that will admit it if no other machine drops out. */
+/* Assigns each waiting machine to the stage that is expected to admit it, assuming that no machine
+ * drops out. */
 void release_admission_assign(struct release_plan *plan);
 
-/* Assigns the stages, and admits the next round of machines in the current stage. */
+/* Assigns the waiting machines to stages, and admits the next round of the current stage. A round
+ * is the group of machines admitted together; `plan->at_once` limits its size. */
 void release_admission_admit(struct release_plan *plan);
 
 /* Admits one waiting machine to the current stage: the first eligible machine of the earliest
- * stage. `is_eligible` has an entry for each machine of the plan; NULL allows all. */
+ * stage. `is_eligible` has an entry for each machine of the plan; if it is NULL, every machine is
+ * eligible. */
 void release_admission_admit_one(struct release_plan *plan, const bool *is_eligible);
 
 /* Assigns a roster position (release_roster.h) to each machine that lacks one. The positions within

@@ -18,8 +18,9 @@ enum {
 
 /* ---- the facts ------------------------------------------------------------------------------- */
 
-/* Looks up the last plan of this run's release in the history of the plan's key. The next release
- * may replace the plan before a waiting publisher has seen how its own release ended. */
+/* Finds out how this publisher's release ended, by searching the past values of the plan's key.
+ * This is needed because the next release may overwrite the plan before this publisher has read the
+ * final version. */
 static void recall_end(struct release_driver *driver)
 {
     struct release *seen = &driver->seen;
@@ -52,9 +53,10 @@ static void survey_presence(struct release_driver *driver)
     driver->surveyed_ms = clock_now_ms();
 }
 
-/* Marks silent machines. While the publisher is asking which machines are ready, also marks a
- * machine as failed if several processes share its name. This leaves the machine out of the
- * release, because one process's answer would hide the failures of the other processes. */
+/* Marks the machines that the cluster no longer hears from as silent. While the publisher is asking
+ * which machines are ready, also marks a machine as failed if several processes share its name.
+ * This leaves the machine out of the release, because one process's answer would hide the failures
+ * of the other processes. */
 static void apply_presence(struct release_driver *driver, const struct release_plan *plan)
 {
     const struct presence_map *presence = &driver->presence;
@@ -84,8 +86,9 @@ static enum ca_code read_answers(struct release_driver *driver, const struct rel
     return code;
 }
 
-/* Returns true if the stored plan's machine lists must be read. They are not needed if this run
- * wrote the plan itself, or if the release ended before this run joined it. */
+/* Returns true if the stored plan's machine lists must be read. The lists are not needed if this
+ * publisher wrote the plan itself, or if the release ended before this publisher took part in
+ * it. */
 static bool needs_machines(const struct release_driver *driver)
 {
     const struct release *seen = &driver->seen;
@@ -107,8 +110,8 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
     enum ca_code code = release_read(seen, ca, prefix);
     if (code != CA_OK)
         return code;
-    /* A failure to read the reports is ignored after a restore, because the change that they were
-     * requested for may no longer exist. Otherwise, read them once more. */
+    /* If reading the reports failed, try once more. After a restore, ignore the failure instead:
+     * the request named a change id that may no longer exist. */
     if (reports_code != CA_OK && seen->history == run->plan.history)
         return release_read_reports(seen, ca, prefix, run->change) == CA_OK ? CA_AGAIN
                                                                             : reports_code;
@@ -140,8 +143,9 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
 
 /* ---- the steps ------------------------------------------------------------------------------- */
 
-/* Pauses grow with the age of the stage and with the number of machines, so that polling puts
- * little load on the node, even during a long stage or with a large fleet. */
+/* Pauses before the next poll. The pause grows with the time since `since_ms` and with the number
+ * of machines, so that polling puts little load on the node, even during a long stage or with a
+ * large fleet. */
 static void pause_since(const struct release_driver *driver, uint64_t since_ms)
 {
     uint64_t now_ms = clock_now_ms();
@@ -322,7 +326,8 @@ static enum release_drive_end confirm_effect(struct release_driver *driver)
 }
 
 /* Waits for another publisher's promotion, and completes it if necessary. If the release was
- * already promoted when this run first read it, there is no publisher to wait for. */
+ * already promoted at our first read, an incomplete promotion is taken over immediately, without
+ * waiting. */
 static enum release_drive_end finish_promotion(struct release_driver *driver)
 {
     struct publication *target = driver->promotion.target;

@@ -8,8 +8,10 @@
 #include "delivery/rollout/presence_map.h"
 
 enum release_drive_end {
-    RELEASE_DRIVE_CONTINUES,   /* never returned by release_drive */
-    RELEASE_DRIVE_CONCLUDED,   /* see `action.outcome`; the results below set `error` */
+    RELEASE_DRIVE_CONTINUES, /* never returned by release_drive */
+    /* The result is in `action.outcome`. For the values below, except RELEASE_DRIVE_REPLACED, the
+     * driver's `error` has the cause. */
+    RELEASE_DRIVE_CONCLUDED,
     RELEASE_DRIVE_UNSTARTED,   /* the dry run of the promotion has failed */
     RELEASE_DRIVE_GAVE_UP,     /* the release may still be open */
     RELEASE_DRIVE_UNCONFIRMED, /* another publisher promoted the release; a later read failed */
@@ -25,19 +27,21 @@ enum release_drive_end {
  * `run` has not been updated yet. At RELEASE_EVENT_STOP, `action` has the outcome.
  *
  * After an abort, and after the step RELEASE_STEP_SUPERSEDE, the driver waits for the machines to
- * revert. `aborted` is then the aborted plan, and `seen` has the answers for release_rules_return.
- * At each RELEASE_EVENT_REVERTING, `done` of `total` machines have reverted; RELEASE_EVENT_REVERTED
- * ends the wait, and precedes RELEASE_EVENT_STOP. */
+ * revert. Once this wait begins, `aborted` holds the aborted plan, and `seen` holds the machines'
+ * reports. Pass both to release_rules_return to get a machine's progress. At each
+ * RELEASE_EVENT_REVERTING, `done` of `total` machines have reverted; RELEASE_EVENT_REVERTED ends
+ * the wait, and precedes RELEASE_EVENT_STOP. */
 struct release_driver {
     struct release_run *run;
     struct release_promotion promotion;
     struct release seen;
     struct release_action action;
     struct release_plan aborted;
-    struct ca_error error;        /* may be CA_OK if `promotion.is_body_lost` is set */
-    uint64_t reached_ms;          /* when the release's state was last read */
-    uint32_t rounds;              /* number of times that state has been read */
-    struct presence_map presence; /* as of `surveyed_ms` */
+    struct ca_error error; /* may be CA_OK if `promotion.is_body_lost` is set */
+    uint64_t reached_ms;   /* when the release's state was last read */
+    uint32_t rounds;       /* number of times the release's state was read */
+    /* When the cluster last heard from each machine, as of `surveyed_ms`. */
+    struct presence_map presence;
     uint64_t surveyed_ms;
     bool has_promoted;
 };

@@ -46,8 +46,8 @@ static enum ca_code read_previous(struct release_log *log, const char *key,
     return CA_OK;
 }
 
-/* Sets `name` to the name of the row's writer. If the name is unknown, keeps a non-empty `name`,
- * and otherwise uses the writer's key id. */
+/* Sets `name` to the name of the row's writer. If the writer's name is unknown, an empty `name` is
+ * set to the writer's key id, and a non-empty `name` is left unchanged. */
 static void name_writer(struct release_log *log, const struct ca_row *row,
                         char name[CA_WRITER_FULL_NAME_SIZE])
 {
@@ -71,9 +71,9 @@ static void note_beginning(struct release_log *log, const struct ca_row *row,
     name_writer(log, row, record->writer);
 }
 
-/* Finds the first plan of a release. The plan can be rewritten thousands of times, but always after
- * the change `plan.base`, so searching forward from that change avoids reading the later
- * versions. */
+/* Finds the first version of a release's plan. A plan can have thousands of versions, all written
+ * after the change `plan.base`. The search runs forward from `plan.base`, so that it need not read
+ * the later versions. */
 static enum ca_code find_beginning(struct release_log *log, const char *key,
                                    struct release_record *record)
 {
@@ -143,8 +143,8 @@ enum ca_code release_log_next(struct release_log *log, struct release_record *re
     return code;
 }
 
-/* A release can have thousands of plans, so the first one with the approval is found by bisection.
- */
+/* A plan can have thousands of versions, so a binary search finds the first version that contains
+ * the approval. */
 void release_log_find_approver(struct release_log *log, const struct release_record *record,
                                char name[CA_WRITER_FULL_NAME_SIZE])
 {
@@ -240,8 +240,8 @@ static void compare(const struct reading *reading, const struct ca_row *from,
     reading->visit(reading->owner, &difference);
 }
 
-/* Visits one change. The parts of a large file are skipped, because its index represents the
- * file. */
+/* Visits one change. The parts of a large file are skipped, because the file's index key represents
+ * the whole file. */
 static enum ca_code visit_change(const struct reading *reading, const struct change *change)
 {
     char key[RELEASE_KEY_SIZE];
@@ -259,9 +259,10 @@ static enum ca_code visit_change(const struct reading *reading, const struct cha
     return code == CA_NOT_FOUND ? CA_OK : code;
 }
 
-/* Reads the slices that store the release's changes, and visits each change. For a finished
- * release, the slices are read as of its last plan, because they are deleted only after that plan
- * is written. Returns CA_NOT_FOUND if the slices are missing or do not match the plan. */
+/* Reads the keys that store the release's changes (the slices), and visits each change. The slices
+ * of a finished release are deleted after its final plan is written, so they are read as of the
+ * change that wrote the final plan. Returns CA_NOT_FOUND if the slices are missing or do not match
+ * the plan. */
 static enum ca_code read_body(const struct reading *reading)
 {
     const struct release_record *record = reading->record;

@@ -12,7 +12,7 @@
 
 /* A zeroed record is empty. */
 struct release_record {
-    struct release_plan plan; /* the last version written, with the message and the reason */
+    struct release_plan plan; /* the plan's last version, with the message and any abort reason */
     const char *state;        /* calling, running, promoted, aborted, expired or void */
     bool is_open;
     /* Change id and log time of the release's oldest plan that is still in the log. */
@@ -27,7 +27,8 @@ struct release_record {
 struct release_log {
     struct ca *ca;
     const char *prefix;
-    bool is_partial; /* after the last record, true if older releases may be missing */
+    /* True if older releases may be missing. Valid once release_log_next has returned CA_AGAIN. */
+    bool is_partial;
 
     uint64_t history, before;
     struct ca_page *page;
@@ -39,8 +40,8 @@ struct release_log {
 enum ca_code release_log_next(struct release_log *log, struct release_record *record);
 void release_log_close(struct release_log *log);
 
-/* Sets `name` to the client that last approved the release. It is empty if there was no approval,
- * or if the log does not show the approver. */
+/* Sets `name` to the client that last approved the release. The name is empty if there was no
+ * approval, or if the log does not show the approver. */
 void release_log_find_approver(struct release_log *log, const struct release_record *record,
                                char name[CA_WRITER_FULL_NAME_SIZE]);
 
@@ -49,11 +50,12 @@ void release_log_find_approver(struct release_log *log, const struct release_rec
 enum ca_code release_log_find(struct ca *ca, const char *prefix, const char *id,
                               struct release_record *record);
 
-/* Calls `visit` for each key that the release changes, in the order of its changes. This also works
- * after the release has ended. The difference is borrowed during the call. The parts of a large
- * file are skipped. Do not show the data of a difference for which difference_is_secret returns
- * true. `*is_available` is false, and nothing is visited, if the log no longer has the changes or
- * the state before them, or if the publisher never stored all the changes. */
+/* Calls `visit` for each key that the release changes, in the order in which the changes are
+ * stored. This also works after the release has ended. The difference is borrowed during the call.
+ * The parts of a large file are skipped. Do not show the data of a difference for which
+ * difference_is_secret returns true. `*is_available` is false, and nothing is visited, if the log
+ * no longer has the changes or the state before them, or if the publisher never stored all the
+ * changes. */
 enum ca_code release_log_diff(struct ca *ca, const char *prefix,
                               const struct release_record *record,
                               void (*visit)(void *owner, const struct difference *difference),
@@ -66,9 +68,9 @@ enum ca_code release_log_diff_some(struct ca *ca, const char *prefix,
                                    void (*visit)(void *owner, const struct difference *difference),
                                    void *owner, bool *is_available);
 
-/* Checks whether the keys that a release has changed are still as it left them. `change` is the
- * change that wrote the promoted plan. Returns CA_TRUNCATED if the prefix was written since, and
- * the log no longer has the release. */
+/* Checks whether the keys that a release has changed still have the values that the release gave
+ * them. `change` is the change that wrote the promoted plan. Returns CA_TRUNCATED if the prefix was
+ * written after the promotion, and the log no longer has the release. */
 enum ca_code release_log_is_in_effect(struct ca *ca, const char *prefix,
                                       const struct release_plan *plan, uint64_t change,
                                       bool *is_in_effect);

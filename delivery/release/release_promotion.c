@@ -18,7 +18,8 @@ static void fail(struct prefix_outcome *outcome, struct ca *ca)
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-/* Reads the marker of the prefix. `*id` is 0 if there is no marker. */
+/* Reads the marker key, which shows that the prefix is being written in several puts
+ * (prefix_marker.h). `*id` is 0 if there is no marker. */
 static enum ca_code read_marker(const struct publication *target, uint64_t *id,
                                 struct prefix_marker *marker)
 {
@@ -33,8 +34,9 @@ static enum ca_code read_marker(const struct publication *target, uint64_t *id,
     return code == CA_NOT_FOUND ? CA_OK : code;
 }
 
-/* Compares the keys under the prefix with the plan's fingerprint. This is the fallback when the
- * cluster has discarded the deletions or old values that a check of the log needs. */
+/* Compares the keys under the prefix with the plan's fingerprint. This is the fallback if the log
+ * cannot show whether the prefix has changed, because the cluster has discarded deletions or old
+ * values. */
 static enum ca_code compare_fingerprint(const struct publication *target,
                                         const struct release_plan *plan, struct span ignored,
                                         struct prefix_check *check)
@@ -80,8 +82,9 @@ static enum ca_code examine_log(const struct release_promotion *promotion,
     return compare_fingerprint(target, plan, bytes_span(&ignored), check);
 }
 
-/* If the check is inconclusive, `unchanged_to` does not advance, so the condition of the promotion
- * still covers the changes that were not examined. */
+/* If the check is inconclusive, `unchanged_to` does not advance. The promotion requires that the
+ * prefix is unchanged after `unchanged_to`, so it still detects any change that this check did not
+ * examine. */
 enum ca_code release_promotion_check(struct release_promotion *promotion,
                                      const struct release_plan *plan, uint64_t head,
                                      bool *has_changed)
@@ -132,7 +135,7 @@ void release_promotion_rehearse(struct release_promotion *promotion,
 
 struct body {
     const struct release_promotion *promotion;
-    struct string_table locks; /* keys that are left out */
+    struct string_table locks; /* keys that are locks, and must not be written */
     struct prefix_changes changes;
 };
 
@@ -167,8 +170,8 @@ static bool read_changes(struct release_promotion *promotion, const struct relea
 }
 
 /* Repeats the dry run before a promotion of several puts, because a validator may have been added
- * since the release began. If it rejected one of the later puts, the release would already be
- * promoted, and could be neither finished nor aborted. */
+ * since the release began. If that validator rejected one of the later puts, the release would
+ * already be promoted, and could be neither finished nor aborted. */
 static bool rehearse_again(const struct release_promotion *promotion,
                            const struct prefix_write *write, struct prefix_outcome *outcome)
 {
@@ -179,8 +182,9 @@ static bool rehearse_again(const struct release_promotion *promotion,
     return outcome->result.error.code == CA_OK;
 }
 
-/* Writes the release's stored changes to the prefix. `terms` supplies the base, and the extra
- * change with its condition. */
+/* Writes the release's stored changes to the prefix. The caller sets the write's preconditions in
+ * `terms`. For a new promotion, `terms->extra` is the change that stores the promoted plan; it is
+ * NULL when an interrupted promotion is resumed. */
 static void write_body(struct release_promotion *promotion, const struct release_plan *plan,
                        const struct prefix_write *terms, struct prefix_outcome *outcome)
 {
@@ -198,7 +202,7 @@ static void write_body(struct release_promotion *promotion, const struct release
         return;
     }
     /* Skip locked keys only when resuming an interrupted promotion, which must finish. A new
-     * promotion fails instead if a lock was taken after the diff. */
+     * promotion fails instead if a lock was taken after the release's changes were computed. */
     if (write.extra != NULL)
         string_table_clear(&body.locks);
     if (!read_changes(promotion, plan, &body, outcome))

@@ -8,7 +8,8 @@
 #include "delivery/release/release.h"
 
 /* How long a marker key (prefix_marker.h) may stay unchanged before its writer is presumed dead. A
- * live writer rewrites its marker with every put, which is far more often. */
+ * live writer rewrites its marker with every put, and its puts follow each other much faster than
+ * this. */
 enum { RELEASE_PROMOTION_PATIENCE_MS = 60000 };
 
 /* The progress of a publisher. The first five kinds are described in release_drive.h. */
@@ -21,7 +22,7 @@ struct release_event {
         RELEASE_EVENT_REVERTED,
         RELEASE_EVENT_SLICES,  /* `done` of `total` slices of the body are stored */
         RELEASE_EVENT_LOCK,    /* `key` is left out of the promotion, because it is a lock */
-        RELEASE_EVENT_WRITE,   /* `write` begins */
+        RELEASE_EVENT_WRITE,   /* the write described by `write` is about to begin */
         RELEASE_EVENT_CHANGES, /* `done` of `total` changes are rehearsed or written */
         RELEASE_EVENT_END,     /* a rehearsal or a write has ended, successfully or not */
     } kind;
@@ -36,22 +37,24 @@ struct release_promotion {
     void (*on_event)(void *owner, const struct release_event *event);
     void *owner;
     char id[RELEASE_ID_SIZE]; /* id of the release that was checked last */
-    uint64_t unchanged_to;    /* the prefix is unchanged from the base up to this change */
-    char changed_key[CHANGE_KEY_MAX + 1]; /* a key that a check found changed; may be empty */
-    bool is_body_lost;                    /* set if a write has found the body incomplete */
+    /* The prefix is known to be unchanged from the plan's `base` up to this change id. */
+    uint64_t unchanged_to;
+    /* A changed key that release_promotion_check has found; may be empty. */
+    char changed_key[CHANGE_KEY_MAX + 1];
+    bool is_body_lost; /* set if a write has found the body incomplete */
 };
 
 void release_promotion_notify(const struct release_promotion *promotion,
                               struct release_event event);
 
-/* Finds out whether the prefix has changed between the base of the plan and `head`. A marker that
- * was left by a large promotion which was interrupted before it began writing does not count as a
- * change. */
+/* Finds out whether the prefix has changed between the base of the plan and `head`. A large
+ * promotion that is interrupted before it changes any key leaves only its marker key behind. Such a
+ * marker does not count as a change. */
 enum ca_code release_promotion_check(struct release_promotion *promotion,
                                      const struct release_plan *plan, uint64_t head,
                                      bool *has_changed);
 
-/* Performs a dry run of the promotion of the target's changes, in which the cluster checks
+/* Performs a dry run of the promotion, using the changes in `promotion->target`. The cluster checks
  * permissions and runs validators. */
 void release_promotion_rehearse(struct release_promotion *promotion,
                                 const struct release_plan *plan, struct ca_result *result);

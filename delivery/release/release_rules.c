@@ -20,8 +20,9 @@ static void abort_for_change(struct release_action *action, const struct release
                          has_key ? ", at the key " : "", has_key ? key : "");
 }
 
-/* Decides the next step when the stored plan is this publisher's last write. A changed prefix is
- * tested first, because it also makes machines fail, and the abort should name the real cause. */
+/* Decides the next step when the stored plan is this publisher's last write. Checks for a change of
+ * the prefix before evaluating the machines' answers. Such a change also makes machines fail, and
+ * the abort should name the change as the real cause. */
 static void drive(struct release_run *run, const struct release_facts *facts,
                   struct release_action *action)
 {
@@ -55,8 +56,8 @@ static void call_again(struct release_plan *next)
         next->survey = RELEASE_SURVEY_NONE;
 }
 
-/* Returns true if this run's stages match the stored stages that can no longer change: the stages
- * that have passed, and all stages up to the last `approve`. */
+/* Returns true if the requested stages are compatible with the stored plan. The stages that have
+ * passed, and all stages up to the last `approve`, must be the same in both. */
 static bool can_continue(const struct release_run *run, const struct release_plan *stored)
 {
     struct release_stage old[RELEASE_STAGES_MAX], new[RELEASE_STAGES_MAX];
@@ -91,7 +92,8 @@ static void adopt_stages(const struct release_run *run, struct release_plan *nex
     call_again(next);
 }
 
-/* Answers to the stored plan may be old, so the plan is written again and the stage is repeated. */
+/* Repeats the current stage by writing the plan again, because the machines' answers to the stored
+ * plan may be out of date. */
 static struct release_plan *repeat_stage(const struct release_run *run,
                                          struct release_action *action)
 {
@@ -217,9 +219,10 @@ static void stop_at_pass(const struct release_plan *plan, struct release_action 
                                                     : RELEASE_OUTCOME_PASSED);
 }
 
-/* Handles a plan that another publisher has written. This run waits until that publisher stops,
- * which it does at an approval, or once all stages have passed with `no_promote`. A run whose first
- * write lost the race tries again if it has an approval or new options to apply. */
+/* Handles a plan that another publisher has written. We wait until the other publisher ends the
+ * release or pauses it. It pauses at an `approve` stage, or after the last stage if `no_promote` is
+ * set. If our first write of the plan lost a race, and we have an approval or new options to apply,
+ * we try again to take over instead of waiting. */
 static void observe(struct release_run *run, const struct release_facts *facts,
                     struct release_action *action)
 {

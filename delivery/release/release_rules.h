@@ -10,20 +10,22 @@
 #include "delivery/release/release_action.h"
 #include "delivery/release/release_standing.h"
 
-/* The call, in which the publisher asks which machines are ready, ends when no further machine has
- * answered for this long, and no machine is still running its checks. */
+/* In a roll call, the publisher asks which machines are ready. Once enough machines are ready, the
+ * publisher stops waiting for the others if no new answer has arrived for this long and no machine
+ * is still running its checks. */
 enum { RELEASE_QUIET_MS = 5000 };
 
 enum release_intent {
-    RELEASE_INTENT_START, /* starts a release, or resumes an open one of the same files */
+    RELEASE_INTENT_START, /* starts a release, or resumes an open release of the same files */
     RELEASE_INTENT_RESUME,
     RELEASE_INTENT_PROMOTE,
     RELEASE_INTENT_ABORT,
     RELEASE_INTENT_APPROVE, /* approves a release, or resumes it if already approved */
 };
 
-/* The input for a decision. Read the reports first, so that the other facts include any event that
- * caused a machine's answer. */
+/* The input for a decision. The caller must read the reports before the other facts. If a machine's
+ * report was caused by an event such as a change of the prefix, the other facts then show that
+ * event too. */
 struct release_facts {
     uint64_t now_ms;
     const struct release_report *reports; /* one for each known machine */
@@ -31,21 +33,23 @@ struct release_facts {
     /* The number of machines that signed off (left the fleet) during another release. They are not
      * in `reports`. */
     size_t signed_off_count;
-    uint64_t reports_change; /* the plan change that the states in `reports` refer to */
+    uint64_t reports_change; /* change id of the plan version that `reports` answer */
     uint64_t history;
-    /* The stored plan, or NULL if it is missing or invalid. Unless this run wrote it, the caller
-     * must have loaded its machine lists (release_roster.h). A plan that still has ranges instead
-     * of machines is taken to have incomplete lists. */
+    /* The stored plan, or NULL if it is missing or invalid. Unless this publisher wrote the plan,
+     * the caller must have loaded the plan's machine lists (release_roster.h). If
+     * `plan->range_count` is still nonzero, the lists are considered incomplete. */
     const struct release_plan *plan;
     uint64_t plan_change; /* last change of the plan's key; 0 if the key does not exist */
     /* The next two fields refer to the plan that release_rules_subject returns. `is_body_complete`
-     * is needed only until the run has written the plan. */
+     * says whether the release's changes (its body) are fully stored. It is needed only until this
+     * publisher has written the plan. */
     bool has_prefix_changed; /* the prefix changed after the plan's `base` */
     bool is_body_complete;
-    const char *changed_key; /* with `has_prefix_changed`; may be NULL or empty */
+    /* A key that was changed, if `has_prefix_changed` is set. May be NULL or empty. */
+    const char *changed_key;
 };
 
-/* What a repeated `publish` changes in the release that it resumes. */
+/* The options that override the stored plan when a repeated `publish` command resumes a release. */
 struct resume_overrides {
     char stages[RELEASE_STAGES_SIZE];
     uint64_t at_once;
@@ -53,23 +57,25 @@ struct resume_overrides {
 };
 
 /* The state of one run of a publisher. Set `intent` and the inputs that it needs, and zero the
- * rest. RELEASE_INTENT_START needs the whole `plan`, in the state RELEASE_STATE_CALLING. The other
- * intents accept only the release `plan.id`, unless that is empty, and RELEASE_INTENT_ABORT uses
- * `plan.reason` as the reason for the abort. Close `plan` at the end. */
+ * rest. RELEASE_INTENT_START needs the whole `plan`, in the state RELEASE_STATE_CALLING. With the
+ * other intents, `plan.id` selects the release, and an empty id matches any release.
+ * RELEASE_INTENT_ABORT uses `plan.reason` as the reason for the abort. The owner must free `plan`
+ * with release_plan_close. */
 struct release_run {
     enum release_intent intent;
-    /* For RELEASE_INTENT_START. If `supersedes` or `is_empty` is set, an open release of different
-     * files is aborted. */
+    /* If `supersedes` or `is_empty` is set, RELEASE_INTENT_START aborts an open release that
+     * publishes different files. */
     bool supersedes;
     bool is_empty;            /* there is nothing to write */
-    struct release_plan plan; /* as it was last written or seen */
-    uint64_t change;          /* id of this run's last write of the plan; 0: none */
+    struct release_plan plan; /* the plan as this run last wrote or read it */
+    uint64_t change;          /* change id of this run's last write of the plan, or 0 */
     bool has_joined;          /* this run has written the plan, or tried to take it over */
-    bool no_promote;          /* this run's own setting, regardless of the stored plan */
+    /* Stop before the promotion. This run's setting may differ from the stored plan's. */
+    bool no_promote;
     struct resume_overrides overrides;
     bool owns_body;    /* this run began the release, and has yet to write the body */
     uint64_t since_ms; /* when this run last wrote the plan or the body */
-    /* During the call: the number of answers, and when that number last increased. */
+    /* The number of answers to the current roll call, and when that number last increased. */
     uint64_t answers, answered_ms;
 };
 

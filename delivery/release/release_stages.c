@@ -29,8 +29,8 @@ static bool says(const struct view *view, size_t slot, uint64_t answers)
     return view->reports[slot] != NULL && (view->reports[slot]->answers & answers) != 0;
 }
 
-/* The promoted plan omits its machines, to save space in the put that it shares with the
- * changes. */
+/* Makes `action` promote the release. The promoted plan is written in the same put as the release's
+ * changes, so the plan's list of machines is omitted to save space. */
 static void promote(struct release_action *action, const struct release_plan *plan)
 {
     action->step = RELEASE_STEP_PROMOTE;
@@ -86,7 +86,7 @@ static void begin_round(struct release_plan *next)
     next->has_passed = release_plan_awaits_approval(next) && !next->skips_to_promotion;
 }
 
-/* ---- the call -------------------------------------------------------------------------------- */
+/* ---- the roll call --------------------------------------------------------------------------- */
 
 static bool is_ready(const struct release_plan *plan, const struct release_report *report)
 {
@@ -116,10 +116,12 @@ static struct span find_unmet_pattern(const struct view *view)
     return SPAN("", 0);
 }
 
-/* Returns the name of a machine that was restarted after passing a stage, if there are more such
- * machines than tolerated, and otherwise NULL. This check is for older versions of `sync`, which
- * report no flags: if the publisher asks again which machines are ready, such a machine that has
- * passed a stage answers as ready only if it has been restarted. */
+/* Looks for machines that were restarted after passing a stage. Returns the name of one if their
+ * number exceeds the tolerance, and otherwise NULL.
+ *
+ * This check is for older versions of `sync`, which report no answer flags. After passing a stage,
+ * an older `sync` does not answer a repeated roll call (the publisher asking which machines are
+ * ready). If it does answer as ready, it must have been restarted. */
 static const char *find_restarted_machine(const struct view *view)
 {
     const struct release_plan *plan = view->plan;
@@ -193,10 +195,10 @@ static void call(struct release_run *run, const struct view *view, struct releas
 
 /* ---- the survey ------------------------------------------------------------------------------ */
 
-/* If no machine has tried the change, aborts the release unless every known machine has reported
- * that it is unaffected. Machines that signed off (left the fleet) while trying an earlier release
- * count as possibly affected, because that release may have contained the same change. Returns true
- * after an abort. */
+/* Called when no machine has tried the change. Aborts the release unless every known machine has
+ * reported that it is unaffected. Machines that signed off (left the fleet) while trying an earlier
+ * release count as possibly affected, because that release may have contained the same change.
+ * Returns true after an abort. */
 static bool abort_if_untested(const struct view *view, struct release_action *action)
 {
     uint64_t unknown = view->facts->signed_off_count;
@@ -267,9 +269,9 @@ static bool has_lost_pattern(const struct view *view)
            lost == added;
 }
 
-/* Returns the name of a machine that a stage selected by name pattern, and that signed off before
- * it passed a health check, or NULL. The pattern may have selected the only canary of its kind, and
- * the change may be what stopped that machine. */
+/* Looks for a machine that was selected by a stage's name pattern, but signed off (left the fleet)
+ * before passing a health check. Returns its name, or NULL. Losing such a machine aborts the
+ * release: it may be the only canary of its kind, and the change may be what stopped it. */
 static const char *find_unproven_canary(const struct view *view)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -323,9 +325,10 @@ static bool abort_if_shrunk(const struct view *view, struct release_action *acti
     return action->step != RELEASE_STEP_WAIT;
 }
 
-/* Writes a plan that withdraws admitted machines that went away before switching, and returns true
- * if there are any. Such a machine may be switching at this moment, so a replacement is admitted
- * only by a later plan, after the machine's report has been read again. */
+/* If any admitted machines became unavailable before switching to the new version, makes `action`
+ * write a plan that withdraws their admission, and returns true. Such a machine may be switching at
+ * this moment, so a replacement is admitted only by a later plan, after the machine's report has
+ * been read again. */
 static bool withdraw(const struct view *view, struct release_action *action)
 {
     for (size_t i = 0; i < view->plan->machine_count; i++)
@@ -337,9 +340,10 @@ static bool withdraw(const struct view *view, struct release_action *action)
     return false;
 }
 
-/* Returns true if rounds are limited in size and a live machine is still trying the change, and the
- * deadline has not passed. The next round then waits even if the missing answer is within the
- * tolerance, so that rounds do not overlap. */
+/* Returns true if the next round (group of machines admitted together) must wait for a live machine
+ * that is still trying the change. The round waits even if that machine's missing answer could be
+ * tolerated, so that rounds do not overlap. This applies only if `at_once` limits the size of a
+ * round, and only until the deadline. */
 static bool is_round_busy(const struct view *view)
 {
     for (size_t i = 0; view->plan->at_once > 0 && !view->is_late && i < view->plan->machine_count;
@@ -413,8 +417,8 @@ static void run_stage(const struct view *view, struct release_action *action)
 }
 
 /* Records in the in-memory plan which admitted machines have left or are unaffected, because their
- * consumers may expire before the next plan is written. Writing a plan now would restart the time
- * for which the machines must stay healthy. */
+ * consumers may expire before the next plan is written. The plan is not written now, because a
+ * write would restart the time for which the machines must stay healthy. */
 static void remember_answers(struct release_plan *plan, const struct view *view)
 {
     for (size_t i = 0; i < plan->machine_count; i++) {

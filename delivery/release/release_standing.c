@@ -10,8 +10,9 @@ static bool is_away(const struct release_report *report)
     return report == NULL || report->is_silent || says(report, RELEASE_ANSWER_GONE);
 }
 
-/* Returns true if the machine acknowledged the plan without flags. A `sync` that is too old to read
- * machine lists does this, because it does not see that the plan asks for flags. */
+/* Returns true if the machine acknowledged the plan without any of the flags of release_answer.h.
+ * This identifies a `sync` that is too old to read machine lists (release_roster.h): such a version
+ * does not see that the plan asks for flags. */
 static bool lacks_flags(const struct release_report *report)
 {
     return report->state == ROLLOUT_HAS && report->answers == 0;
@@ -31,9 +32,9 @@ static enum release_standing standing_at_call(const struct release_plan *plan,
     return report->state == ROLLOUT_FAILED ? RELEASE_STANDING_LEFT_OUT : RELEASE_STANDING_SILENT;
 }
 
-/* Returns the standing of a waiting machine. While the waiting machines are being surveyed on
- * whether the change affects them, a reported failure means that rendering or checking the change
- * failed, so the machine counts as failed instead of dropped. */
+/* Classifies a machine that waits to be admitted. A waiting machine that reports a failure normally
+ * counts as dropped. The exception is a survey, in which the waiting machines render and check the
+ * change to see whether it affects them. A failure of those steps counts as a failed machine. */
 static enum release_standing standing_in_queue(const struct release_plan *plan,
                                                const struct release_report *report)
 {
@@ -50,7 +51,8 @@ static enum release_standing standing_in_queue(const struct release_plan *plan,
                : RELEASE_STANDING_DROPPED;
 }
 
-/* An admitted machine is assumed to have switched unless its report says otherwise. */
+/* An admitted machine is assumed to have switched to the new version unless its report says
+ * otherwise. */
 static enum release_standing standing_of_admitted(const struct release_plan *plan,
                                                   const struct release_report *report)
 {

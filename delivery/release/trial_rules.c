@@ -7,9 +7,9 @@
 
 #define TO(phase) (1U << PHASE_##phase)
 
-/* The legal transitions from each phase. A new release, or a new call (the publisher asking which
- * machines are ready), leads back to PHASE_IDLE, unless the machine has built or is running the new
- * version. A process that finds an unfinished trial of an earlier process begins in
+/* The legal transitions from each phase. A new release, or a new roll call (the publisher asking
+ * which machines are ready), leads back to PHASE_IDLE, unless the machine has built or is running
+ * the new version. A process that finds an unfinished trial of an earlier process begins in
  * PHASE_TRYING. */
 static const unsigned transitions[] = {
     [PHASE_IDLE] = TO(IDLE) | TO(HEALTHY) | TO(DONE),
@@ -54,9 +54,9 @@ static bool has_candidate(const struct trial_rules *rules)
 }
 
 /* Returns true if the plan belongs to another release that is based on a different state of the
- * prefix. The machine must then not revert yet, because the watch on the plan may have skipped our
- * release's promotion if the next release followed immediately. The watch on the prefix is about to
- * deliver the new state, which ends the trial. */
+ * prefix. In that case, the machine must not revert yet: our release may have been promoted, and
+ * the watch on the plan can miss a promotion if the next release follows immediately. The trial
+ * ends when the watch on the prefix delivers the new state. */
 static bool is_overtaken(const struct trial_rules *rules)
 {
     const struct trial_plan *plan = &rules->plan;
@@ -84,8 +84,9 @@ static uint64_t bake_end_ms(const struct trial_rules *rules)
     return max_u64(rules->reloaded_ms, rules->arrived_ms) + rules->plan.bake_ms;
 }
 
-/* Returns when the next health check is due. The check runs early at the end of the bake time, but
- * never less than one interval after the reload. */
+/* Returns when the next health check is due. The check is brought forward to the end of the bake
+ * time (the time for which the machine must stay healthy), but always runs at least one interval
+ * after the reload. */
 static uint64_t health_due_ms(const struct trial_rules *rules)
 {
     uint64_t regular_ms = rules->health_ms + rules->interval_ms;
@@ -115,8 +116,8 @@ static void join_new_release(struct trial_rules *rules)
     rules->has_checked_edits = false;
 }
 
-/* Resets a waiting machine for a new call, so that it repeats its checks as it would after a
- * restart. Hours may have passed since the previous call. */
+/* Resets a waiting machine for a new roll call, so that the machine repeats its checks as it would
+ * after a restart. The earlier results may be hours old. */
 static void forget_call(struct trial_rules *rules)
 {
     if (rules->phase > PHASE_READY && rules->failure != FAILURE_NOT_READY)
@@ -281,7 +282,7 @@ static void finish_health(struct trial_rules *rules, const struct trial_outcome 
     }
 }
 
-/* Handles the result of checking locally edited files. A check that fails during the call is
+/* Handles the result of checking locally edited files. A check that fails during the roll call is
  * retried, because the edit may still be undone in time. A later failure is final, and another
  * machine is admitted instead. */
 static void finish_check_edits(struct trial_rules *rules, const struct trial_outcome *outcome)
@@ -334,9 +335,9 @@ static void finish_discard(struct trial_rules *rules)
         leave_release(rules);
 }
 
-/* Makes the machine ready if the plan that was just read is still in the calling state, and has
- * never admitted this machine. Only such a plan proves that no earlier `sync` process has tried
- * this release. */
+/* Makes the machine ready if the plan that was just read is still in its roll call, and has never
+ * admitted this machine. Only such a plan proves that no earlier `sync` process has tried this
+ * release. */
 static void finish_first_confirm(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     if (!outcome->is_ok) {
@@ -477,7 +478,8 @@ void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, u
 enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_facts *facts)
 {
     rules->due_ms = UINT64_MAX;
-    /* A plan from an older publisher has no digest, so take the digest from the local copy. */
+    /* A plan from an older publisher has no digest of the prefix, so take the digest from the local
+     * copy. */
     if (!rules->joined.fingerprint.has_digest && has_base(rules, facts))
         rules->joined.fingerprint = facts->fingerprint;
     if (rules->phase == PHASE_FOLLOWED)
@@ -574,7 +576,8 @@ enum trial_failure trial_rules_failure(const struct trial_rules *rules)
                                                                                 : FAILURE_NONE;
 }
 
-/* Returns the flags of a process that has not become ready for this release. */
+/* Returns the answer flags to report if this `sync` process has not become ready for the
+ * release. */
 static uint64_t flags_of_newcomer(const struct trial_rules *rules)
 {
     const struct trial_part *part = &rules->part;

@@ -11,10 +11,11 @@ enum {
     /* A publisher is presumed dead if its marker key is this old, because each put of a large
      * publish rewrites the marker. */
     MARKER_PATIENCE_S = 60,
-    /* Smaller than a slice of a release's stored changes, so that a page ends at the first slice
-     * and the remaining slices can be skipped. */
+    /* The size limit for a page of the scan. A release stores its changes in large values, called
+     * slices. The limit is smaller than a slice, so that a page ends at the first slice and the
+     * scan can skip the remaining slices. */
     PAGE_BYTES = 64 << 10,
-    WATCHED_MS = 200, /* time limit for examining prefixes known only from consumers */
+    WATCHED_MS = 200, /* time limit for checking the prefixes that consumers watch */
 };
 
 struct search {
@@ -90,7 +91,8 @@ static enum ca_code examine_watched(struct search *search, const struct ca_consu
 
 /* ---- the keys of releases -------------------------------------------------------------------- */
 
-/* Returns the prefix that a key under RELEASE_ROOT is about, or an empty span. */
+/* Extracts the published prefix from a key under RELEASE_ROOT, such as web/ from
+ * .release/web//plan. Returns an empty span if the key contains no prefix. */
 static struct span prefix_of(struct span key)
 {
     size_t root = strlen(RELEASE_ROOT);

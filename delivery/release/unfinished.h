@@ -1,8 +1,9 @@
 /* unfinished.h - finds the open and the failed releases, and the unfinished large publishes.
  *
  * An unfinished large publish leaves a marker key (prefix_marker.h). Finding every marker would
- * require reading all keys, so only some prefixes are examined: prefixes that have a release plan
- * or a large publish's hint key under RELEASE_ROOT, and prefixes that named consumers watch. */
+ * require reading all keys, so only two kinds of prefix are examined: those that named consumers
+ * watch, and those that have a key under RELEASE_ROOT. That key is either part of a release, or a
+ * hint that a large publish writes so that its marker can be found. */
 #ifndef DELIVERY_RELEASE_UNFINISHED_H
 #define DELIVERY_RELEASE_UNFINISHED_H
 

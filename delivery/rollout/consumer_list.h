@@ -9,8 +9,9 @@
 
 /* A zeroed list is empty. */
 struct consumer_list {
-    struct ca_consumer_page all; /* the rows of all pages; other fields from the last page */
-    struct bytes pages;          /* array of struct ca_consumer_page, which own the strings */
+    /* The rows of all pages. The other fields of `all` are copied from the last page. */
+    struct ca_consumer_page all;
+    struct bytes pages;  /* array of struct ca_consumer_page, which own the strings */
     uint32_t enough;     /* if set, no further page is read once the list has more rows than this */
     bool is_all_at_head; /* the list was read by consumer_list_read_at_head, without a pattern */
 };
@@ -21,8 +22,8 @@ struct consumer_list {
 enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const char *pattern,
                                 uint64_t change);
 
-/* Like consumer_list_read, for the newest change, whose id it stores in `head`. Also returns the
- * errors of ca_head. */
+/* Like consumer_list_read, with `change` set to the cluster's newest change. Stores that change's
+ * id in `*head`. Also returns the errors of ca_head. */
 enum ca_code consumer_list_read_at_head(struct consumer_list *list, struct ca *ca,
                                         const char *pattern, uint64_t *head);
 

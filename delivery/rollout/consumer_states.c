@@ -69,9 +69,9 @@ const struct ca_consumer_info *consumer_states_gone(const struct consumer_states
     return consumer_at(&states->gone, slot);
 }
 
-/* Returns true if a machine is up to date but has no files, although the prefix has keys. A machine
- * with a mistyped prefix, such as web/$ROLE/, would otherwise count as having every change under
- * web/. */
+/* Returns true if a machine is up to date but has no files, although the prefix has keys. This
+ * catches a machine that watches a mistyped prefix, such as a literal web/$ROLE/. Without the
+ * check, that machine would count as having received every change under web/. */
 static bool has_missed_keys(struct consumer_states *states, struct ca *ca,
                             const struct ca_consumer_info *info, enum rollout_state state)
 {
@@ -100,7 +100,7 @@ static void count(struct consumer_states *states, struct ca *ca, consumer_filter
     bytes_clear(&states->others);
     bytes_clear(&states->gone);
     /* The log time in the listing stands still while nothing is written, so use the client's
-     * estimate if that is later. */
+     * estimate of the log time if the estimate is later. */
     states->now_ns = max_u64(all->now, ca_log_time(ca));
     for (uint32_t i = 0; i < all->count; i++) {
         const struct ca_consumer_info *info = &all->at[i];
@@ -126,8 +126,9 @@ static void count(struct consumer_states *states, struct ca *ca, consumer_filter
 }
 
 /* Returns the first pattern that matches no counted consumer, or an empty span. If the cluster has
- * rejected the reports of any consumer, all patterns count as matched, because a row with
- * `is_rejected` can also stand for other rejected consumers, whose names are not listed. */
+ * rejected the reports of any consumer, all patterns count as matched. The listing may show only
+ * one row for several rejected consumers, so a pattern could match a consumer whose name is not
+ * listed. */
 static struct span find_unmatched(const struct consumer_states *states, struct span patterns)
 {
     while (patterns.size > 0 && states->rejected == 0) {

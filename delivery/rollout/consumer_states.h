@@ -12,32 +12,36 @@
 struct consumer_states {
     uint64_t change;
     struct rollout rollout;
-    bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
+    /* Selects the consumers to count. If NULL, no consumer is filtered out. */
+    bool (*includes)(const void *owner, const struct ca_consumer_info *info);
     const void *owner;
-    const char *prefix;     /* only consumers that can receive keys under it count; NULL: all */
+    /* If not NULL, only the consumers that can receive keys under this prefix are counted. */
+    const char *prefix;
     bool needs_one_healthy; /* fail if every consumer has the change and is unhealthy */
-    /* The prefix has a later change, so machines that became unhealthy do not count as failures of
-     * `change`. */
+    /* Set if the prefix was changed again after `change`. Machines that became unhealthy then do
+     * not count as failures of `change`. */
     bool is_superseded;
     bool is_at_head;
     bool has_scanned, has_keys; /* whether `prefix` was scanned, and whether it has keys */
-    uint64_t now_ns;            /* log time, to compare with `acked` */
+    uint64_t now_ns;            /* current log time, to compare with a consumer's `acked` */
     struct consumer_list list;
     struct bytes consumers; /* the counted consumers; they borrow from `list` */
-    struct bytes others;    /* consumers that `prefix` excludes, or that have none of its files */
-    struct bytes gone;      /* consumers removed by consumer_states_ignore */
-    uint64_t rejected;      /* number of consumers that are behind and have `is_rejected` set */
+    /* Consumers that are not counted because they cannot receive keys under `prefix`, or because
+     * they have no files although `prefix` has keys. */
+    struct bytes others;
+    struct bytes gone; /* consumers removed by consumer_states_ignore */
+    uint64_t rejected; /* number of consumers that are behind and have `is_rejected` set */
 };
 
-/* Reads all consumers whose names match `pattern`, which may be NULL, except the watches of release
- * plans. If there are several comma-separated patterns, each must match at least one consumer for
- * the rollout to complete. Returns an error of ca_consumer_page. */
+/* Reads all consumers whose names match `pattern`, which may be NULL, except the consumers that
+ * watch a release's plan. If there are several comma-separated patterns, each must match at least
+ * one consumer for the rollout to complete. Returns an error of ca_consumer_page. */
 enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
                                   const char *pattern);
 
 /* Like consumer_states_open, but sets `change` to the newest change. A consumer whose last report
- * was a failure counts as failed, even if that was about an earlier change. Works with older nodes
- * too. */
+ * was a failure counts as failed, even if the failure concerned an earlier change. This function
+ * also works with older nodes that cannot report whether a consumer has a given change. */
 enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct ca *ca,
                                           const char *pattern);
 
@@ -48,7 +52,8 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
 enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *ca, uint64_t change,
                                     const char *prefix);
 
-/* Counts again, without the watchers for which `is_gone` returns true. */
+/* consumer_states_ignore recomputes the totals, leaving out the watchers for which `is_gone`
+ * returns true. The filter applies only if rollout_needs_heartbeats is true. */
 typedef bool consumer_filter(const void *owner, const struct ca_consumer_info *info);
 void consumer_states_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
                             consumer_filter *is_gone, const void *owner);

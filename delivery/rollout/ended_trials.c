@@ -66,9 +66,12 @@ static enum ca_code find_plan(struct search *search, const char *prefix,
 
 /* Returns the flag, CA_REPORT_TRYING or CA_REPORT_REVERTING, that should be added to the machine's
  * report `info`, or 0. The flag is inferred from `answer`, the report of the machine's NAME.release
- * consumer, which keeps its flags until the machine has reverted, even if other releases follow.
- * The machine lists of a large release need not be read, because each of its machines stores
- * RELEASE_ANSWER_SWITCHING before it switches. */
+ * consumer. That report keeps its flags until the machine has reverted, even if other releases
+ * follow.
+ *
+ * A release to many machines stores their names outside the plan (release_roster.h). Those names
+ * need not be read here, because every machine in such a release reports RELEASE_ANSWER_SWITCHING
+ * before it switches. */
 static uint64_t missing_flag(const struct stored_plan *stored, const struct ca_consumer_info *info,
                              const struct ca_consumer_info *answer, uint64_t now_ns)
 {
@@ -102,9 +105,9 @@ static enum ca_code find_answer(struct search *search, const char *name,
     return code;
 }
 
-/* Adds the flag that the machine's NAME.release answer implies. This also finds a machine that has
- * switched to a release but whose CA_REPORT_TRYING report has not arrived, or that sends no such
- * report. */
+/* Adds to `info` the flag that missing_flag infers from the machine's NAME.release consumer. This
+ * detects a machine that has switched to a release even if its CA_REPORT_TRYING report is late or
+ * is never sent. */
 static enum ca_code mark_unanswered(struct search *search, const struct stored_plan *stored,
                                     struct ca_consumer_info *info)
 {
@@ -128,8 +131,9 @@ static enum ca_code examine(struct search *search, struct ca_consumer_info *info
     return CA_OK;
 }
 
-/* A fleet can have thousands of prefixes, so the plan of a prefix other than `wanted` is read only
- * for a machine that is trying a release or has not acknowledged that plan. */
+/* Calls examine() only where needed, because a fleet can have thousands of prefixes, each with its
+ * own release plan. A machine that watches a prefix other than `wanted` is examined only if it is
+ * trying a release or has not acknowledged the plan of its prefix. */
 static enum ca_code examine_if_needed(struct search *search, struct ca_consumer_info *info,
                                       const char *wanted)
 {

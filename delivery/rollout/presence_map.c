@@ -2,10 +2,11 @@
 
 #include "common/text.h"
 
-enum { NO_PROCESS = UINT32_MAX, PROCESSES_MAX = 64 }; /* PROCESSES_MAX is per name */
+/* At most PROCESSES_MAX processes are recorded for each consumer name. */
+enum { NO_PROCESS = UINT32_MAX, PROCESSES_MAX = 64 };
 
-/* The processes of a name form a linked list. `newest` holds the list heads, indexed by the name's
- * number in `names`. */
+/* The processes that use the same consumer name form a linked list. The map's `newest` holds the
+ * list heads, indexed by the name's number in `names`. */
 struct process {
     uint64_t id, age_ms, known_ms;
     uint32_t next;

@@ -28,7 +28,7 @@ struct presence_map {
     uint32_t gap_count;
     bool lacks_endpoints; /* this client has no endpoint for some members */
     bool is_starting;     /* every member that has answered has just started */
-    uint64_t now_ns;      /* the latest log time of a member */
+    uint64_t now_ns;      /* the latest log time that any member has reported */
     struct string_table names;
     struct bytes newest, processes;
 };
@@ -39,8 +39,8 @@ struct presence_contact {
     uint32_t processes; /* number of processes polling concurrently; above 1 for cloned machines */
 };
 
-/* Adds a row that a member has reported. `known_ms` is the time since that member first heard from
- * the process. */
+/* Records that a member last heard from `process`, a watcher named `name`, `age_ms` ago. `known_ms`
+ * is the time since that member first heard from the process. */
 void presence_map_add(struct presence_map *presence, const char *name, uint64_t process,
                       uint64_t age_ms, uint64_t known_ms);
 void presence_map_add_gap(struct presence_map *presence, const char *member, const char *reason);

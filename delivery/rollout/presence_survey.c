@@ -20,8 +20,9 @@ struct survey {
     struct ca_members members; /* empty if the member list could not be read */
     bool is_done[CA_MEMBERS_MAX];
     uint32_t open_count, reply_count; /* members still to ask; endpoints that have replied */
-    /* Whether any member that answered has just started, and whether any has been listening for at
-     * least PRESENCE_SILENT_MS. */
+    /* `has_new_member` is set if a member that answered has been listening for less than
+     * PRESENCE_SILENT_MS. `has_listened` is set if a member has been listening for at least that
+     * long. */
     bool has_new_member, has_listened;
     struct source sources[PRESENCE_HANDLES_MAX + 1];
     uint32_t source_count;
@@ -110,9 +111,9 @@ static bool ask_ready_nodes(struct survey *survey)
     return is_connecting && survey->open_count > 0;
 }
 
-/* Asks nodes as they connect, for up to CONNECT_MS. Only the time spent waiting counts, because a
- * handshake makes no progress while a member's pages are read over another handle, which can take
- * seconds. */
+/* Asks nodes as they connect, for up to CONNECT_MS. The time spent reading replies does not count
+ * toward this limit. Reading one member's pages can take seconds, and meanwhile the handshakes on
+ * other client handles make no progress. */
 static void ask_all_nodes(struct survey *survey)
 {
     for (uint64_t waited_ms = 0; ask_ready_nodes(survey) && waited_ms < CONNECT_MS;) {

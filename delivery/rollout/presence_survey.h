@@ -14,7 +14,8 @@ struct presence_handles {
 
 /* Fills an empty `presence` for the names that match `pattern`. `pattern` and `others` may be NULL.
  * The survey needs no leader, and cannot fail: a member that cannot be asked is recorded in
- * `presence->gaps`. Members that do not accept a connection cost two seconds in total. */
+ * `presence->gaps`. The survey waits up to two seconds in total for members that do not accept a
+ * connection. */
 void presence_survey(struct presence_map *presence, struct ca *ca,
                      const struct presence_handles *others, const char *pattern);
 

@@ -2,7 +2,8 @@
 
 #include "client/private.h"
 
-/* Adds all lists to the plan, as of `point`, or from the current state if `point` is NULL. */
+/* Reads all keys that list the release's machines, and adds the machines to the plan. The keys are
+ * read as of `point`, or from the current state if `point` is NULL. */
 static enum ca_code add_lists(struct ca *ca, const char *prefix, struct ca_point *point,
                               struct release_plan *plan)
 {

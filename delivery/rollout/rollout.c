@@ -46,10 +46,11 @@ bool rollout_is_pending(const struct rollout *rollout)
            (result == ROLLOUT_NO_CONSUMERS && rollout->expected > 0);
 }
 
-/* Pauses grow with the time waited, so that a slow rollout costs the node little, and a fast one is
- * noticed quickly. For a long list, the pause is at least as long as the read. The node serves the
- * list in the same thread that applies the consumers' reports, so this pause leaves at least half
- * of that thread's time for the reports. */
+/* Pauses grow with the time waited, so that a slow rollout costs the node little, and the end of a
+ * fast rollout is noticed quickly. If there are many consumers, the pause lasts at least as long as
+ * it took to read the list of consumers. The node serves the list in the same thread that applies
+ * the consumers' reports, so this pause leaves at least half of that thread's time for the
+ * reports. */
 uint64_t rollout_pause_ms(uint64_t waited_ms, uint64_t rows, uint64_t read_ms)
 {
     uint64_t for_rows_ms = max_u64(rows * ROW_PAUSE_US / 1000, rows > FEW_ROWS ? read_ms : 0);

@@ -49,10 +49,10 @@ static bool has_foreign_header(const struct ca_row *row)
     return false;
 }
 
-/* Returns the parts that differ, or 0 if the key need not be written. A key is written only for a
- * difference that a consumer of files would notice: the data, the mode, whether the file is
- * private, or a TTL that would remove the file. A new publish message never counts as a
- * difference. */
+/* Returns the flags of enum difference_part in which `row` differs from `current`, or 0 if the key
+ * need not be written. A key is written only for a difference that a consumer of files would
+ * notice: the data, the mode, whether the file is private, or a TTL that would remove the file. A
+ * new publish message never counts as a difference. */
 static unsigned compare(const struct ca_row *current, const struct ca_row *row, bool is_executable)
 {
     unsigned parts = differences_compare(current, row) & ~(unsigned)DIFFERENCE_HEADERS;

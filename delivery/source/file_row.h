@@ -9,19 +9,22 @@
 
 struct file_row {
     struct ca_row row; /* borrows from the other members, the file and the current row */
-    unsigned parts;    /* enum difference_part; 0: the key does not have to be written */
-    char wrong[160];   /* why the file cannot be published */
+    /* How `row` differs from the stored row, as flags of enum difference_part. If this is 0, the
+     * key does not have to be written. */
+    unsigned parts;
+    char wrong[160]; /* why the file cannot be published */
     struct bytes data, headers;
     struct ca_bytes tags[CHANGE_TAGS_MAX + SOURCE_LIST_MAX];
 };
 
-/* Appends the headers of a published change, or nothing if it has none. `message` may be NULL. */
+/* Encodes the headers for a published file and appends them to `headers`. Appends nothing if no
+ * header is needed. `message` may be NULL. */
 void file_row_encode_headers(struct bytes *headers, bool is_executable, bool is_private,
                              const char *message);
 
-/* Reads the file. The row keeps the type, content type and tags of `current`, which may be NULL,
- * and gets the tags and the message of the options. Returns false, with the reason in `wrong`, if
- * the file cannot be read or the row exceeds `limits`. */
+/* Reads the file. The row keeps the type, content type and tags of `current`, which is the stored
+ * row or NULL. The tags and the message in `options` are added. Returns false, with the reason in
+ * `wrong`, if the file cannot be read or the row exceeds `limits`. */
 bool file_row_open(struct file_row *row, const struct source_file *file, bool is_private,
                    const struct ca_row *current, const struct source_options *options,
                    const struct change_limits *limits);

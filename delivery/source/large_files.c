@@ -12,7 +12,7 @@
 
 enum { UNNUMBERED = UINT32_MAX };
 
-/* A part that is currently stored in the cluster. */
+/* One part of a large file (split_file.h), as currently stored in the cluster. */
 struct large_part {
     uint32_t number;
     struct digest digest;
@@ -34,7 +34,7 @@ struct cutting {
     bool is_private;
     int fd;
     struct piece *pieces;
-    struct split_index index; /* has a part for each piece */
+    struct split_index index; /* lists one part number for each entry of `pieces` */
     struct bytes key;
 };
 

@@ -1,8 +1,8 @@
 /* large_files.h - finds the changes for the files that are too large for one key.
  *
  * Such a file is stored as several parts and an index (split_file.h). The keys of the parts do not
- * sort directly after the file's name. These files are therefore deferred, and compared when the
- * whole prefix has been read. */
+ * sort directly after the file's name. A large file therefore cannot be compared while the prefix
+ * is scanned in key order. The file is deferred, and compared after the scan. */
 #ifndef DELIVERY_SOURCE_LARGE_FILES_H
 #define DELIVERY_SOURCE_LARGE_FILES_H
 
@@ -34,16 +34,16 @@ struct large_files {
 bool large_files_take_file(struct large_files *large, const struct source_file *file,
                            const struct ca_row *current);
 
-/* Returns true if the row is the index or a part of a file of the tree. If that file has become
- * small, also adds a deletion of the row. */
+/* Returns true if the row is the index or a part of a file of the tree. If that file now fits into
+ * one key, also adds a deletion of the row. */
 bool large_files_take_key(struct large_files *large, const struct ca_row *row);
 
 /* Returns the file with this key if it was deferred, or NULL. */
 struct large_file *large_files_find(const struct large_files *large, struct span key);
 
-/* Reads the stored row that has the file's tags and says whether it is private: the index if it
- * exists, and otherwise the file's own key. `*page` stays NULL if neither exists. Returns an error
- * of ca_get_key_at. */
+/* Reads the stored row that holds the file's tags and private flag. This is the row of the index
+ * key if that key exists, and otherwise the row of the file's own key. `*page` stays NULL if
+ * neither exists. Returns an error of ca_get_key_at. */
 enum ca_code large_files_read_current(const struct large_files *large,
                                       const struct large_file *file, struct ca_page **page);
 

@@ -40,8 +40,9 @@ void manifest_reader_close(struct manifest_reader *reader)
         fclose(reader->file);
 }
 
-/* Returns true if access to the file is more restricted than access to the version's root. If
- * --mode already excludes other users, a file written with --private-group differs only in its
+/* Returns true if access to the file is more restricted than access to `root`, the top directory of
+ * the synced files. The groups are compared as well as the modes: if --mode already excludes other
+ * users, a private file written with --private-group differs from a public file only in its
  * group. */
 static bool is_withheld(const char *path, uint64_t mode, const struct stat *root)
 {

@@ -1,8 +1,8 @@
 /* manifest_reader.h - reads a manifest, in which `sync` lists the files of one version of its
  * directory.
  *
- * The manifest is written by delivery/sync/version_manifest.h. `publish` reads it too: if a
- * directory that `sync` has written is published again, its private files must stay private. */
+ * The manifest is written by delivery/sync/version_manifest.h. `publish` also reads manifests, so
+ * that private files stay private when a directory written by `sync` is published again. */
 #ifndef DELIVERY_SOURCE_MANIFEST_READER_H
 #define DELIVERY_SOURCE_MANIFEST_READER_H
 
@@ -27,7 +27,7 @@ struct manifest_record {
     uint8_t hash[HASH_SIZE];
 };
 
-/* A zeroed reader is closed. */
+/* A zeroed reader has no open file, and may be passed to manifest_reader_close. */
 struct manifest_reader {
     FILE *file;
     struct manifest_record record;
@@ -43,9 +43,9 @@ void manifest_reader_open(struct manifest_reader *reader, const char *version);
 void manifest_reader_next(struct manifest_reader *reader);
 void manifest_reader_close(struct manifest_reader *reader);
 
-/* If the real path `directory` is a version directory of `sync` or lies inside one, adds the paths
- * of that version's private files. A file is private if it is unreadable for some users who may
- * read the version's other files. */
+/* If `directory` is, or lies inside, a version that `sync` has written, adds the paths of that
+ * version's private files to `paths`. `directory` must have been resolved with realpath. A file is
+ * private if it is unreadable for some users who may read the version's other files. */
 void manifest_reader_list_private(const char *directory, struct string_table *paths);
 
 #endif

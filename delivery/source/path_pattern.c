@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <stdio.h>
 
-/* Returns the first two asterisks that are neither escaped nor in brackets, or NULL. */
+/* Returns the first `**` that is neither escaped nor in brackets, or NULL. */
 static const char *find_any_depth(const char *glob)
 {
     for (const char *at = glob; *at != '\0'; at++) {

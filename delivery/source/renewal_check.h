@@ -5,9 +5,9 @@
 
 #include "client/changeagent.h"
 
-/* Returns true if both rows are credentials files for the same public key, and the old certificate
- * in `from` may watch `prefix`, or the key that stores the file, but the new certificate in `to`
- * may not. `from` may be NULL. */
+/* Returns true if replacing `from` with `to` would take away a client's permission to watch
+ * `prefix`, or to watch the key that stores the file. Returns false unless both rows are
+ * credentials files for the same public key. `from` may be NULL. */
 bool renewal_check_locks_out(const struct ca_row *from, const struct ca_row *to,
                              const char *prefix);
 
@@ -21,9 +21,10 @@ struct renewal_check {
     struct renewal_harm rejected, locked_out;
 };
 
-/* Records the file at `path` if both rows are credentials without a secret, and their client would
- * reject `to`, or might be unable to connect with `to` to the nodes that the handle `ca` uses.
- * `from` may be NULL. */
+/* Checks the replacement of the credentials `from` with `to`. Records `path` under `rejected` if
+ * the client would reject `to`. Records `path` under `locked_out` if, with `to`, the client might
+ * be unable to connect to the nodes that `ca` uses. Does nothing unless both rows are credentials
+ * files without a secret. `from` may be NULL. */
 void renewal_check_add(struct renewal_check *check, const struct ca *ca, const char *path,
                        const struct ca_row *from, const struct ca_row *to);
 

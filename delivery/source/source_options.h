@@ -12,13 +12,14 @@ struct source_list {
     uint32_t count; /* at most SOURCE_LIST_MAX */
 };
 
-/* Everything is borrowed. */
+/* All strings and arrays are borrowed from the caller. */
 struct source_options {
-    struct source_list excluded, private_files, public_files; /* see path_pattern.h */
-    struct source_list tags;                                  /* added to each key */
-    const char *message;                                      /* may be NULL */
-    bool is_large;      /* a file may be split into several keys */
-    bool follows_links; /* also follow symbolic links that lead outside the directory */
+    /* The patterns of --exclude, --private and --public (path_pattern.h). */
+    struct source_list excluded, private_files, public_files;
+    struct source_list tags; /* added to each key */
+    const char *message;     /* may be NULL */
+    bool is_large;           /* a file may be split into several keys */
+    bool follows_links;      /* also follow symbolic links that lead outside the directory */
 };
 
 #endif

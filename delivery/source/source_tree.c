@@ -28,12 +28,14 @@ struct cause {
 struct walk {
     const struct source_options *options;
     struct source_tree *tree;
-    const char *directory; /* as the user named it */
+    const char *directory; /* the directory to publish, as the user spelled it */
     char *root;            /* the real path of `directory` */
     size_t prefix_size;
     /* The key of the current entry. For a directory, it ends in a slash. */
     char key[CHANGE_KEY_MAX + NAME_MAX + 2];
-    struct cause causes[CAUSES_MAX];    /* the last one also counts all further causes */
+    /* The number of errors or warnings for each reason. Once the array is full, its last entry
+     * counts all further reasons. */
+    struct cause causes[CAUSES_MAX];
     struct string_table synced_private; /* real paths that `sync` has written as private */
     size_t rejected_count;
 };
@@ -244,7 +246,8 @@ static struct span seek(const struct source_tree *tree, struct span key)
     return SPAN_TEXT(low < tree->count ? tree->files[low].key : "");
 }
 
-/* Does not compare ctime, because creating a hard link also changes it. */
+/* Returns true if the file has changed since it was listed. The ctime is not compared, because
+ * creating a hard link to an unchanged file also updates the ctime. */
 static bool is_modified(const struct source_file *file)
 {
     const struct stat *listed = &file->status;

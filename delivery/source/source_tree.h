@@ -17,7 +17,7 @@ struct source_file {
     char *path;       /* absolute, without symbolic links */
     char *target_key; /* for a link to a file in the directory, that file's key; else NULL */
     bool is_executable;
-    /* Whether the file is marked private; whether it matches --public. */
+    /* `is_private` is set if the file is marked private, and `is_public` if it matches --public. */
     bool is_private, is_public;
     struct stat status; /* the file's status when it was listed */
 };
@@ -25,9 +25,9 @@ struct source_file {
 struct source_tree {
     struct source_file *files; /* in the byte order of their keys */
     size_t count, capacity;
-    bool has_world_readable; /* every user can read at least one of the files */
-    /* The --private patterns as they were applied. If a pattern matches no file as written and
-     * begins with the path of the directory, that path is stripped from it. */
+    bool has_world_readable; /* at least one file is world-readable */
+    /* The --private patterns as they were applied. If a pattern matches no file as written, a
+     * leading path to the published directory is stripped from the pattern. */
     const char *private_patterns[SOURCE_LIST_MAX];
     bool has_unmatched_pattern; /* a --private pattern matches no file, even after stripping */
 };

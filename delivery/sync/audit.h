@@ -1,6 +1,7 @@
-/* audit.h - runs the health command and checks the live files for local edits, when audit_rules.h
- * says so. The service's health is kept in the file `health` in the state directory, so that a
- * restart of `sync` does not hide that a change has made the service unhealthy. */
+/* audit.h - runs the health command and checks the live files for local edits, at the times that
+ * audit_rules.h schedules. The service's health is kept in the file `health` in the state
+ * directory, so that a restart of `sync` does not hide that a change has made the service
+ * unhealthy. */
 #ifndef DELIVERY_SYNC_AUDIT_H
 #define DELIVERY_SYNC_AUDIT_H
 
@@ -13,10 +14,11 @@ enum { AUDIT_VERSION_SIZE = 64 };
  * field. */
 struct stored_health {
     struct health health;
-    char version[AUDIT_VERSION_SIZE]; /* the name of the version that was live */
+    /* The name of the version of the files that was live when `health` was stored. */
+    char version[AUDIT_VERSION_SIZE];
 };
 
-/* A zeroed audit does nothing, so `sync --sqlite` leaves it zeroed. */
+/* A zeroed struct performs no audits. `sync --sqlite` leaves the struct zeroed. */
 struct audit {
     struct directory *directory; /* borrowed */
     struct audit_rules rules;
@@ -30,7 +32,8 @@ void audit_open(struct audit *audit, struct directory *directory, uint64_t healt
  * struct audit_facts for the arguments. */
 void audit_see(struct audit *audit, bool is_loaded, bool is_in_trial);
 
-/* Returns when audit_advance has work, or UINT64_MAX. */
+/* Returns the time at which audit_advance should next be called, or UINT64_MAX if nothing is
+ * scheduled. */
 uint64_t audit_due_ms(const struct audit *audit);
 
 /* Performs one step, if any is due. `poll` may interrupt the health command, which is then repeated

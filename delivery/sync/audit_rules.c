@@ -36,7 +36,8 @@ static void postpone(struct audit_rules *rules, uint64_t now_ms)
         sub_or_zero(now_ms, max_u64(rules->waiting_since_ms, rules->hold_end_ms)) <
             AUDIT_STARVED_MS)
         return;
-    rules->is_verifying = rules->options.has_health; /* the last result is too old to rely on */
+    /* Treat the health as unknown, because the last health check is too old to rely on. */
+    rules->is_verifying = rules->options.has_health;
     rules->hold_end_ms = now_ms + AUDIT_HOLD_MS;
     rules->postponed = 0;
 }
@@ -131,7 +132,7 @@ void audit_rules_see(struct audit_rules *rules, const struct audit_facts *facts)
 {
     bool has_switched = facts->version != rules->facts.version;
     bool has_changed = has_switched || facts->is_loaded != rules->facts.is_loaded;
-    /* A version that is replaced before its first health run is presumed to have worked. */
+    /* A version that is replaced before its first health check is presumed to have been healthy. */
     if (has_switched && rules->facts.version != 0 && rules->health.state == HEALTH_UNKNOWN)
         rules->health.state = HEALTH_PASSED;
     rules->facts = *facts;
@@ -187,8 +188,8 @@ void audit_rules_note_delay(struct audit_rules *rules, uint64_t now_ms)
 }
 
 /* Schedules the next comparison of the files. The pause depends on the cheaper of the last two
- * comparisons, so that a single expensive comparison, which had to read touched files, does not
- * lengthen the pause. */
+ * comparisons. A comparison is expensive when it has to read files whose timestamps have changed,
+ * and one such outlier should not lengthen the pause. */
 void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint64_t now_ms)
 {
     uint64_t pause_ms = min_u64(cost_us, rules->files_cost_us) * AUDIT_COST_FACTOR / 1000;

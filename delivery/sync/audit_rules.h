@@ -9,15 +9,17 @@
 #include "delivery/sync/edits.h"
 
 enum {
-    AUDIT_SETTLE_MAX_MS = 5000, /* longest delay from a reload to the first health run */
+    AUDIT_SETTLE_MAX_MS = 5000, /* longest delay from a reload to the first health check */
     AUDIT_RETRY_MS = 1000,
-    /* The interval between the health runs of an unhealthy machine when audits are off. */
+    /* The interval between the health checks of an unhealthy machine when audits are off. */
     AUDIT_RECOVERY_MS = 15000,
     /* The minimum interval between reports of a result that keeps changing. */
     AUDIT_REPORT_MS = 60000,
     /* This many reports of edits may be sent without waiting for AUDIT_REPORT_MS. */
     AUDIT_EDIT_BURST = 4,
-    AUDIT_COST_FACTOR = 200, /* comparing the files takes at most 0.5 % of the time */
+    /* The pause between checks for edits is at least this multiple of a check's CPU time, so that
+     * the checks take at most 0.5 % of the time. */
+    AUDIT_COST_FACTOR = 200,
     /* If updates of the files have postponed the health command more than AUDIT_STARVED_COUNT times
      * and for at least AUDIT_STARVED_MS, further updates wait up to AUDIT_HOLD_MS so that the
      * command can run. */
@@ -37,20 +39,24 @@ enum health_state {
 
 struct health {
     enum health_state state;
-    char reason[204]; /* describes the first failure since the last change or pass */
+    /* Describes the first failure since the files last changed or the health command last
+     * passed. */
+    char reason[204];
 };
 
 struct audit_options {
     bool has_health;
     uint64_t health_interval_ms;
-    uint64_t interval_ms; /* 0: no audits */
+    uint64_t interval_ms; /* time between periodic audits; 0 turns them off */
 };
 
 struct audit_facts {
     uint64_t now_ms;
-    uint64_t version; /* identifies the live version; 0: there is none */
+    uint64_t version; /* identifies the live version of the files, or 0 if there is none */
     bool is_loaded;   /* the live version needs no reload */
-    bool is_in_trial; /* a trial is in progress, and runs the health command itself */
+    /* The machine is trying a staged release. The trial (trial_rules.h) runs the health command, so
+     * the audit does not. */
+    bool is_in_trial;
     struct edits edits;
 };
 
@@ -66,7 +72,9 @@ struct audit_rules {
     struct health shown_health;
     struct edits shown_edits;
     uint64_t health_report_ms, edits_report_ms;
-    bool is_verifying; /* the health after the start or the last change is not known yet */
+    /* True while the service's health has yet to be determined after `sync` has started or the
+     * files have changed. */
+    bool is_verifying;
     uint64_t loaded_ms, health_ms, files_ms;
     uint64_t files_cost_us;
     uint64_t waiting_since_ms, postponed, hold_end_ms;
@@ -83,7 +91,7 @@ enum audit_step audit_rules_next(const struct audit_rules *rules);
 /* Returns the time at which audit_rules_next will have a step, or UINT64_MAX for never. */
 uint64_t audit_rules_due_ms(const struct audit_rules *rules);
 
-/* `failure` is NULL if the command has passed. */
+/* `failure` is NULL if the health command has passed. */
 void audit_rules_finish_health(struct audit_rules *rules, const char *failure, uint64_t now_ms);
 void audit_rules_cancel_health(struct audit_rules *rules, uint64_t now_ms);
 void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint64_t now_ms);
@@ -91,7 +99,7 @@ void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint6
 /* Call this after an update that has delayed the health command but has not switched versions. */
 void audit_rules_note_delay(struct audit_rules *rules, uint64_t now_ms);
 
-/* Records the result of a health run during a trial, or during the readiness check before the
+/* Records the result of a health check during a trial, or during the readiness check before the
  * trial. A failure is not reported, because the machine then reverts to its previous version. */
 void audit_rules_note_trial(struct audit_rules *rules, bool has_passed, uint64_t now_ms);
 

@@ -8,8 +8,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-/* Sets the mode of the file, if it exists. chmod fails if an application owns the file; that counts
- * as an error only if `mode` is meant to keep other users from reading. */
+/* Sets the mode of the file, if it exists. chmod fails if the file belongs to an application that
+ * runs as another user. That failure counts as an error only if `mode` is meant to keep other users
+ * from reading the file. */
 static bool set_mode(const char *path, mode_t mode)
 {
     struct stat info;
@@ -29,7 +30,7 @@ static bool set_private_mode(const char *path, mode_t mode)
 }
 
 /* Applies `set` to the database and its auxiliary files. The database comes first, because SQLite
- * creates the other files with its mode. */
+ * copies the database's mode when it creates an auxiliary file. */
 static enum err set_modes(struct sqlite_file *database, bool (*set)(const char *path, mode_t mode),
                           mode_t mode)
 {

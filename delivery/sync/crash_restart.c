@@ -16,7 +16,7 @@ static void on_abort(int number)
     static const char message[] = "changeagent: sync: internal error during a trial; restarting\n";
     (void)!write(STDERR_FILENO, message, sizeof message - 1);
     umask(first_umask);
-    if (stop_signal_received()) { /* the signal stays pending for the new process */
+    if (stop_signal_received()) { /* keep a SIGTERM pending, so the restarted `sync` stops */
         sigset_t stop;
         sigemptyset(&stop);
         sigaddset(&stop, SIGTERM);

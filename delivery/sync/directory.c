@@ -21,17 +21,19 @@ struct update {
     struct local_copy *copy;
     struct failure *failure;
     struct file_modes modes;
-    uint64_t keys;                     /* the number of keys that become files */
-    struct state_digest source_digest; /* digest of the copy with its overlay */
+    uint64_t keys; /* the number of keys that become files */
+    /* Digest of the local copy, including any temporary changes layered over it (overlay.h). */
+    struct state_digest source_digest;
     struct version candidate;
     bool is_unchanged; /* the live version was built from the current keys */
     bool differs;      /* the live version differs from the candidate */
     bool is_trial;
     bool has_manifest; /* the live version has a manifest */
     uint64_t built_ns;
-    struct touched_names touched; /* the entries that the build has touched */
+    struct touched_names touched; /* files and directories that the build wrote or compared */
     /* The input and output directories of the render command. Both are in the temporary directory,
-     * which no other user can enter, so a file is safe until the command has set its mode. */
+     * which no other user can enter, so a private file is not exposed before the command has set
+     * the file's mode. */
     char source[PATH_MAX], output[PATH_MAX];
 };
 
@@ -43,8 +45,8 @@ static struct hook_call call_for(const struct directory *directory, const char *
 
 /* ---- edits ----------------------------------------------------------------------------------- */
 
-/* Records `live` as the live version. If it is not the current one, the caller must first have
- * called version_set_read_records on it. */
+/* Records `live` as the live version. If `live` differs from the version recorded so far, the
+ * caller must first have called version_set_read_records on `live`. */
 static void set_live(struct directory *directory, const struct version *live)
 {
     if (strcmp(live->path, directory->live.path) == 0)
@@ -84,16 +86,17 @@ static bool has_foreign_entries(const struct version *live)
            size.empty_directories > 0;
 }
 
-/* Sets `differs` by comparing the keys with the live files. Older releases of `sync` neither write
- * nor update the source digest of a version, so a matching digest is trusted only to skip the
- * comparison of the ignored files. */
+/* Sets `differs` by comparing the keys with the live files. The files are compared even if the
+ * digest stored with the live version matches the keys, because older releases of `sync` neither
+ * write nor update that digest. A matching digest only allows the files that match --audit-ignore
+ * to be skipped. */
 static enum err compare_keys(struct update *update)
 {
     struct directory *directory = update->directory;
     const struct version *live = &directory->live;
     /* Decide whether to search for entries that `sync` did not create. The comparison with the
-     * manifest finds all of them except empty directories. Those are tolerated if there are ignore
-     * patterns, because they may hold ignored files later. */
+     * manifest has already found such entries, except for empty directories. If there are ignore
+     * patterns, an empty directory is tolerated, because it may hold ignored files later. */
     bool looks_for_entries =
         !update->has_manifest || (!directory->is_compared && directory->ignored.count == 0);
     update->candidate.files = update->keys;
@@ -110,8 +113,8 @@ static enum err compare_keys(struct update *update)
 }
 
 /* Rejects output whose symbolic links depend on the temporary paths that the render command was
- * given. To find such links, however indirect, it removes the source and renames the output, and
- * then checks that each link still has a target. */
+ * given. To find such links, however indirect, this function removes the command's input directory
+ * and renames its output directory, and then checks that each link still has a target. */
 static enum err detach_output(struct update *update)
 {
     SCOPED(bytes) links = {0};
@@ -138,7 +141,7 @@ static enum err detach_output(struct update *update)
 }
 
 /* Returns true if the rendered output must replace the live version. Edits to the live files are
- * kept as long as the output does not change, except in the first update after a start. */
+ * kept as long as the output does not change, except in the first update after `sync` starts. */
 static bool is_output_new(const struct update *update)
 {
     const struct directory *directory = update->directory;
@@ -286,7 +289,7 @@ static enum err find_live(struct directory *directory, struct local_copy *copy,
     return ERR_NONE;
 }
 
-/* Finds out whether the copy differs from the live version. */
+/* Finds out whether the local copy of the keys differs from the live version. */
 static enum err update_open(struct update *update, struct directory *directory,
                             struct local_copy *copy, uint64_t id, struct failure *failure)
 {
@@ -351,7 +354,9 @@ static enum err prepare(struct directory *directory, struct local_copy *copy, ui
         return failure_set(failure, ERR_IO, "another program has removed %s",
                            directory->state->target);
     update.is_trial = true;
-    touched_names_close(&update.touched); /* a trial replaces the hard links with copies */
+    /* Treat every file as touched, because the hard links of a version that is built for a staged
+     * release's trial are replaced with copies. */
+    touched_names_close(&update.touched);
     if (update.differs)
         TRY(build_and_check(&update));
     directory->prepared = update.candidate;
@@ -378,14 +383,16 @@ static enum err revert(struct directory *directory, struct failure *failure)
     struct failure unused;
     struct version live;
     TRY(version_set_revert(directory->state, failure));
-    /* The next update reports a directory that cannot be read. */
+    /* Ignore a failure to read the live version here, because the next update reports it. */
     if (version_set_read_live(directory->state, &live, &unused) != ERR_NONE)
         live = (struct version){0};
     if (strcmp(live.path, directory->live.path) != 0)
         log_edits(directory, &directory->live);
     version_set_read_records(&live);
     set_live(directory, &live);
-    directory->live.needs_reload = live.needs_reload; /* even if the switch had failed */
+    /* Copy the flag explicitly: if the switch to the new version had failed, the live path is
+     * unchanged, and set_live has done nothing. */
+    directory->live.needs_reload = live.needs_reload;
     return ERR_NONE;
 }
 
@@ -472,8 +479,9 @@ void directory_find_edits(struct directory *directory)
     keepalive_set(directory->keepalive, false);
 }
 
-/* Without a check command, added files are tolerated when audits are off, because the user then had
- * no reason to list the files of the service in --audit-ignore. */
+/* If there is no check command and audits are off, files that were added to the directory are
+ * tolerated. The service may have created them, and without audits the user had no reason to list
+ * them in --audit-ignore. */
 enum err directory_check_edits(struct directory *directory, struct failure *failure)
 {
     const struct edits *edits = &directory->edits;
