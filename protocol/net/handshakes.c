@@ -11,7 +11,8 @@ enum {
      * bytes written (rfc.zeromq.org/spec/26): 234 for the greeting and WELCOME, and then either 12
      * for ERROR or more than 32 for READY. */
     READY_BYTES = 260,
-    CROWD = 8, /* a host with this many pending handshakes is evicted first */
+    /* If a host has this many pending handshakes, its handshakes are evicted first. */
+    CROWD = 8,
 };
 
 union socket_name {
@@ -57,7 +58,7 @@ static bool check_one(const struct handshake *handshake, uint64_t now_ms)
     bool is_late = now_ms >= due_ms && now_ms >= due_ms + tcp_path_allowance_ms(handshake->path);
     if (facts.received_bytes <= RECEIVED_BYTES_MAX && !is_late)
         return true;
-    /* Read the count again, because the first reading may have been too low. */
+    /* Read the number of written bytes again, because the first reading may have been too low. */
     if (tcp_path_written_bytes(handshake->path) < READY_BYTES)
         tcp_path_shut_down(handshake->path);
     return false;
@@ -115,8 +116,8 @@ void handshakes_close(struct handshakes *handshakes)
     *handshakes = (struct handshakes){0};
 }
 
-/* The local port is compared with the listener's, because the descriptor may have been reused for
- * one of our outgoing connections. */
+/* Ignores `fd` if its local port is not the listener's port, because libzmq may have closed the
+ * descriptor, and its number may now belong to one of our outgoing connections. */
 void handshakes_add(struct handshakes *handshakes, int fd)
 {
     struct handshake added = {.path = tcp_path_of(fd), .began_ms = handshakes->loop->now_ms};

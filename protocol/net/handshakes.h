@@ -1,10 +1,11 @@
 /* handshakes.h - limits the resources that unauthenticated connections can use at a CURVE listener
  * of libzmq.
  *
- * libzmq allows a frame of the handshake to be as large as a message, and asks the ZAP handler only
- * afterwards. So each connection is watched until the peer's public key is accepted. It is closed
- * if it sends more bytes than a handshake needs, takes too long given its round-trip time, or is
- * evicted by a newer connection. */
+ * libzmq allows a frame of the handshake to be as large as a message, and authenticates the peer
+ * (through the ZAP handler) only after it has received these frames. This module therefore watches
+ * each connection until the peer's public key is accepted. A connection is closed if it sends more
+ * bytes than a handshake needs, takes too long given its round-trip time, or is evicted by a newer
+ * connection. */
 #ifndef PROTOCOL_NET_HANDSHAKES_H
 #define PROTOCOL_NET_HANDSHAKES_H
 
@@ -23,7 +24,7 @@ struct handshake {
     uint8_t host[16];
 };
 
-/* A zeroed struct is closed. */
+/* It is safe to call handshakes_close() on a zeroed struct. */
 struct handshakes {
     struct loop *loop;
     struct handshake at[HANDSHAKES_MAX]; /* the oldest first */

@@ -1,5 +1,5 @@
-/* pub_socket.c - passes already bound descriptors to libzmq, so that these endpoints are bound in
- * the same way as all others. */
+/* pub_socket.c - binds the listening descriptors itself and passes them to libzmq, so that the
+ * endpoints of the XPUB socket are bound in the same way as the node's other endpoints. */
 #include "protocol/net/pub_socket.h"
 
 #include "common/log.h"
@@ -87,8 +87,9 @@ void pub_socket_keep_paths(struct pub_socket *pub)
     keep_path(pub, &pub->keyed);
 }
 
-/* libzmq cannot close a single connection, only a listener with all of its connections. Our own
- * descriptor keeps the port bound, and queues the clients that connect in the meantime. */
+/* Unbinds libzmq from the CURVE endpoint and attaches it again, because libzmq cannot close a
+ * single connection, only a listener with all of its connections. Our own listening descriptor
+ * stays open, so the port remains bound, and clients that connect in the meantime are queued. */
 void pub_socket_disconnect_keyed(struct pub_socket *pub)
 {
     if (pub->keyed.bound.text[0] == '\0')

@@ -15,7 +15,7 @@ enum { PUB_SOCKET_WAITING_MAX = 20000 }; /* queued messages per subscriber */
 /* One endpoint. */
 struct pub_socket_place {
     struct bound_endpoint bound;
-    const struct keys *keys; /* NULL: without CURVE */
+    const struct keys *keys; /* NULL if the endpoint does not use CURVE */
 };
 
 struct pub_socket {

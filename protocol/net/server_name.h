@@ -13,9 +13,9 @@ struct server_name {
     uint32_t count;
 };
 
-/* Returns true, and copies the endpoint, if `servers` consists of exactly one host name. Only such
- * a name can stand for several servers. In a longer list each item is one server, however many
- * addresses it has. */
+/* Returns true, and copies the endpoint, if `servers` consists of exactly one host name. A host
+ * name can stand for several servers only if it is the sole item in the list. In a longer list each
+ * item is one server, however many addresses it has. */
 bool server_name_find(const struct option_list *servers, char endpoint[SERVER_ADDRESS_MAX]);
 
 /* Fills `name` with the distinct IPv4 addresses in `found`, or with the IPv6 addresses if there is

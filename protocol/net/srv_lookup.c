@@ -17,8 +17,10 @@ static const char service[] = "_changeagent._tcp.";
 struct srv_lookup {
     struct lookup lookup;
     char name[NAME_MAX_SIZE];
-    uint16_t fallback_port;    /* 0: there is no fallback */
-    struct sockaddr_in server; /* port 0: use the system's DNS servers */
+    /* The port to use with the name's own addresses if there is no SRV record. 0 disables this
+     * fallback. */
+    uint16_t fallback_port;
+    struct sockaddr_in server; /* if the port is 0, the system's DNS servers are used */
     struct srv_answer answer;
     enum err err;
     const char *reason;
@@ -63,7 +65,8 @@ struct record {
     uint32_t type, ttl_s, size; /* type is 0 if the record is not of class IN */
 };
 
-/* The records of a message, in order: answers, authorities, additional ones. */
+/* An iterator over the records of a DNS message: the answer section, then the authority section,
+ * then the additional section. */
 struct records {
     struct span message;
     const uint8_t *at;
@@ -212,8 +215,9 @@ static enum err ask_addresses(struct queries *queries, const char *host, bool se
     return ERR_NOT_FOUND;
 }
 
-/* Replaces the names of the targets by the addresses in the additional section, or else queries the
- * server for them (RFC 2782, "Usage rules"). */
+/* Replaces the host name of each target by its addresses. The addresses are taken from the
+ * additional section of the reply, or queried from the DNS server if the reply lacks them (RFC
+ * 2782, "Usage rules"). */
 static enum err resolve_targets(struct srv_lookup *lookup, struct queries *queries,
                                 struct span reply)
 {

@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 enum {
-    DELAYED_ACK_MS = 50, /* the smoothed round trip includes the delay of acknowledgements */
+    /* Subtracted from the kernel's smoothed round-trip time, which includes the time by which the
+     * peer delays its acknowledgements. */
+    DELAYED_ACK_MS = 50,
     ROUND_TRIP_MAX_MS = 5000,
     ALLOWED_ROUND_TRIPS = 8,
 };
@@ -101,8 +103,8 @@ void tcp_path_set_timeout(struct tcp_path path, uint32_t timeout_ms)
     close(fd);
 }
 
-/* A linger time of 0 makes close() reset the connection. Otherwise the kernel would keep the
- * connection for a sender that is waiting for buffer space. */
+/* A linger time of 0 makes close() reset the connection. Without the reset, the kernel would keep
+ * the connection open while a sender is waiting for buffer space. */
 void tcp_path_shut_down(struct tcp_path path)
 {
     int fd = duplicate(path);

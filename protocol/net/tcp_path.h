@@ -1,6 +1,6 @@
 /* tcp_path.h - the kernel's statistics of a TCP connection: round-trip time and byte counts.
  *
- * These come from the kernel because libzmq exposes only whole messages. libzmq closes its
+ * The statistics come from the kernel because libzmq exposes only whole messages. libzmq closes its
  * descriptors in another thread, so a tcp_path records the inode of its socket, and reports nothing
  * once the descriptor has been reused. */
 #ifndef PROTOCOL_NET_TCP_PATH_H

@@ -1,5 +1,7 @@
 /* checkpoint_list.h - PURE: describes checkpoints (checkpoints.h) to clients: the URL of each file,
- * and the cursor from which to read the log after loading the file. */
+ * and the cursor from which to read the log after loading the file. A scope is the set of changes
+ * that a checkpoint covers, such as those with one tag. A store is the location where the
+ * checkpoint files are kept. */
 #ifndef PROTOCOL_TABLES_CHECKPOINT_LIST_H
 #define PROTOCOL_TABLES_CHECKPOINT_LIST_H
 
@@ -21,8 +23,8 @@ enum {
 size_t checkpoint_path(const uint8_t cluster[CLUSTER_ID_SIZE], struct span scope, uint64_t newest,
                        const uint8_t sha256[32], char path[CHECKPOINT_PATH_MAX]);
 
-/* Returns the maximum length of a store's URL for which the URLs of this scope's files still fit in
- * CHECKPOINT_FILE_URL_MAX. */
+/* Returns the maximum length of a store's URL for this scope. The limit leaves room to append the
+ * path of a checkpoint file without exceeding CHECKPOINT_FILE_URL_MAX. */
 size_t checkpoint_url_room(struct span scope);
 
 /* Describes the log from which the checkpoints were made. */

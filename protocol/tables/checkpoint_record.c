@@ -37,8 +37,8 @@ static bool begins_with(struct span text, const char *start)
     return text.size > size && memcmp(text.data, start, size) == 0;
 }
 
-/* Validates the URL of a store. It must have no query, because file names are appended to it, and
- * no password, because every client can see it. */
+/* Validates the base URL of the checkpoint files. The URL must have no query, because file names
+ * are appended to it, and no password, because every client can see it. */
 static bool is_url(const struct wire_value *value)
 {
     struct span url = value->bytes;
@@ -136,7 +136,7 @@ static enum err read_value(const struct field *field, const struct wire_value *v
     return ERR_NONE;
 }
 
-/* Sets the bit of the field in `*seen`. */
+/* Reads one key and its value into the record, and sets the bit of that field in `*seen`. */
 static enum err read_pair(struct span *rest, struct checkpoint_record *record, uint32_t *seen,
                           const char **detail)
 {

@@ -18,7 +18,8 @@ enum {
     CHECKPOINT_NAME_MAX = 32,
     CHECKPOINT_URL_MAX = 304,
     CHECKPOINT_SHORT_URL_MAX = 96, /* the URL limit below feature level 9 */
-    CHECKPOINT_FILE_URL_MAX = 383, /* includes the file's path, as in struct ca_checkpoint */
+    /* The limit for the full URL of a file, including its path, as in struct ca_checkpoint. */
+    CHECKPOINT_FILE_URL_MAX = 383,
     CHECKPOINT_BODY_MAX = 720,
     CHECKPOINT_TAKEOVER_S_MAX = 86400,
     /* The sum of the checkpointer's `every_s` and `hold_s`, which are at most 30 days each. */
@@ -28,18 +29,21 @@ enum {
 /* The spans are borrowed. Absent fields are 0 or empty. "start:" and "end:" mark the fields that
  * only that kind of record has. */
 struct checkpoint_record {
-    struct span scope;         /* `*`, a tag, or PATH/ and a star */
+    /* The changes that the checkpoint covers: `*` for all changes, a tag, or PATH/ followed by a
+     * star for all tags below a path. */
+    struct span scope;
     uint64_t start, end, drop; /* change ids; at most one is set */
-    uint64_t after;            /* start: id of the newest checkpoint listed so far; 0: none */
+    uint64_t after;            /* start: the id of the scope's newest existing checkpoint, or 0 */
     struct span by;            /* name of the builder: a-z A-Z 0-9 . _ - */
     uint64_t takeover_s;       /* start: how long other builders wait for the end record */
     uint64_t hold_s;           /* how long the log after the checkpoints is retained */
-    struct span history;       /* end: the history of the log, as 16 hex digits */
-    uint64_t newest;           /* end: newest change of the scope up to `end`; 0: there is none */
-    struct span url;           /* end: the base URL of the store (file, http or https) */
-    uint64_t bytes, rows;      /* end: size of the file, number of keys in it */
-    struct span sha256;        /* end: the digest of the file, 32 bytes */
-    struct span hash;          /* end: change hash at `end`, 32 bytes */
+    /* end: the log's history id, which changes with each restore, as 16 hex digits. */
+    struct span history;
+    uint64_t newest;      /* end: the id of the scope's newest change up to `end`, or 0 */
+    struct span url;      /* end: the base URL of the store (file, http or https) */
+    uint64_t bytes, rows; /* end: size of the file, number of keys in it */
+    struct span sha256;   /* end: the digest of the file, 32 bytes */
+    struct span hash;     /* end: change hash at `end`, 32 bytes */
 };
 
 /* Decodes a body. The record borrows its strings from the body. On an error, `detail` is set to a

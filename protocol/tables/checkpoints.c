@@ -8,7 +8,8 @@ _Static_assert(sizeof(struct checkpoint_scope) == 1008, "rows have no padding");
 static void copy_text(char *to, size_t size, struct span text)
 {
     memset(to, 0, size);
-    memcpy(to, text.data, text.size); /* checkpoint_record_decode has checked its size */
+    /* checkpoint_record_decode has checked that `text` fits. */
+    memcpy(to, text.data, text.size);
 }
 
 static bool is_by(const char by[CHECKPOINT_NAME_MAX], struct span name)
@@ -27,9 +28,9 @@ static void update_hold(struct checkpoint_scope *scope)
         scope->hold_from = oldest->id + 1;
 }
 
-/* Applies a start record. The first build of a scope holds the whole log, which it has to read.
- * Later starts do not renew that hold, because the log would then fill the disks if the checkpoint
- * store stayed broken. */
+/* Applies a start record. The first build of a scope has to read the whole log, so it sets a hold,
+ * which protects the log from trimming for `hold_s` seconds. Later start records do not renew the
+ * hold. If they did, the log would fill the disks while the checkpoint store is broken. */
 static enum err start(struct checkpoints *table, const char *name, struct checkpoint_scope *scope,
                       const struct checkpoint_record *record, const struct table_context *log)
 {
@@ -71,8 +72,8 @@ static void list_checkpoint(struct checkpoint_scope *scope, const struct checkpo
 }
 
 /* Applies an end record. The first end record completes the build, whichever builder sends it. A
- * slower builder's checkpoint is rejected, because listing two in a row would evict the older
- * checkpoint while clients are loading it. */
+ * slower builder's checkpoint is rejected, because adding two checkpoints in quick succession would
+ * evict the older checkpoint while clients are loading it. */
 static enum err end(struct checkpoint_scope *scope, const struct checkpoint_record *record,
                     const struct table_context *log)
 {
@@ -150,8 +151,9 @@ static void lower(uint64_t *floor, uint64_t from)
         *floor = from;
 }
 
-/* Lowers `*floor` to the first change that the scope holds. If retention.max_bytes has trimmed
- * changes that the older checkpoint needs, the hold applies to the newest checkpoint instead. */
+/* Lowers `*floor` to the first change that the scope's hold protects from trimming. If
+ * retention.max_bytes has trimmed changes that the older checkpoint needs, the hold applies to the
+ * newest checkpoint instead. */
 static void lower_by_hold(uint64_t *floor, const struct checkpoint_scope *scope, uint64_t first_id)
 {
     if (scope->hold_from >= first_id)
@@ -161,7 +163,7 @@ static void lower_by_hold(uint64_t *floor, const struct checkpoint_scope *scope,
 }
 
 /* Returns the first change that a listed checkpoint or a build needs, or 0. A checkpoint or build
- * that needs trimmed changes (below `first_id`) holds nothing. */
+ * that needs trimmed changes (below `first_id`) is ignored. */
 static uint64_t first_needed(const void *checkpoints, uint64_t ts, uint64_t first_id)
 {
     const struct checkpoints *table = checkpoints;

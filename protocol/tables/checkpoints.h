@@ -1,5 +1,6 @@
 /* checkpoints.h - PURE: the replicated table of checkpoints. For each scope it records the two
- * newest checkpoints, the builder of the next one, and the part of the log that they need.
+ * newest checkpoints, the builder of the next checkpoint, and the part of the log that these
+ * checkpoints need.
  *
  * A checkpoint is a file with the newest change of each key in a scope (a tag, the tags below a
  * path, or everything). It is built outside the servers, and a consumer loads it instead of reading
@@ -20,9 +21,11 @@ struct checkpoint {
     char by[CHECKPOINT_NAME_MAX], url[CHECKPOINT_URL_MAX];
     uint8_t sha256[32];      /* the digest of the file */
     uint8_t hash[HASH_SIZE]; /* change hash at `id` */
-    uint64_t id;             /* the file has the state as of this change; 0: no checkpoint */
-    uint64_t newest;         /* the newest change of the scope up to `id` */
-    uint64_t time;           /* log time at which it was added to the table */
+    /* The file contains the state as of the change with this id. The id is 0 if this struct
+     * describes no checkpoint. */
+    uint64_t id;
+    uint64_t newest; /* the newest change of the scope up to `id` */
+    uint64_t time;   /* the log time at which the checkpoint was added to the table */
     uint64_t bytes, rows;
 };
 

@@ -20,7 +20,7 @@ static void show_alive(const struct consumer_set *set)
         set->show_alive();
 }
 
-/* Removes the expired rows of a block. Dropping its only remaining row also removes the block. */
+/* Removes the expired rows of a block. If no row remains, the block itself is removed. */
 static void sweep_block(const struct consumer_expiry *at, struct consumer_set *set,
                         struct consumer_block *block, struct bytes *updates)
 {
@@ -38,8 +38,8 @@ static void sweep_block(const struct consumer_expiry *at, struct consumer_set *s
     }
 }
 
-/* Restarts the expiry period of the rows that have used more than half of it. `block` stays valid,
- * because replacing a row does not move the blocks. */
+/* Restarts the expiry period of each unexpired row whose period is more than half over. `block`
+ * stays valid, because replacing a row does not move the blocks. */
 static void reprieve_block(const struct consumer_expiry *at, uint64_t ts, struct consumer_set *set,
                            const struct consumer_block *block, struct bytes *updates)
 {

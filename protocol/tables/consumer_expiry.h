@@ -1,11 +1,11 @@
-/* consumer_expiry.h - PURE: decides when a watcher that has stopped reporting is removed from the
- * named consumers (consumer_set.h).
+/* consumer_expiry.h - PURE: decides when a watcher (a consumer of a key prefix) that has stopped
+ * reporting is removed from the named consumers (consumer_set.h).
  *
  * A watcher's row expires only if its silence means that the machine is gone. The row therefore
  * stays if the watcher's certificate is no longer accepted, or if the watcher has not reported
- * since a restore. It also gets more time after an outage of the cluster. An expired row is no
- * longer listed, and is removed when a row is added, a public key is revoked or a Raft term
- * begins. */
+ * since a restore. A watcher also gets more time to report after an outage of the cluster. An
+ * expired row is no longer listed, and is removed when a row is added, a public key is revoked or a
+ * Raft term begins. */
 #ifndef PROTOCOL_TABLES_CONSUMER_EXPIRY_H
 #define PROTOCOL_TABLES_CONSUMER_EXPIRY_H
 
@@ -37,7 +37,7 @@ void consumer_expiry_reconsider(struct consumer_set *set);
 
 /* Handles the first entry of a Raft term, which has log time `ts`; `at` describes the preceding
  * entry. Watchers may have been unable to report between the two entries, so the expiry period
- * restarts for each row that has used more than half of it. */
+ * restarts for each unexpired row whose period is more than half over. */
 void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
                                 struct consumer_set *set, struct bytes *updates);
 

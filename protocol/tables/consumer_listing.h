@@ -21,7 +21,8 @@ struct consumer_slots {
     uint32_t first, end;
 };
 
-/* The ranges of slots whose rows may match a pattern. They are valid until the set changes. */
+/* The ranges of slots (row indexes in the set) whose rows may match a pattern. The ranges are valid
+ * until the set changes. */
 struct consumer_search {
     struct consumer_slots names, rejected, shared;
 };
@@ -37,10 +38,11 @@ void consumer_listing_encode(const struct consumer_row *row, const char *lockout
                              struct bytes *out);
 
 /* Appends the rows of the unpaged reply `consumers_are`, without the header of their array, and
- * returns their number. If `name` is given, at most one row is appended. Otherwise the rows are the
- * consumers of `owner` whose names fit into struct ca_consumer, at most CONSUMERS_MAX. If there are
- * too many, watchers and long names are left out first, because a client of an earlier release that
- * follows the log looks for its own position in this list. */
+ * returns the number of rows. If `name` is given, at most one row is appended. Otherwise the rows
+ * are the consumers of `owner` whose names fit into struct ca_consumer, at most CONSUMERS_MAX. If
+ * there are too many, watchers and consumers with long names are omitted first. The other rows take
+ * priority because they may belong to clients of an earlier release, which read their stored
+ * position from this list. */
 uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
                                          struct span name, struct bytes *out);
 

@@ -9,7 +9,7 @@
 
 struct consumer_pack {
     uint16_t name_size, prefix_size, failure_size, detail_size;
-    uint16_t numbers; /* one bit for each number that is not zero */
+    uint16_t numbers; /* a bit mask of the row's numeric fields that are not zero */
     uint8_t kind;
     bool has_prefix;
     uint8_t data[]; /* the four strings, followed by the nonzero numbers */
@@ -24,7 +24,7 @@ static inline struct span consumer_pack_name(const struct consumer_pack *pack)
  * at most UINT16_MAX bytes. */
 struct consumer_pack *consumer_pack_new(const struct consumer_row *row);
 
-/* The strings are borrowed from the pack. */
+/* Unpacks a row. Its strings are borrowed from `pack`. */
 struct consumer_row consumer_pack_row(const struct consumer_pack *pack);
 
 #endif

@@ -1,10 +1,11 @@
 /* consumer_rejections.h - PURE: placeholder rows for watchers whose progress reports the cluster
  * has rejected.
  *
- * Such a watcher is running, so a rollout must not succeed without it. From feature level 7 on, its
- * rejected report leaves a row NAME@CLIENT in the set of consumers. No consumer can have such a
- * name, so a client never changes another client's row. The row expires unless the report is
- * repeated, and does not count toward a limit of consumers. */
+ * A watcher (a consumer of a key prefix) is still running when its report is rejected, so a rollout
+ * must not succeed without that watcher. From feature level 7 on, a rejected report therefore
+ * leaves a row NAME@CLIENT in the set of consumers, where CLIENT is the sender. A real consumer's
+ * name cannot contain `@`, so a rejected report never overwrites another client's row. The row
+ * expires unless the report is repeated, and does not count toward any limit on consumers. */
 #ifndef PROTOCOL_TABLES_CONSUMER_REJECTIONS_H
 #define PROTOCOL_TABLES_CONSUMER_REJECTIONS_H
 
@@ -16,7 +17,10 @@ enum {
      * watched key prefix. A shared row represents all consumer names that the client owns. */
     CONSUMER_REJECTIONS_NAMED_MAX = 512,
     CONSUMER_REJECTIONS_SHARED_MAX = 16,
-    CONSUMER_REJECTION_S = 600, /* the libraries repeat a rejected report every 180 s */
+    /* A rejection row expires after this many seconds. The client libraries retry a rejected report
+     * sooner: the C library after 180 s, and the Python and Node.js libraries with a backoff of at
+     * most 120 s. */
+    CONSUMER_REJECTION_S = 600,
 };
 
 /* The name of a shared row begins with this. */
@@ -32,9 +36,9 @@ void consumer_rejections_add(struct consumer_set *set, const struct consumer_rej
                              struct bytes *updates);
 
 /* Removes the rejection rows for the consumer `name`, and records the removals in `updates`.
- * Returns false if no row was removed. If the rejected client does not own the name, its rejection
- * row is removed only if the consumer watches the same prefix. Otherwise the removal would reveal a
- * consumer that this client must not learn about. */
+ * Returns false if no row was removed. If CLIENT does not own NAME, the row NAME@CLIENT is removed
+ * only if the real consumer NAME watches the same prefix as that row. Without this condition, the
+ * removal would reveal a consumer that CLIENT must not learn about. */
 bool consumer_rejections_remove(struct consumer_set *set, struct span name, struct bytes *updates);
 
 /* These functions return the parts of a row's name before and after the `@`. If there is no `@`,

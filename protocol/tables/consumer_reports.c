@@ -58,7 +58,8 @@ static bool is_rejection(struct span name)
     return name.size > 0 && consumer_rejections_client(name).size > 0;
 }
 
-/* Parses a consumer name. Also accepts NAME@CLIENT, so that a rejection row can be removed. */
+/* Parses a consumer name. Also accepts NAME@CLIENT, the name of a row that records a rejected
+ * watcher (consumer_rejections.h), so that such a row can be removed. */
 static enum err parse_name(const struct wire_value *value, void *to)
 {
     struct span name = value->bytes;
@@ -97,9 +98,10 @@ static enum err parse_detail(const struct wire_value *value, void *to)
     return borrow_text(value, CONSUMER_DETAIL_MAX, to);
 }
 
-/* Returns true if the report is not from a watcher, and its sender's name is long or contains a
- * dot. Only in this case does a report from a non-watcher include `sender`. Otherwise the
- * consumer's name up to the first dot identifies the client whose limit applies. */
+/* Returns true if the report is not from a watcher (a consumer of a key prefix), and `sender` is
+ * longer than CERTIFICATE_SHORT_NAME_MAX or contains a dot. A report from a non-watcher includes
+ * `sender` only for such client names. Any other client name can be derived from the consumer's
+ * name, as the part before the first dot, in order to apply the client's limit on consumers. */
 static bool names_follower(const struct consumer_report *report)
 {
     return report->prefix.data == NULL &&
@@ -167,8 +169,8 @@ static bool is_removal(const struct consumer_report *report)
     return report->history.size == 0 && !report->starting;
 }
 
-/* Returns the name whose consumer limit applies. The limit counts that name and all names that
- * extend it with a dot. */
+/* Returns the client name under which this report counts toward a limit on consumers. For the name
+ * `billing`, the limit counts the consumer `billing` and names such as `billing.eu`. */
 static struct span limited_name(const struct step *step)
 {
     struct span name = step->report.name;

@@ -17,29 +17,31 @@ extern const char consumer_reports_expiry_rule[];
  * consumers_table accepts. */
 extern const struct table_def consumer_reports_table;
 
-/* The spans are borrowed from the body. "Left out" means that the body omits the field. */
+/* The fields of a report. The spans are borrowed from the body. */
 struct consumer_report {
     struct span name;
-    /* The history as 16 hex digits. If it is empty and `starting` is false, the report removes the
-     * consumer. */
+    /* The log's history id, which changes with each restore, as 16 hex digits. If the string is
+     * empty and `starting` is false, the report removes the consumer. */
     struct span history;
-    uint64_t position, hold_s; /* CONSUMER_UNCHANGED: left out */
-    bool move;                 /* the position may also go back */
-    struct span prefix;        /* left out if `prefix.data` is NULL */
-    struct span failure;       /* if empty, the body omits it and `failed_at` */
+    uint64_t position, hold_s; /* omitted from the body if CONSUMER_UNCHANGED */
+    bool move;                 /* allows the position to move backward */
+    struct span prefix;        /* omitted from the body if `prefix.data` is NULL */
+    struct span failure;       /* if empty, the body omits both `failure` and `failed_at` */
     uint64_t failed_at;
-    uint64_t live, expire_s, until_s; /* as in struct consumer_row; 0: left out */
-    bool starting;                    /* sent instead of a history, a position and a failure */
-    struct span sender;               /* the name in the certificate; empty: left out */
-    uint64_t flags;                   /* 0: left out */
-    struct span detail;               /* empty: left out */
+    uint64_t live, expire_s, until_s; /* see struct consumer_row; omitted from the body if 0 */
+    /* True if the watcher does not know its position yet. Such a report has no history, position or
+     * failure. */
+    bool starting;
+    struct span sender;     /* the name in the certificate; omitted if empty */
+    uint64_t flags;         /* omitted from the body if 0 */
+    struct span detail;     /* omitted from the body if empty */
     uint64_t feature_level; /* the level that the report needs; set by consumer_reports_parse() */
 };
 
 /* The information besides the body that is needed to apply a report. */
 struct consumer_origin {
     uint32_t limit;        /* the maximum number of consumers for the sender */
-    const uint8_t *writer; /* the writer recorded in the log entry */
+    const uint8_t *writer; /* identifies the sender's public key; taken from the log entry */
     const struct revocations *revocations;
 };
 
@@ -60,11 +62,15 @@ bool consumer_reports_may_send(const struct consumer_report *report, struct span
 /* The message for an error of consumer_reports_apply(), or NULL. */
 const char *consumer_reports_explain(enum err err, uint64_t feature_level);
 
-/* Applies the body of an entry, and records the changed rows in `updates`. A consumer is not added
- * if its sender has reached its limit. For a watcher, from feature level 7 on, the limit counts the
- * names that the sender owns. Otherwise it counts the names that are the same up to the first dot.
- * Returns the errors of table_check() and of consumers_table. Rows may have changed even if the
- * result is ERR_DENIED or ERR_LIMIT. */
+/* Applies the body of an entry, and records the changed rows in `updates`. Returns the errors of
+ * table_check() and of consumers_table. Rows may have changed even if the result is ERR_DENIED or
+ * ERR_LIMIT.
+ *
+ * A new consumer is rejected with ERR_LIMIT if the set is full, or if its client already has
+ * origin->limit consumers. The consumers of the client `billing` are `billing` and names such as
+ * `billing.eu`. The client's name is normally the consumer's name up to the first dot. The sender's
+ * name, if known, is used instead in two cases: for a watcher from feature level 7 on, and for any
+ * other report that has the field `sender`. */
 MUST_USE enum err consumer_reports_apply(struct consumer_set *set, struct span body,
                                          const struct table_context *context,
                                          const struct consumer_origin *origin,

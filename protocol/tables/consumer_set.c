@@ -7,9 +7,9 @@
 
 enum { BLOCK_ROWS_MAX = 512 };
 
-/* A saved row is this struct, little-endian, followed by the prefix and the failure. If it has
- * SAVED_EXTENSION, a struct saved_extension comes before the prefix. If it has SAVED_STATUS, a
- * struct saved_status and the detail come after that, and before the prefix. */
+/* A saved row consists of these parts, in order: this struct (little-endian); a struct
+ * saved_extension, if `flags` has SAVED_EXTENSION; a struct saved_status and the `detail` string,
+ * if `flags` has SAVED_STATUS; the `prefix` string; and the `failure` string. */
 struct saved_row {
     uint64_t position, acked, hold_s, failed_at, history, failure_history;
     uint32_t flags, prefix_size;
@@ -84,8 +84,8 @@ static uint32_t checksum_of(const struct consumer_row *row)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* A search finds the first row that does not sort before the name or, with `skips_stem`, the first
- * row after all rows that begin with the name. */
+/* The target of a search. The search finds the first row that does not sort before `name`. If
+ * `skips_stem` is set, the search also skips all rows whose names begin with `name`. */
 struct target {
     struct span name;
     bool skips_stem;
@@ -154,7 +154,8 @@ static struct consumer_block *block_before(const struct consumer_set *set, struc
     return &set->blocks[low - 1];
 }
 
-/* Returns the block that contains this slot, or the last block if `slot` is set->count. */
+/* Returns the block that contains this slot (a row's index within the whole set), or the last block
+ * if `slot` is set->count. */
 static struct consumer_block *block_of(const struct consumer_set *set, uint32_t slot)
 {
     uint32_t low = 1, high = set->block_count;
@@ -183,7 +184,8 @@ static void insert_block(struct consumer_set *set, uint32_t at, struct consumer_
     set->blocks[at] = block;
 }
 
-/* Splits a full block in two. Both halves inherit its summary fields. */
+/* Splits a full block in two. Both halves inherit the fields that summarize its rows, such as
+ * `sweep_at`. */
 static void split_block(struct consumer_set *set, struct consumer_block *block)
 {
     enum { HALF = BLOCK_ROWS_MAX / 2 };
@@ -335,7 +337,8 @@ void consumer_set_store(struct consumer_set *set, const struct consumer_row *row
     set->checksum += checksum_of(row);
     struct consumer_pack *old = list_store(&block->rows, pack);
     if (old != NULL)
-        free_row(set, old); /* the strings of `row` may point into `old` */
+        /* `old` is freed only now, because the strings of `row` may point into it. */
+        free_row(set, old);
     else
         resize_block(set, block, 1);
     if (consumer_set_is_rejection(row))

@@ -1,8 +1,10 @@
 /* consumer_set.h - PURE: the rows of named consumers from feature level 5 on.
  *
  * Unlike the tables of table.h, the set allocates memory for each row, and is stored and sent to
- * other threads one row at a time, as updates. How a log entry changes it is in consumer_reports.h.
- */
+ * other threads one row at a time, as updates. consumer_reports.h describes how a log entry (a
+ * "report") changes the set. A watcher is a consumer that follows a key prefix. A history is the id
+ * of the log's timeline, and changes when the cluster is restored. A sweep is a pass that removes
+ * the expired rows (consumer_expiry.h). */
 #ifndef PROTOCOL_TABLES_CONSUMER_SET_H
 #define PROTOCOL_TABLES_CONSUMER_SET_H
 
@@ -24,7 +26,7 @@ enum consumer_kind {
     CONSUMER_REPORTED = 0,
     CONSUMER_STARTING = 1,      /* the watcher is running, but does not know its position yet */
     CONSUMER_REJECTED = 2,      /* a rejected watcher; see consumer_rejections.h */
-    CONSUMER_REJECTED_MANY = 3, /* rejected watchers that have no row of their own */
+    CONSUMER_REJECTED_MANY = 3, /* one row that is shared by several rejected watchers */
 };
 
 /* The strings are borrowed. For a row read from a set, they are valid until that row changes. */
@@ -38,12 +40,15 @@ struct consumer_row {
     uint64_t history, failure_history;
     /* From feature level 7 on, and only for watchers: */
     enum consumer_kind kind;
-    uint64_t live;           /* after a failure, the change id of the version in use, or 0 */
-    uint64_t expire_s;       /* the expiry period (consumer_expiry.h); 0: never expires */
-    uint64_t reprieved;      /* if later than `acked`, expire_s counts from this log time */
+    uint64_t live; /* after a failure, the change id of the version in use, or 0 */
+    /* The expiry period (consumer_expiry.h), or 0 if the row never expires. */
+    uint64_t expire_s;
+    /* The log time at which a new Raft term restarted the expiry period. The period counts from
+     * this time or from `acked`, whichever is later. */
+    uint64_t reprieved;
     uint64_t report_history; /* the history in which the last report was stored */
     uint64_t until_s;        /* when the sender's certificate expires, or 0 */
-    uint8_t writer[16];      /* the writer in the log entry of the last report */
+    uint8_t writer[16];      /* identifies the public key that sent the last report */
     /* From feature level 9 on: the status of a watcher, which the nodes do not interpret. */
     uint64_t flags;
     struct span detail;
@@ -69,14 +74,15 @@ struct consumer_order {
 };
 
 /* A block holds between one and a few hundred adjacent rows. Its summary fields let a search skip
- * the block. They are conservative and may differ between nodes, so no result may depend on
- * them. */
+ * the block. These fields are conservative estimates and may differ between nodes, so they must
+ * affect only the speed of a search, never its result. */
 struct consumer_block {
     struct consumer_order rows;
-    uint64_t sweep_at;   /* no row expires before this log time, apart from overdue rows */
+    /* No row expires before this log time, except for the rows described at `has_overdue`. */
+    uint64_t sweep_at;
     uint64_t held_until; /* from this log time on, no row protects the log from trimming */
-    uint32_t first;      /* the slot of its first row */
-    bool has_overdue;    /* a sweep has kept a row whose time was up */
+    uint32_t first;      /* the index of the block's first row within the whole set */
+    bool has_overdue;    /* a sweep has kept a row although its expiry period had ended */
     bool has_older_rows;
 };
 
@@ -84,10 +90,12 @@ struct consumer_block {
 struct consumer_set {
     struct consumer_block *blocks;
     uint32_t block_count, count;
-    struct consumer_order rejections; /* borrowed from the blocks */
+    struct consumer_order rejections; /* the rows of rejected watchers; the blocks own them */
     uint64_t swept_history;           /* the history at the time of the last sweep */
-    uint64_t checksum;        /* covers all rows, and is independent of the order of insertion */
-    void (*show_alive)(void); /* may be NULL; called for each block that consumer_expiry.h visits */
+    uint64_t checksum; /* covers all rows, and is independent of the order of insertion */
+    /* Optional. Called for each block that consumer_expiry.h visits, so that the thread can signal
+     * that it is alive during a long pass. */
+    void (*show_alive)(void);
 };
 
 void consumer_set_close(struct consumer_set *set);
@@ -101,26 +109,27 @@ uint32_t consumer_set_seek(const struct consumer_set *set, struct span name);
 /* Returns the slot after the last row whose name begins with `stem` or sorts before it. */
 uint32_t consumer_set_seek_end(const struct consumer_set *set, struct span stem);
 
-/* These functions return the first slot at or after `slot` whose row satisfies
- * consumer_set_is_older_row(), or has an active hold at log time `ts`, respectively. They return
- * set->count if there is no such slot. */
+/* These functions return the first matching slot at or after `slot`, or set->count if there is no
+ * match. The first function looks for a row that satisfies consumer_set_is_older_row(). The second
+ * looks for a row whose `hold_s` still protects the log from trimming at log time `ts`. */
 uint32_t consumer_set_next_older_row(const struct consumer_set *set, uint32_t slot);
 uint32_t consumer_set_next_hold(const struct consumer_set *set, uint32_t slot, uint64_t ts);
 
-/* Counts the consumers that `owner` owns, without rejections. */
+/* Counts the consumers that `owner` owns (see consumers_is_owned()). The rows of rejected watchers
+ * are not counted. */
 uint32_t consumer_set_count_owned(const struct consumer_set *set, struct span owner);
 
 /* Returns false, and zeroes `row`, if no row has this name. */
 bool consumer_set_find(const struct consumer_set *set, struct span name, struct consumer_row *row);
 bool consumer_set_has(const struct consumer_set *set, struct span name);
 
-/* Copies a row into the set, in place of the one with its name. */
+/* Copies a row into the set, replacing any row with the same name. */
 void consumer_set_store(struct consumer_set *set, const struct consumer_row *row);
 
 /* Returns ERR_NOT_FOUND if no row has this name. */
 MUST_USE enum err consumer_set_remove(struct consumer_set *set, struct span name);
 
-/* Stores the rows of a table of an earlier feature level. */
+/* Copies the rows of `table`, which holds the consumers below feature level 5, into the set. */
 void consumer_set_import(struct consumer_set *set, const struct consumers *table);
 
 /* Returns true if a client of an earlier release could have stored this row: it has a short name
@@ -142,11 +151,12 @@ struct consumer_update {
     struct span name, saved;
 };
 
-/* Appends the update that brings the row with this name to its state in `set`. */
+/* Appends an update with the current content of the named row, or a removal if `set` has no such
+ * row. */
 void consumer_set_encode_update(const struct consumer_set *set, struct span name,
                                 struct bytes *updates);
 
-/* Removes the row in this slot, and appends its update. */
+/* Removes the row in this slot, and appends the removal to `updates`. */
 void consumer_set_drop(struct consumer_set *set, uint32_t slot, struct bytes *updates);
 
 /* Takes the next update from `*rest`, and borrows its bytes. Returns false at the end. */

@@ -63,7 +63,8 @@ static bool is_full(const struct consumers *table, const char name[CONSUMER_NAME
     return table->count == CONSUMERS_MAX || alike >= CONSUMERS_ALIKE_MAX;
 }
 
-/* Stores a consumer's position. An older message that arrives late does not move it back. */
+/* Stores a consumer's position. An older message that arrives late does not move the position
+ * back. */
 static enum err set(struct consumers *table, const struct table_request *parsed,
                     const struct table_context *log)
 {

@@ -2,10 +2,12 @@
  *
  * The table is replicated state: log entries move the positions. A consumer may also protect the
  * log after its position from trimming, for `hold_s` seconds after each of its messages; see
- * storage/apply/retention.h. The body of such an entry, and of the request for it, is a msgpack map
- * {name, position, history, hold_s, move}; a name alone removes the consumer.
+ * storage/apply/retention.h. A request to change the table and the resulting log entry have the
+ * same body, a msgpack map {name, position, history, hold_s, move}. A body with only `name` removes
+ * the consumer.
  *
- * This table is used below feature level 5. Its rows then move to the set of consumer_set.h. */
+ * This table is used below feature level 5. When the cluster reaches level 5, the rows move to the
+ * set of consumer_set.h. */
 #ifndef PROTOCOL_TABLES_CONSUMERS_H
 #define PROTOCOL_TABLES_CONSUMERS_H
 
@@ -22,8 +24,8 @@ enum {
 
 struct consumer {
     char name[CONSUMER_NAME_MAX]; /* padded with zeros */
-    uint64_t position;            /* the last change that the consumer has processed; 0: none */
-    uint64_t acked;               /* log time of its last message */
+    uint64_t position;            /* the id of the last change that the consumer processed, or 0 */
+    uint64_t acked;               /* the log time of the consumer's last message */
     uint64_t hold_s; /* the log after `position` is retained for this long after `acked` */
 };
 

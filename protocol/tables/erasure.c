@@ -2,7 +2,8 @@
 
 #include "protocol/tables/settings.h"
 
-/* A field might restrict the erasure, so none is ignored. */
+/* Accepts only an empty map. An unknown field is rejected rather than ignored, because the sender
+ * might have meant it to restrict what is erased. */
 static enum err check(const struct table_request *request, const char **detail)
 {
     return span_is(request->body, ERASURE_BODY)

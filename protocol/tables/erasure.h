@@ -1,18 +1,21 @@
-/* erasure.h - PURE: the order to remove all history from the disks of all members.
+/* erasure.h - PURE: the request to remove all past changes from the disks of all members.
  *
- * An ENTRY_ERASE is requested like a change of a table, with an empty map as its body. It ends its
- * segment, and applying it only records its position. The leader later trims the log up to there
- * (storage/apply/retention.h), and each node then cleans its files (storage/erasure_service.h). */
+ * A client requests an ENTRY_ERASE in the same way as a change to a replicated table, with an empty
+ * map as the body. The entry is always the last one in its log segment. Applying the entry only
+ * records its position. The leader later trims the log up to that position
+ * (storage/apply/retention.h), and each node then removes the trimmed data from its files
+ * (storage/erasure_service.h). */
 #ifndef PROTOCOL_TABLES_ERASURE_H
 #define PROTOCOL_TABLES_ERASURE_H
 
 #include "protocol/tables/table.h"
 
-/* The position of the newest ENTRY_ERASE, or zeros. It is stored as it is in memory. */
+/* The position of the newest ENTRY_ERASE, or all zeros if there has been no erasure. The struct is
+ * written to disk in its in-memory layout. */
 struct erasure {
     uint64_t index, ts;      /* clients and other nodes identify an erasure by its log time */
     uint64_t last_id;        /* the last change that is erased */
-    uint8_t hash[HASH_SIZE]; /* of that change */
+    uint8_t hash[HASH_SIZE]; /* the hash of the change `last_id` */
 };
 
 #define ERASURE_BODY "\x80"

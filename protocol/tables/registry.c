@@ -1,5 +1,5 @@
-/* Every put passes through some of these functions, so they test its flags directly instead of
- * looping over the definitions. */
+/* Every put passes through some of these functions, so the functions test the put's flags directly
+ * instead of looping over the table definitions. */
 #include "protocol/tables/registry.h"
 
 const struct table_def *table_of_kind(enum entry_kind kind)

@@ -1,7 +1,7 @@
 /* registry.h - PURE: the list of all replicated tables.
  *
- * Storage, the api and the client library derive their handling of a table from its line here and
- * from its struct table_def (table.h). */
+ * The storage process, the api process and the client library derive their handling of a table from
+ * its line here and from its struct table_def (table.h). */
 #ifndef PROTOCOL_TABLES_REGISTRY_H
 #define PROTOCOL_TABLES_REGISTRY_H
 
@@ -18,8 +18,8 @@
 
 /* Each line gives a table's name in upper and lower case, and the flag that selects the table in
  * the message `put`. The lower-case name is also used for the table's struct, for its definition
- * (name_table) and for its fields in the messages `watching` and `feed`. The macro says where the
- * table is kept:
+ * (name_table) and for its fields in the messages `watching` and `feed`. The macro at the start of
+ * the line says where the table is kept:
  *
  *   MARK     In struct apply_mark, which is copied with every commit. The format of that struct
  *            is fixed, so no table can be added here.

@@ -1,5 +1,6 @@
-/* revocation_floor.c - the floor is stored in the table's first row, because its all-zero key sorts
- * first; see revocation_floor.h. */
+/* revocation_floor.c - maintains the floor: certificates that expire at or before this time are
+ * invalid (revocation_floor.h). The floor's row has an all-zero key, so it is the table's first
+ * row. */
 #include "protocol/tables/revocation_floor.h"
 
 #include <assert.h>
@@ -27,7 +28,7 @@ static void raise_floor(struct revocations *table, uint64_t floor)
     table->at[0] = (struct revocation){.until = floor};
 }
 
-/* Finds the two lowest values of `until`, counting the floor. */
+/* Finds the two lowest values of `until`, including the value in the floor's row. */
 static void find_earliest(const struct revocations *table, uint64_t *first, uint64_t *second)
 {
     *first = *second = UINT64_MAX;
@@ -40,7 +41,8 @@ static void find_earliest(const struct revocations *table, uint64_t *first, uint
     }
 }
 
-/* Lower feature levels drop rows only when they add a row, so an empty table needs no floor. */
+/* Below feature level 4, rows are dropped only when another row is added. An empty table has
+ * therefore never dropped a row, and needs no floor. */
 bool revocation_floor_begin(struct revocations *table, uint64_t now_s)
 {
     uint64_t first, second;

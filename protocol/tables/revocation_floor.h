@@ -16,10 +16,11 @@
 bool revocation_floor_begin(struct revocations *table, uint64_t now_s);
 
 /* Makes room in a full table by dropping the rows that expire first. Returns false, and changes
- * nothing, if they expire after `now_s`. */
+ * nothing, if that would drop a row that expires after `now_s`. */
 bool revocation_floor_make_room(struct revocations *table, uint64_t now_s);
 
-/* Removes the row of the floor from a copy of the table, and returns the floor, or 0. */
+/* Removes the special row that stores the floor, and returns the floor, or 0 if there is no such
+ * row. `table` must be a copy of the replicated table. */
 uint64_t revocation_floor_take(struct revocations *table);
 
 #endif

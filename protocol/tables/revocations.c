@@ -10,8 +10,8 @@ static const char form_rule[] = "body: must be a msgpack map {writer, until}: th
 
 enum { WRITER, UNTIL };
 
-/* Requires exactly the two fields. Counting them also rejects a field that appears twice, with its
- * name in different msgpack encodings. */
+/* Requires exactly the fields `writer` and `until`. Counting the fields also rejects a field that
+ * appears twice, with its name in different msgpack encodings. */
 static enum err check(const struct table_request *request, const char **detail)
 {
     if (request->field_count != 2 || !table_given(request, UNTIL))

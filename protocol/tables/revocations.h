@@ -1,10 +1,11 @@
 /* revocations.h - PURE: the replicated table of public keys that were revoked before their
  * certificates expired.
  *
- * The body of an entry that changes it, and of the request for it, is a msgpack map {writer,
- * until}: the first 16 bytes of the public key, and the expiry of its last certificate in seconds
- * since 1970. Below feature level 4 the first revocation entry after that time removes the row; for
- * later levels see revocation_floor.h. */
+ * A request to change the table and the resulting log entry have the same body, a msgpack map
+ * {writer, until}. `writer` is the first 16 bytes of the public key, and `until` is the expiry time
+ * of the key's last certificate, in seconds since 1970. Below feature level 4, applying a
+ * revocation also removes the rows whose `until` has passed. For later levels see
+ * revocation_floor.h. */
 #ifndef PROTOCOL_TABLES_REVOCATIONS_H
 #define PROTOCOL_TABLES_REVOCATIONS_H
 

@@ -1,9 +1,10 @@
 /* selector.h - PURE: which changes a rule or a validator applies to.
  *
- * A selector is a tag, a tag wildcard (PATH/ followed by a star), or a key prefix; an empty one
- * selects every change. It is stored as text, padded with zeros. A key prefix is marked by a
- * leading control character, which no tag in a table can contain, so rows have the same layout at
- * every feature level. Requests and listings have the separate fields `tag` and `prefix`. */
+ * A selector is a tag, a tag wildcard (PATH/ followed by a star), or a key prefix; an empty
+ * selector matches every change. A selector is stored as text, padded with zeros. A key prefix is
+ * marked by a leading control character, which no tag in a table can contain. Prefixes therefore
+ * need no member of their own, and rows have the same layout at every feature level. Requests and
+ * listings have the separate fields `tag` and `prefix`. */
 #ifndef PROTOCOL_TABLES_SELECTOR_H
 #define PROTOCOL_TABLES_SELECTOR_H
 
@@ -12,8 +13,8 @@
 
 enum { SELECTOR_SIZE = 64, SELECTOR_PREFIX_MAX = SELECTOR_SIZE - 1 };
 
-/* Returns true if the selector is a key prefix, and then sets `prefix`, which is borrowed from it.
- */
+/* If the selector is a key prefix, sets `prefix` and returns true. The prefix is borrowed from
+ * `selector`. */
 bool selector_is_prefix(struct span selector, struct span *prefix);
 
 bool selector_matches(struct span selector, const struct change *change);

@@ -173,7 +173,8 @@ static uint64_t *count_of(const struct table_def *def, const void *table)
     return (uint64_t *)byte_at(table, def->count_offset);
 }
 
-/* Sets `slot` to where the row with this key is, or belongs. Returns true if it is there. */
+/* Sets `slot` to the index of the row with this key, or to the index at which that row would be
+ * inserted. Returns true if the row exists. */
 static bool search(const struct table_def *def, const void *table, const void *key, uint64_t *slot)
 {
     uint64_t count = *count_of(def, table), low = 0, high = count;
@@ -268,8 +269,9 @@ static bool has_long_text(const struct table_def *def, const void *table)
     return false;
 }
 
-/* Returns the part of a row between extension `i` and the previous extension. If `i` is one past
- * the last extension, returns the rest of the row. */
+/* Returns the byte range of a row that precedes extension `i` and follows the previous extension,
+ * if any. An extension is the range by which a string field grew at feature level 9. If `i` is one
+ * past the last extension, returns the rest of the row. */
 static struct table_extension short_part(const struct table_def *def, size_t i)
 {
     const struct table_extension *at = def->growth->extensions;
@@ -304,8 +306,8 @@ static void split_short_rows(const struct table_def *def, void *table, const uin
     }
 }
 
-/* Rebuilds the buffer of short rows from the current rows, so that equal tables have equal
- * bytes. */
+/* Rebuilds the buffer of short rows (rows without their extensions) from the current rows, so that
+ * equal tables have equal bytes. */
 static void refresh_short_rows(const struct table_def *def, void *table)
 {
     if (def->growth == NULL)

@@ -18,8 +18,9 @@
 
 enum { TABLE_COLUMNS_MAX = 32, TABLE_REQUEST_MAX = 1024 };
 
-#define TABLE_NS_PER_S  UINT64_C(1000000000) /* log time is in nanoseconds */
-#define TABLE_UNCHANGED UINT64_MAX           /* in a request: keep the stored number */
+#define TABLE_NS_PER_S UINT64_C(1000000000) /* log time is in nanoseconds */
+/* In a request, this value means that the stored number stays unchanged. */
+#define TABLE_UNCHANGED UINT64_MAX
 
 /* ---- describing a table ---------------------------------------------------------------------- */
 
@@ -28,13 +29,14 @@ enum column_type {
     COLUMN_TEXT, /* a char array, padded with zeros; see table_parse_text() */
     COLUMN_BIN,  /* a byte array that the value fills exactly */
     COLUMN_U64,
-    COLUMN_FLAG, /* a bool; only in requests, because it would leave padding in a row */
+    /* A bool. Only requests may use this type, because a bool would leave padding in a row. */
+    COLUMN_FLAG,
 };
 
 enum column_use {
-    COLUMN_STORED,       /* set by requests, and listed */
-    COLUMN_REQUEST_ONLY, /* an argument for apply; not part of the row */
-    COLUMN_READ_ONLY,    /* set by apply, and listed */
+    COLUMN_STORED,       /* set by requests, and shown when a client lists the table */
+    COLUMN_REQUEST_ONLY, /* an argument for table_def.apply; not stored in the row */
+    COLUMN_READ_ONLY,    /* set by table_def.apply, and shown when a client lists the table */
 };
 
 struct column {
@@ -42,10 +44,12 @@ struct column {
     enum column_type type;
     size_t offset, size; /* the location in the table's request struct, which starts with a row */
     const char *rule;    /* the error message for an invalid value */
-    uint64_t max;        /* COLUMN_U64: a larger value is ERR_LIMIT; 0: no limit */
+    /* For COLUMN_U64, a value above this maximum is rejected with ERR_LIMIT. 0 means no limit. */
+    uint64_t max;
     enum column_use use;
-    uint64_t feature_level;              /* below this level, the column is unknown */
-    bool (*is_listed)(const void *from); /* optional; false leaves it out of a listed row */
+    uint64_t feature_level; /* below this level, a body with this column is rejected */
+    /* Optional. If this function returns false, the column is omitted when the row is listed. */
+    bool (*is_listed)(const void *from);
     /* Optional replacements for the parser and the encoder of the type. */
     enum err (*parse)(const struct wire_value *value, void *to);
     void (*encode)(const void *from, struct bytes *out);
@@ -62,7 +66,8 @@ struct table_request {
     uint64_t field_count;
     uint64_t feature_level; /* the lowest level at which all given columns exist */
     uint32_t given;         /* bit n is set if the body contains column n */
-    _Alignas(8) uint8_t values[TABLE_REQUEST_MAX]; /* the request struct; zero where not given */
+    /* The table's request struct. A member is zero if the body does not contain its column. */
+    _Alignas(8) uint8_t values[TABLE_REQUEST_MAX];
 };
 
 /* The state of the log at the entry that is being applied. */
@@ -79,11 +84,12 @@ struct table_error {
     const char *message;
 };
 
-/* The messages with which a client lists a table. The offsets are in struct message. */
+/* The messages with which a client lists a table. `rows`, `born` and `first_id` are the offsets of
+ * the reply's fields within struct message. */
 struct table_listing {
     enum message_type request, reply;
     size_t rows, born;
-    size_t first_id; /* 0: the reply has no such field */
+    size_t first_id; /* 0 if the reply has no field `first_id` */
 };
 
 /* Feature level 9 enlarges some string fields. An extension is the range of bytes in a row by which
@@ -108,9 +114,9 @@ struct table_growth {
 
 struct table_def {
     enum entry_kind kind;
-    uint64_t feature_level;  /* the level from which its entries are allowed */
-    const char *unsupported; /* the error message below that level */
-    bool open_to_clients;    /* clients that are not operators may write it */
+    uint64_t feature_level;  /* the lowest level that allows entries for this table */
+    const char *unsupported; /* the error message if the cluster's feature level is too low */
+    bool open_to_clients;    /* clients that are not operators may write the table */
 
     size_t row_size, rows_max, key_size, count_offset; /* see TABLE_ROWS */
     struct table_listing listing;                      /* see TABLE_LISTING */
@@ -131,7 +137,8 @@ struct table_def {
                       const struct table_context *context);
     /* The messages for the errors of apply. An element without a message ends the array. */
     const struct table_error *errors;
-    /* Optional. The first change that retention must keep at log time `ts`, or 0. */
+    /* Optional. Returns the id of the first change that the table protects from trimming at log
+     * time `ts`, or 0 if it protects no change. */
     uint64_t (*first_needed)(const void *table, uint64_t ts, uint64_t first_id);
 };
 
@@ -231,7 +238,8 @@ MUST_USE enum err table_load(const struct table_def *def, void *table, struct sp
 void table_encode_row(const struct table_def *def, const void *row, struct bytes *out);
 void table_encode(const struct table_def *def, const void *table, struct bytes *out);
 
-/* Appends a body. values[n] belongs to column n, and is left out if it is nil (zeroed). */
+/* Appends the body of an entry to `out`. values[n] is the value of column n. A column whose value
+ * is nil (zeroed) is omitted. */
 void table_encode_body(const struct table_def *def, const struct wire_value *values, size_t count,
                        struct bytes *out);
 

@@ -1,6 +1,7 @@
 /* validator_failure.h - PURE: why the last request to a validator failed, as a number.
  *
- * The leader reports it as the counter validator.NAME.failure, so the values are fixed. */
+ * The leader reports the number as the counter validator.NAME.failure, so the values must not
+ * change. */
 #ifndef PROTOCOL_TABLES_VALIDATOR_FAILURE_H
 #define PROTOCOL_TABLES_VALIDATOR_FAILURE_H
 

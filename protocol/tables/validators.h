@@ -1,10 +1,11 @@
 /* validators.h - PURE: the replicated table of validators, which are HTTP services that approve or
  * reject a put before the leader appends it to the log.
  *
- * consensus/raft/checks.h decides when validators are called, and validator/ makes the calls. The
- * body of an entry that changes the table, and of the request for it, is a msgpack map {name, url,
- * tag, secret, timeout_ms, on_failure}. Fields that are missing stay as they are; a name alone
- * removes the validator. From feature level 4 on, `prefix` can take the place of `tag`. */
+ * consensus/raft/checks.h decides when validators are called, and validator/ makes the calls. A
+ * request to change the table and the resulting log entry have the same body, a msgpack map {name,
+ * url, tag, secret, timeout_ms, on_failure}. Omitted fields keep their stored values. A body with
+ * only `name` removes the validator. From feature level 4 on, `prefix` can take the place of
+ * `tag`. */
 #ifndef PROTOCOL_TABLES_VALIDATORS_H
 #define PROTOCOL_TABLES_VALIDATORS_H
 
@@ -28,8 +29,10 @@ enum { VALIDATOR_FAILURE_REFUSES, VALIDATOR_FAILURE_ACCEPTS }; /* the values of 
 struct validator {
     char name[VALIDATOR_NAME_MAX];
     char url[VALIDATOR_URL_MAX + 1];
-    char tag[VALIDATOR_TAG_MAX];     /* a selector (selector.h) */
-    char secret[VALIDATOR_NAME_MAX]; /* name of the bearer token in the nodes' files; empty: none */
+    char tag[VALIDATOR_TAG_MAX]; /* a selector (selector.h) */
+    /* The name under which the nodes' files store the validator's bearer token. Empty if the
+     * validator needs no token. */
+    char secret[VALIDATOR_NAME_MAX];
     uint64_t timeout_ms, on_failure;
 };
 

@@ -37,7 +37,8 @@ static bool stays_while_silent(struct conn *conn, uint64_t now_ms)
     struct tcp_sample counters;
     int unread = 0;
     if (conn->accepted)
-        return ioctl(conn->fd, FIONREAD, &unread) == 0 && unread > 0; /* we are behind on reads */
+        /* The peer is not silent if it has sent bytes that we have not read yet. */
+        return ioctl(conn->fd, FIONREAD, &unread) == 0 && unread > 0;
     conn->is_silent = conn->socket->is_patient && !conn->is_arriving && conn->unsent == 0 &&
                       now_ms < conn_silence_end_due_ms(conn) + SILENT_MS &&
                       tcp_sample_read(conn->fd, &counters) && counters.unacknowledged == 0;
@@ -55,7 +56,7 @@ void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
     /* A PING that is due early, for a reason other than silence, does not shorten the time that the
      * peer has to reply. */
     uint64_t ask_ms = max_u64(ping_ms, conn->heard_ms + conn->socket->handlers->heartbeat_ms);
-    /* Our PING is late. Do not count that delay as the peer's silence. */
+    /* If we are late in sending the PING, do not count our delay as the peer's silence. */
     if (conn->pinged_ms <= conn->heard_ms && now_ms > ask_ms)
         conn->heard_ms = min_u64(conn->heard_ms + (now_ms - ask_ms), now_ms - 1);
     if (now_ms >= conn_silence_end_due_ms(conn) && !conn->is_paused) {
@@ -69,7 +70,7 @@ void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
         conn_free_buffers(conn);
     if (now_ms >= ping_ms && zmtp_unsent(&conn->zmtp) == 0)
         ping(conn, now_ms);
-    else if (now_ms >= ping_ms) /* pings would pile up if the peer does not read */
+    else if (now_ms >= ping_ms) /* skip the PING, or pings to a stalled peer would pile up */
         conn->pinged_ms = now_ms;
     conn_silence_schedule(conn, now_ms);
 }

@@ -17,7 +17,8 @@ enum {
     KERNEL_MAX = 128 << 10, /* unsent bytes that the kernel buffers, beyond those in flight */
     SHORT_BYTES = 2048,     /* a message up to this size is always sent if the queue is empty */
     FLUSH_BYTES = 16 << 10,
-    BURST_US = 400000, /* a group may use its CPU share for this period in a single burst */
+    /* In one burst, a group may use as much CPU time as its share allows over this period. */
+    BURST_US = 400000,
 };
 
 static bool has_room(const struct conn *conn, size_t size)
@@ -27,7 +28,7 @@ static bool has_room(const struct conn *conn, size_t size)
 }
 
 /* Returns true if a message of `size` bytes may be queued. Flushes first if necessary, because one
- * turn of the loop can produce more than the queue holds, even for a fast subscriber. */
+ * iteration of the event loop can produce more than the queue holds, even for a fast subscriber. */
 static bool make_room(struct conn *conn, size_t size)
 {
     if (!conn->blocked && (conn->waiting >= FLUSH_BYTES || !has_room(conn, size)))
@@ -38,7 +39,8 @@ static bool make_room(struct conn *conn, size_t size)
 static void append(struct conn *conn, struct span frame, bool more)
 {
     enum err err = zmtp_frame_append(&conn->zmtp, frame, more);
-    assert(err == ERR_NONE); /* the buffer is not `soft`, so allocation returns no error */
+    /* For this buffer, running out of memory ends the process instead of returning an error. */
+    assert(err == ERR_NONE);
     conn_flush_later(conn);
 }
 

@@ -25,10 +25,10 @@ static uint32_t interval_ms(const struct conn *conn)
     return is_resting(conn) ? conn->socket->handlers->quiet_ms : heartbeat_of(conn);
 }
 
-/* Returns when the next PING is due. The connecting side also pings while it is only receiving,
- * because a node of an earlier release cannot detect that its bytes are still in transit, and would
- * consider the connection silent. These pings also keep the round-trip time of a busy connection up
- * to date. */
+/* Returns when the next PING is due. The connecting side also pings while it is only receiving. A
+ * node of an earlier release cannot detect that the bytes it has sent are still in transit, so
+ * without these pings it would consider the connection silent. These pings also keep the round-trip
+ * time of a busy connection up to date. */
 uint64_t conn_silence_ping_due_ms(const struct conn *conn)
 {
     uint64_t due_ms = max_u64(conn->heard_ms, conn->pinged_ms) + interval_ms(conn);
@@ -40,8 +40,9 @@ uint64_t conn_silence_ping_due_ms(const struct conn *conn)
     return due_ms;
 }
 
-/* Returns when the connection times out. A peer that does not read our unsent bytes ties up memory,
- * so it gets less time than a peer whose bytes may be buffered in a proxy. */
+/* Returns when the connection times out. The timeout is extended while a proxy may still be
+ * forwarding the bytes that we have written. If we also have unsent bytes, the extension is capped,
+ * because a peer that does not read them ties up our memory. */
 uint64_t conn_silence_end_due_ms(const struct conn *conn)
 {
     const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
@@ -62,8 +63,9 @@ bool conn_silence_needs_sample(const struct conn *conn)
            motion->written + conn->unsent >= motion->acknowledged + SAMPLE_BYTES_MIN;
 }
 
-/* Schedules the next tick. For accepted connections the time is rounded up to an eighth of the
- * heartbeat interval, so that many connections share a tick. */
+/* Schedules the next call of conn_heartbeat_tick(). For accepted connections the time is rounded up
+ * to a multiple of an eighth of the heartbeat interval, so that many connections are handled in one
+ * wakeup. */
 void conn_silence_schedule(struct conn *conn, uint64_t now_ms)
 {
     uint32_t heartbeat_ms = conn->socket->handlers->heartbeat_ms, grid_ms = heartbeat_ms / 8 + 1;
@@ -85,7 +87,7 @@ void conn_silence_on_pong(struct conn *conn)
     uint32_t round_trip_ms = (uint32_t)conn->received_ms - conn->zmtp.pong;
     conn->zmtp.has_pong = false;
     if (round_trip_ms > conn->received_ms - conn->began_ms)
-        return; /* we cannot have sent this timestamp */
+        return; /* the echoed timestamp is not from this connection's lifetime, so ignore it */
     conn->confirmed_ms = conn->received_ms - round_trip_ms;
     conn->pong_ms = round_trip_ms;
     motion_note_round_trip(&conn->motion, round_trip_ms);

@@ -1,6 +1,6 @@
-/* conn_timers.c - a binary heap of a socket's connections, ordered by the time of their next tick,
- * so that a tick visits only the connections that are due. Position N of the heap is stored in the
- * member `timed` of the socket's slot N. */
+/* conn_timers.c - a binary heap of a socket's connections, ordered by the time at which each
+ * connection's timer is due. When the socket's timer fires, only the due connections are visited.
+ * Element N of the heap is stored in conn_slots(socket)[N].timed. */
 #include "protocol/zmtp/conn.h"
 
 #include "common/clock.h"

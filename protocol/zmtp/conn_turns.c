@@ -10,7 +10,7 @@ static bool is_contended(const struct zmtp_socket *socket, const struct conn_gro
     return cpu_activity_has_other(&socket->activity, (uintptr_t)group, socket->loop->now_ms);
 }
 
-/* Returns the time that the group may still use in this turn of the loop. */
+/* Returns the time that the group may still use in this iteration of the event loop. */
 static uint64_t time_left_us(const struct zmtp_socket *socket, struct conn_group *group,
                              uint64_t now_us)
 {

@@ -1,9 +1,10 @@
 /* conn_turns.h - groups of connections take turns at having their messages handled.
  *
- * In each turn of the loop, a group gets a slice of time, however many connections it has. While
- * another group is active, the slice is short and the group also keeps to its share of the CPU time
- * (cpu_budget.h). A connection that has to wait is paused: it is not read, so TCP slows its peer
- * down. Connections without a group are not affected. Private to this folder. */
+ * In each iteration of the event loop, a group gets one time slice, however many connections it
+ * has. While another group is active, the slice is short and the group is also limited to its share
+ * of the CPU time (cpu_budget.h). A connection that has to wait is paused: it is not read, so TCP
+ * slows its peer down. Connections without a group are not affected. This header is private to
+ * protocol/zmtp. */
 #ifndef PROTOCOL_ZMTP_CONN_TURNS_H
 #define PROTOCOL_ZMTP_CONN_TURNS_H
 
@@ -13,7 +14,7 @@
  * instead if it has to wait for its turn. */
 void conn_turns_on_readable(struct conn *conn);
 
-/* Continues the paused connections whose groups have time again. */
+/* Resumes the paused connections of each group that may use CPU time again. */
 void conn_turns_continue(struct zmtp_socket *socket);
 
 #endif

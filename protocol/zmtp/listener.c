@@ -137,7 +137,7 @@ enum err listener_open(const char *endpoint, int *fd)
     struct address address;
     TRY(find(endpoint, &address));
     if (address_path(&address) != NULL)
-        unlink(address_path(&address)); /* left by an earlier process */
+        unlink(address_path(&address)); /* remove a socket file left by an earlier process */
     return listen_at(&address, fd);
 }
 

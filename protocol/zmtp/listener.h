@@ -19,8 +19,9 @@ MUST_USE enum err listener_open_again(int fd, int *again);
  * string if it is unknown. */
 void listener_endpoint(int fd, char text[ADDRESS_TEXT_MAX]);
 
-/* Returns ERR_CONFIG if this machine does not currently have the address, and then writes `option`
- * and a remedy to stderr. A NULL endpoint is accepted. */
+/* Checks that this machine currently has the endpoint's address. If it does not, prints an error
+ * with the name `option` and advice to stderr, and returns ERR_CONFIG. A NULL endpoint is
+ * accepted. */
 MUST_USE enum err listener_check(const char *option, const char *endpoint);
 
 #endif

@@ -8,9 +8,12 @@
 
 enum {
     MOTION_ROUND_TRIP_MAX_MS = 3000,
-    MOTION_ROUND_TRIPS = 3,   /* enough for a reply and the retransmission of a lost segment */
+    /* The number of round trips added to the silence timeout: enough for a reply and for the
+     * retransmission of a lost segment. */
+    MOTION_ROUND_TRIPS = 3,
     MOTION_BYTES_PER_MS = 16, /* the slowest link that is expected behind a proxy */
-    MOTION_BUFFERED_MAX_MS = 400000, /* enough for the largest reply at that rate */
+    /* The time needed to transfer the largest reply at MOTION_BYTES_PER_MS, rounded up. */
+    MOTION_BUFFERED_MAX_MS = 400000,
 };
 
 struct motion {
@@ -35,12 +38,12 @@ void motion_note_written(struct motion *motion, uint64_t size, uint64_t now_ms);
 
 /* Returns true if the peer has acknowledged more data since the last sample, but not yet everything
  * that was queued at that time. `waiting` is the number of bytes not yet written to the socket.
- * Bytes that are acknowledged immediately do not count, because the kernel of a frozen peer
- * acknowledges bytes too. */
+ * Bytes that are acknowledged immediately do not show that the peer is alive, because the kernel of
+ * a frozen peer acknowledges bytes too. */
 bool motion_is_sending(struct motion *motion, const struct tcp_sample *sample, uint64_t waiting);
 
 /* Returns true if segments have arrived since the last sample. This includes segments that follow a
- * lost segment, and so cannot be read until its retransmission. */
+ * lost segment, although they cannot be read until the lost segment is retransmitted. */
 bool motion_is_receiving(struct motion *motion, const struct tcp_sample *sample);
 
 #endif

@@ -1,7 +1,7 @@
 /* payloads.h - byte strings that wait to be sent to many connections, and are kept only once.
  *
- * A payload is looked up by its full content, which the caller must already have. Sharing payloads
- * therefore needs no access control. */
+ * Sharing payloads needs no access control: a payload is looked up by its full content, so a caller
+ * can find only bytes that it already has. */
 #ifndef PROTOCOL_ZMTP_PAYLOADS_H
 #define PROTOCOL_ZMTP_PAYLOADS_H
 

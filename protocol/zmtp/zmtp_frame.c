@@ -13,8 +13,8 @@ static struct bytes *begin_frame(struct zmtp *zmtp, size_t head_space)
     return &zmtp->out;
 }
 
-/* Fills in the frame header. ZMTP allows the long header for a frame of any size, so its space can
- * be reserved before the size is known. */
+/* Fills in the frame header. ZMTP allows the long header for a frame of any size, so the space for
+ * the header can be reserved before the size is known. */
 static void fill_head(struct zmtp *zmtp, uint8_t flags)
 {
     uint8_t *at = zmtp->out.data + zmtp->frame_begin;
@@ -103,7 +103,8 @@ void zmtp_ping(struct zmtp *zmtp)
 
 void zmtp_ping_stamped(struct zmtp *zmtp, uint32_t stamp)
 {
-    uint8_t body[2 + sizeof stamp] = {0}; /* a TTL of 0, followed by the stamp as the context */
+    /* The body of the PING is a TTL of 0, followed by the stamp in ZMTP's ping-context field. */
+    uint8_t body[2 + sizeof stamp] = {0};
     save_u32(body + 2, stamp);
     zmtp_command_append(zmtp, "PING", SPAN(body, sizeof body));
 }

@@ -17,7 +17,8 @@ enum {
 
 /* zmtp_frame_begin returns a borrowed buffer. The caller appends the body of the frame to it, and
  * then calls zmtp_frame_end. The connection must be ZMTP_READY. ERR_NOMEM is possible only if the
- * buffer is `soft` (bytes.h), and means that the whole message was dropped. */
+ * buffer reports allocation failures (`soft` in bytes.h), and means that the whole message was
+ * dropped. */
 struct bytes *zmtp_frame_begin(struct zmtp *zmtp);
 MUST_USE enum err zmtp_frame_end(struct zmtp *zmtp, bool more);
 
@@ -25,14 +26,14 @@ MUST_USE enum err zmtp_frame_end(struct zmtp *zmtp, bool more);
 MUST_USE enum err zmtp_frame_append(struct zmtp *zmtp, struct span body, bool more);
 
 /* Appends a command. The connection must be ZMTP_READY. If memory runs out, the command is dropped,
- * and the peer notices the resulting silence. */
+ * and the peer notices only that the connection is silent. */
 void zmtp_command_append(struct zmtp *zmtp, const char *name, struct span body);
 
 /* Appends a PING, which the peer answers with a PONG. */
 void zmtp_ping(struct zmtp *zmtp);
 
-/* Appends a PING with a stamp. The peer echoes the stamp in its PONG, and it is then stored in
- * zmtp->pong. */
+/* Appends a PING with a stamp. The peer echoes the stamp in its PONG, and the echoed stamp is
+ * stored in zmtp->pong. */
 void zmtp_ping_stamped(struct zmtp *zmtp, uint32_t stamp);
 
 /* These functions write a handshake command, without encrypting it. zmtp_command_begin must be

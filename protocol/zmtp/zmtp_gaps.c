@@ -4,7 +4,8 @@
 
 #include <assert.h>
 
-/* The spare capacity that `out` may keep after a cut, beyond twice its size. */
+/* After a range is removed from the output buffer, the buffer is shrunk if its capacity exceeds
+ * twice its size plus this many bytes. */
 enum { SPARE_BYTES_MAX = 32 << 10 };
 
 struct zmtp_gap {

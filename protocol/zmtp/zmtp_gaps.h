@@ -1,11 +1,12 @@
 /* zmtp_gaps.h - saves memory when many connections send the same payload (payloads.h), by leaving
  * gaps for it in their output buffers.
  *
- * A frame is written and encrypted as usual, which gives it its nonce and its MAC. A range of it
- * that equals a shared payload is then cut out of the buffer. Just before that range is sent, it is
- * copied from the payload and encrypted again. That yields the same bytes, so the peer sees no
- * difference, and other frames can follow in the meantime. This is only for connections whose
- * output buffer is not `soft` (bytes.h). */
+ * A frame is first written and encrypted as usual, which determines its nonce and its MAC. The part
+ * of the frame that holds a shared payload is then removed from the buffer, leaving a gap. Just
+ * before that part is sent, it is copied from the payload and encrypted again with the same nonce.
+ * The result is identical to the removed bytes, so the peer sees no difference. More frames can be
+ * appended while a gap exists. Gaps must not be used with an output buffer that reports allocation
+ * failures (`soft` in bytes.h). */
 #ifndef PROTOCOL_ZMTP_ZMTP_GAPS_H
 #define PROTOCOL_ZMTP_ZMTP_GAPS_H
 
