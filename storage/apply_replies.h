@@ -1,4 +1,4 @@
-/* apply_replies.h - the replies of the apply thread to questions of the api. */
+/* apply_replies.h - the replies of the apply thread to requests from the api process. */
 #ifndef STORAGE_APPLY_REPLIES_H
 #define STORAGE_APPLY_REPLIES_H
 

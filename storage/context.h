@@ -1,7 +1,8 @@
 /* context.h - the data that the storage process shares with its three threads.
  *
- * Everything in the context outlives the threads, and they share no other memory. Apart from the
- * last three members of the context, threads exchange data only through queues (work_item.h). */
+ * Everything in the context outlives the threads, and the threads share no other memory. Apart from
+ * the last three members of the context, threads exchange data only through queues
+ * (work_item.h). */
 #ifndef STORAGE_CONTEXT_H
 #define STORAGE_CONTEXT_H
 
@@ -16,7 +17,7 @@
 struct storage_context {
     /* The directories and the name of the process. `base->loop` belongs to the main thread. */
     const struct service_base *base;
-    uint64_t life; /* identifies this run of the process; sent in LOADED and STORED */
+    uint64_t life; /* identifies this run of the process in the messages LOADED and STORED */
     struct thread_queues *queues;
     const struct recovered *found;
     uint64_t disk_low_bytes, ballast_bytes;

@@ -19,7 +19,8 @@ static const char *record_path(const struct erasure_service *service, char path[
     return path_join(path, PATH_MAX, storage_home(service->context), "erased");
 }
 
-/* A repair has a copy of its segment until it notices the deletion. */
+/* Returns true if all log segments up to the erasure have been deleted, and none of them is being
+ * repaired. A repair keeps a copy of its segment until it notices that the segment was deleted. */
 static bool are_segments_gone(const struct erasure_service *service, const struct erasure *erasure)
 {
     const struct segment_repair *repair = &service->maintenance->repair;
@@ -28,7 +29,9 @@ static bool are_segments_gone(const struct erasure_service *service, const struc
            (repair->path == NULL || repair->first > erasure->index);
 }
 
-/* Deletions and tags that are forgotten must leave state.db before it is rewritten. */
+/* Returns true if the next step of an unfinished erasure can run. Among other conditions, the rows
+ * of deletions and tags that are past their retention ("forgotten") must have been removed from
+ * state.db before the file is rewritten. */
 static bool is_due(const struct erasure_service *service, uint64_t now_ms)
 {
     const struct apply_mark *at = &service->writer->durable_at;
@@ -38,7 +41,9 @@ static bool is_due(const struct erasure_service *service, uint64_t now_ms)
            service->writer->sweep.done_id >= at->tags.forgotten_id;
 }
 
-/* The rewrite needs a temporary copy and a WAL of the same size, and must not stop the writes. */
+/* Returns the free disk space needed to rewrite state.db. The rewrite creates a temporary copy and
+ * a WAL, each as large as state.db. Enough space must remain for the node to keep accepting
+ * writes. */
 static uint64_t needed_bytes(const struct erasure_service *service)
 {
     return 2 * disk_space_of_file(service->writer->state.store.path, "") +
@@ -54,8 +59,10 @@ static void postpone(struct erasure_service *service, enum err obstacle, uint64_
     service->not_before_ms = now_ms + (has_reader ? STATE_WRITER_RETRY_MS : STATE_WRITER_FULL_MS);
 }
 
-/* A snapshot has a copy of state.db, and hard links to the deleted segments. Dropping it may make
- * room for the rewrite. That is tried only once, so that backups work while the erasure waits. */
+/* Drops the snapshots and prepares the job that rewrites state.db, or postpones the rewrite if disk
+ * space is short. A snapshot holds a copy of state.db and hard links to the deleted segments, so
+ * dropping it may free enough space. While space stays short, the snapshot is dropped only on the
+ * first attempt, so that backups keep working while the erasure waits. */
 static enum err begin_rewrite(struct erasure_service *service, uint64_t now_ms)
 {
     struct state_writer *writer = service->writer;
@@ -73,7 +80,8 @@ static enum err begin_rewrite(struct erasure_service *service, uint64_t now_ms)
     return ERR_NONE;
 }
 
-/* A crash can leave the WAL or the temporary index of a segment that no longer exists. */
+/* Returns true if the file belongs to a log segment that no longer exists. A crash can leave the
+ * WAL or the temporary index of such a segment behind. */
 static bool is_orphan(int directory_fd, const char *name)
 {
     char segment[SEGMENT_NAME_MAX];
@@ -101,7 +109,9 @@ static enum err remove_leftovers(const char *path)
     return err == ERR_NONE ? store_sync_directory(path) : err;
 }
 
-/* A snapshot that is being received may come from a node that has not finished. */
+/* Reports the last completed erasure to the apply thread. Reports 0 while a snapshot is being
+ * received or installed, because the snapshot may come from a node that has not finished
+ * erasing. */
 static void report(struct erasure_service *service)
 {
     const struct snapshot_service *snapshots = service->snapshots;
@@ -111,12 +121,15 @@ static void report(struct erasure_service *service)
     service->reported_ts = ts;
 }
 
-/* Each directory is synced, so that no deleted file returns after the record is written. */
+/* Deletes leftover files, and records the erasure as complete in the file `erased`. Each directory
+ * is synced first, so that a crash cannot bring back a deleted file after `erased` is written. */
 static enum err finish(struct erasure_service *service, const struct erasure *erasure)
 {
     const struct storage_context *context = service->context;
     char path[PATH_MAX];
-    if (service->snapshots->installing != 0) /* the sweep would remove its generation */
+    /* Wait while a snapshot is being installed, because generation_sweep() would remove the
+     * directory in which the snapshot is staged. */
+    if (service->snapshots->installing != 0)
         return ERR_BUSY;
     TRY(generation_sweep(context->base->data, context->found->generation, true));
     TRY(segment_repair_remove_stale_copy(&service->maintenance->repair, storage_home(context)));
@@ -132,8 +145,8 @@ static enum err finish(struct erasure_service *service, const struct erasure *er
     return ERR_NONE;
 }
 
-/* A node that has lost its data may receive the old entries again, so a record that does not match
- * its files is removed. */
+/* Removes the file `erased` if it does not match state.db and the log segments. A node that has
+ * lost its data may receive the erased entries again, and must then repeat the erasure. */
 enum err erasure_service_open(struct erasure_service *service)
 {
     const struct erasure *erasure = &service->writer->written_at.erasure;

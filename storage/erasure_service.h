@@ -1,9 +1,11 @@
-/* erasure_service.h - removes from this node's files what an erasure has trimmed.
+/* erasure_service.h - completes an erasure (protocol/tables/erasure.h) on this node, by removing
+ * the remaining copies of the trimmed changes from the node's files.
  *
- * It begins when segment_purge.h has saved the current values and deleted the segments, as after
- * any trim. It drops the snapshots, rewrites state.db, empties the WAL, and deletes what crashes
- * and repairs have left. Last, it records the erasure in the file `erased` beside state.db.
- * Without that record, as after a crash or the installation of a snapshot, it repeats all steps. */
+ * As after any trim, segment_purge.h first saves the current values of keys and deletes the trimmed
+ * log segments. This service then drops the snapshots, rewrites state.db, empties the WAL, and
+ * deletes the files that crashes and repairs have left. Finally, it records the erasure in the file
+ * `erased` beside state.db. If that file does not record the newest erasure, for example after a
+ * crash or the installation of a snapshot, the service repeats all steps. */
 #ifndef STORAGE_ERASURE_SERVICE_H
 #define STORAGE_ERASURE_SERVICE_H
 
@@ -17,19 +19,23 @@ struct erasure_service {
     const struct segment_set *segments;
     const struct maintenance *maintenance;
     struct snapshot_service *snapshots;
-    uint64_t rewritten_ts, erased_ts, reported_ts; /* the last erasure that has reached each step */
+    /* The log times of the last erasure for which state.db was rewritten, the last one that was
+     * completed, and the last one that was reported to the apply thread. */
+    uint64_t rewritten_ts, erased_ts, reported_ts;
     uint64_t not_before_ms;
-    enum err obstacle; /* as it was last logged */
+    enum err obstacle; /* the last logged error that delays the erasure, or ERR_NONE */
 };
 
-/* Reads the record, after the state and the segments are open. Returns ERR_IO. */
+/* Reads the file `erased`. Must be called after state.db and the log segments are open. Returns
+ * ERR_IO on a disk error. */
 MUST_USE enum err erasure_service_open(struct erasure_service *service);
 
 bool erasure_service_is_pending(const struct erasure_service *service);
 
-/* Call it between two jobs of the writer. If a step is due, the writer is busy afterwards; the
- * caller then runs its job, and calls erasure_service_end_job. Both return ERR_IO. Other obstacles,
- * such as a full disk, only delay the erasure. */
+/* Call erasure_service_begin_job() while the state writer has no job. If a step of the erasure is
+ * due, the function gives the writer a job. The caller then runs that job, and calls
+ * erasure_service_end_job(). Both functions can return ERR_IO. Other problems, such as a full disk,
+ * only delay the erasure. */
 MUST_USE enum err erasure_service_begin_job(struct erasure_service *service, uint64_t now_ms);
 MUST_USE enum err erasure_service_end_job(struct erasure_service *service, uint64_t now_ms);
 

@@ -8,7 +8,8 @@ _Static_assert((int)CONDITIONS_LEVEL_CURSORS == (int)SETTINGS_LEVEL_CONDITION_CU
 
 /* ---- a key or a tag -------------------------------------------------------------------------- */
 
-/* Finds the id of the newest change; it is 0 if there is none, or if the key is deleted. */
+/* Sets *id to the newest change of the condition's key or tag, or to 0 if there is no such change
+ * or the key is deleted. */
 static enum err find_newest(const struct apply *apply, const struct apply_source *source,
                             const struct condition *condition, uint64_t *id)
 {
@@ -61,15 +62,16 @@ static enum err count_keys(const struct apply_source *source, struct span prefix
 
 /* ---- a prefix -------------------------------------------------------------------------------- */
 
-/* Returns true if a prefix condition must fail because its id is above the newest change. Such an
- * id would accept changes that the client cannot have seen. */
+/* Returns true if a prefix condition must fail because its id is above the newest change. With such
+ * an id, the condition would hold despite changes that the client cannot have seen. */
 static bool is_above_head(const struct apply_mark *at, uint64_t id)
 {
     return id > at->last_id && at->settings.feature_level >= SETTINGS_LEVEL_PREFIX_BOUND;
 }
 
 /* Finds the newest change under the condition's prefix. *id is exact only if the condition fails.
- * It is at least forgotten_id, because a forgotten deletion may have been under the prefix. */
+ * *id is never below forgotten_id, the id up to which deletions are forgotten, because a forgotten
+ * deletion may have been under the prefix. */
 static enum err find_newest_in_prefix(struct apply *apply, const struct apply_source *source,
                                       const struct condition *condition, uint64_t *id)
 {

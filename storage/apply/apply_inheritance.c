@@ -8,10 +8,10 @@ static bool has_marks(const struct apply *apply)
     return apply->at.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS;
 }
 
-/* Finds the tags of the newest change of a key, even if that change is a deletion: a deletion hides
- * the older changes from a reader who asks for the latest changes only. A deletion past its
- * retention ("forgotten") is treated as having neither tags nor the private mark, because each node
- * removes its row at a different time. */
+/* Finds the tags of the newest change of a key, even if that change is a deletion. A deletion
+ * counts because it hides the older changes from a reader who asks for the latest changes only. A
+ * deletion past its retention ("forgotten") is treated as having neither tags nor the private mark,
+ * because each node removes the deletion's row from state.db at a different time. */
 static enum err find_tags(const struct apply *apply, const struct apply_source *source,
                           struct span key, struct texts *tags, bool *is_private)
 {
@@ -74,8 +74,8 @@ static enum err check_changes(const struct apply *apply, const struct entry *ent
             effect->err = ERR_LIMIT;
         else if (is_heir || keeps_mark)
             TRY(check_change(apply, source, &earlier, &change, is_heir, keeps_mark, effect));
-        /* Later changes need not find this change in `earlier` if it leaves the key's private mark
-         * as it was, and no change in the put inherits tags. */
+        /* This change need not be recorded in `earlier` if it leaves the key's private mark as it
+         * was, and no change in the put inherits tags. */
         bool is_irrelevant = keeps_mark && inheritance->body_size == 0;
         if (change.key.size == 0 || walk.left == 0 || is_irrelevant)
             continue;

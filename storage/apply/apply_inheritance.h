@@ -2,9 +2,9 @@
  * has inherited from the previous change of its key. It also looks up the current tags and private
  * marks of keys for the api.
  *
- * The api looks the tags up before it proposes the put (protocol/log/inheritance.h), so they can be
- * out of date when the entry is applied. Such an entry is stale: it has no effect and no outcome,
- * and the api proposes the put again. */
+ * The api looks the tags up before it proposes the put (protocol/log/inheritance.h), so the tags
+ * can be out of date when the entry is applied. Such an entry is stale: it has no effect and no
+ * outcome, and the api proposes the put again. */
 #ifndef STORAGE_APPLY_APPLY_INHERITANCE_H
 #define STORAGE_APPLY_APPLY_INHERITANCE_H
 
@@ -21,8 +21,9 @@ static inline bool apply_inheritance_find(const struct apply *apply, const struc
            inheritance_find(entry->body, inheritance);
 }
 
-/* Returns the limits for a body that has the field `inherit`. They are wider than the settings,
- * which limit only what the client sent. */
+/* Returns the limits for a body that has the field `inherit`. These limits are higher than the
+ * cluster settings, because the settings apply only to what the client sent, and not to what the
+ * api has added. */
 struct change_limits apply_inheritance_limits(const struct apply *apply);
 
 /* Checks a valid put against `inheritance`, which is zeroed if the put has no field `inherit`. Sets

@@ -1,9 +1,9 @@
 /* apply_tables.h - PURE: the replicated tables that are stored separately from struct apply_mark.
  *
- * They are large, so unlike the tables in struct apply_mark they are not copied with each commit.
- * The other threads get a table as bytes after it has changed. Entries for these tables are
- * frequent, so they are not allowed to invalidate a log trim that has been proposed but not yet
- * applied (apply.h). */
+ * These tables are large, so they are not copied with each commit as struct apply_mark is. Instead,
+ * the other threads receive a serialized copy of a table after it has changed. An entry that
+ * changes one of these tables does not invalidate a log trim that has been proposed but not yet
+ * applied (apply.h), because such entries are frequent. */
 #ifndef STORAGE_APPLY_APPLY_TABLES_H
 #define STORAGE_APPLY_APPLY_TABLES_H
 
@@ -16,9 +16,11 @@ enum apply_table {
 
 struct apply_tables {
     LARGE_TABLES(TABLE_MEMBER)
-    uint64_t changed[APPLY_TABLE_COUNT]; /* log index of the last change since the start; 0: none */
-    struct consumer_set consumer_set;    /* replaces `consumers` from feature level 5 on */
-    struct bytes consumer_updates; /* the changes that the last entry made to `consumer_set` */
+    /* For each table, the log index of the last entry that changed it, or 0 if the table has not
+     * changed since it was loaded. */
+    uint64_t changed[APPLY_TABLE_COUNT];
+    struct consumer_set consumer_set; /* replaces `consumers` from feature level 5 on */
+    struct bytes consumer_updates;    /* the changes that the last entry made to `consumer_set` */
 };
 
 /* Frees the memory of the tables, and leaves them empty. */
@@ -35,7 +37,8 @@ bool apply_tables_has(enum entry_kind kind);
 MUST_USE enum err apply_tables_change(struct apply_tables *tables, const struct entry *entry,
                                       const struct table_context *context);
 
-/* Moves the consumers to their set, when the entry at `index` raises the feature level to 5. */
+/* Moves the rows of `consumers` to `consumer_set`. Called when the entry at `index` raises the
+ * feature level to 5. */
 void apply_tables_move_consumers(struct apply_tables *tables, uint64_t index);
 
 /* Returns the consumers at any feature level. Below level 5, they are copied into the empty set

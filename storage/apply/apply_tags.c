@@ -10,8 +10,9 @@ enum err apply_tags_find(const struct apply *apply, const struct apply_source *s
     return ERR_NONE;
 }
 
-/* *previous is at least forgotten_id, because an unknown tag may have been forgotten. A client that
- * follows the tag must then be able to tell that it may have missed changes. */
+/* Tags that were last used at or before forgotten_id are no longer tracked, so a tag that seems new
+ * may have been used up to that id. *previous is therefore at least forgotten_id, which lets a
+ * client that follows the tag detect that it may have missed changes. */
 enum err apply_tags_use(struct apply *apply, const struct apply_source *source, struct span tag,
                         uint64_t *previous)
 {

@@ -19,9 +19,10 @@ MUST_USE enum err apply_tags_find(const struct apply *apply, const struct apply_
 MUST_USE enum err apply_tags_use(struct apply *apply, const struct apply_source *source,
                                  struct span tag, uint64_t *previous);
 
-/* Advances at->tags after each entry. Times of trimmed changes are not kept, so the function
- * records how far the log is trimmed, waits for retention.tags_s, forgets the tags last used up to
- * that point, and starts again. */
+/* Advances the id up to which tags are forgotten (at->tags). Called after each entry. The times of
+ * trimmed changes are not kept, so the function works in cycles. It first records the id up to
+ * which the log is trimmed. After retention.tags_s, it forgets the tags that were last used at or
+ * before that id, and begins the next cycle. */
 void apply_tags_forget(struct apply_mark *at);
 
 #endif

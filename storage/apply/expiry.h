@@ -2,13 +2,14 @@
  * deletion.
  *
  * Only the leader decides. The deletion is an ordinary put on the condition that the key is
- * unchanged, so every node applies it alike, and a renewal that precedes it in the log wins.
+ * unchanged, so every node gets the same result. If a renewal of the key precedes the deletion in
+ * the log, the deletion has no effect.
  *
  * A key is due to expire when two rules are met. First, the log time has reached the key's expiry
  * time. Second, min(TTL, TTL_GUARANTEED_S) has passed on the leader's monotonic clock, both since
- * it applied the change and since it became leader. The second rule keeps a jump of the clocks from
- * ending a lock early, and gives holders time to renew after an election. The keys are listed in
- * storage/keys/expiries.h. */
+ * the leader applied the key's change and since it became leader. The second rule keeps a jump of
+ * the clocks from ending a lock early, and gives lock holders time to renew after an election.
+ * storage/keys/expiries.h keeps track of the keys that have a TTL. */
 #ifndef STORAGE_APPLY_EXPIRY_H
 #define STORAGE_APPLY_EXPIRY_H
 
@@ -36,11 +37,13 @@ struct expiry {
 
 struct expiry_clocks {
     uint64_t log_ts;
-    uint64_t now_ms, leading_ms; /* the monotonic clock, and for how long this node has led */
+    /* The time on the monotonic clock, and how long this node has been the leader. */
+    uint64_t now_ms, leading_ms;
     const struct applied_times *applied;
 };
 
-/* Returns the expiry of a change with this id and time; its ttl_s is 0 if it has none. */
+/* Returns the expiry of a change with this id and time. The result's ttl_s is 0 if the change has
+ * no TTL. */
 struct expiry expiry_of(const struct change *change, uint64_t id, uint64_t ts);
 
 bool expiry_is_due(const struct expiry *expiry, const struct expiry_clocks *clocks);

@@ -27,8 +27,9 @@ static void insert(struct key_ranges *ranges, uint32_t slot, struct key_range ra
     ranges->count++;
 }
 
-/* Splits a range so that one starts at the key, and returns its slot. Both parts become inexact,
- * because either may contain the newest change. */
+/* Makes a range start at `key`, splitting an existing range if necessary, and returns the slot of
+ * the range that starts there. Either part of a split range may contain the newest change, so both
+ * parts become inexact: their `newest` is only an upper bound. */
 static uint32_t split_at(struct key_ranges *ranges, struct span key)
 {
     uint32_t slot = slot_of(ranges, key);
@@ -75,8 +76,8 @@ static bool add_recent_key(void *ranges, struct span key, struct key_version ver
     return true;
 }
 
-/* Updates the ranges first..end - 1 from the recent keys. Afterwards, each of these ranges is
- * either exact or contains no recent key. */
+/* Updates the ranges first..end - 1 from the recent keys, which are kept in memory (recent_keys.h).
+ * Afterwards, each of these ranges is either exact or contains no recent key. */
 static void read_recent_keys(struct key_ranges *ranges, const struct key_search *search,
                              uint32_t first, uint32_t end)
 {
@@ -110,7 +111,8 @@ static bool add_stored_key(void *owner, struct span key, struct key_version vers
     return true;
 }
 
-/* Replaces a range without recent keys by one or more exact ones. */
+/* Reads the stored keys of the range in `slot`, and replaces the range by one or more exact ranges.
+ * The range must contain no recent key. */
 static enum err read_stored_keys(struct key_ranges *ranges, const struct key_search *search,
                                  uint32_t slot)
 {

@@ -1,9 +1,10 @@
 /* outcome_times.h - PURE: a queue of the log index and the log time of each outcome (the recorded
  * result of a request).
  *
- * Both numbers rise from row to row, so a row is stored as two differences. That takes two to six
- * bytes instead of sixteen, for up to two million rows. The oldest row is available immediately;
- * finding another one decodes part of its block. */
+ * Both numbers rise from row to row, so a row is stored as its two differences from the previous
+ * row. That takes two to six bytes instead of sixteen, for up to two million rows. The oldest row
+ * is available immediately; finding another row may require decoding part of the block of rows that
+ * contains it. */
 #ifndef STORAGE_APPLY_OUTCOME_TIMES_H
 #define STORAGE_APPLY_OUTCOME_TIMES_H
 
@@ -25,8 +26,8 @@ struct outcome_times {
     size_t next_offset;                 /* the offset of the second oldest row in `differences` */
     struct outcome_times_block *blocks; /* a ring */
     size_t block_count;                 /* a power of two */
-    /* A cache of the newest rows, indexed by row number, because a put that must follow another put
-     * looks up that put's outcome. */
+    /* A cache of the newest rows, indexed by row number. These rows are needed when a put must be
+     * ordered after an earlier put, because the earlier put's outcome is then looked up. */
     struct outcome_time recent[64];
 };
 

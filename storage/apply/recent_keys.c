@@ -1,6 +1,7 @@
 #include "storage/apply/recent_keys.h"
 
-/* Reuses the room of the key's previous tags, so that rewriting a key takes no more memory. */
+/* Stores the tags of a key. If they fit, they overwrite the key's previous tags, so that rewriting
+ * a key takes no more memory. */
 static void set_tags(struct recent_generation *generation, struct recent_key *key,
                      const struct texts *tags)
 {

@@ -1,9 +1,10 @@
 /* recent_keys.h - PURE: the newest change of each key that is applied and not yet in state.db.
  *
  * To check a condition on a key, or to find the tags that a deletion inherits, the key is looked up
- * in this table first, and then in state.db. There are two generations: once the older one is
- * completely written to state.db, it is emptied and reused for new keys. struct apply has a second
- * table of this kind for the newest change of each tag. */
+ * in this table first, and then in state.db. The table has two parts, called generations, and keys
+ * are added to the younger generation. Once all keys of the older generation are in state.db, that
+ * generation is emptied and becomes the younger one. struct apply has a second table of this kind
+ * for the newest change of each tag. */
 #ifndef STORAGE_APPLY_RECENT_KEYS_H
 #define STORAGE_APPLY_RECENT_KEYS_H
 
@@ -14,10 +15,12 @@
 struct key_version {
     uint64_t id; /* 0 if the key has no change */
     bool removed;
-    bool is_private; /* an apply_source sets this only if the tags are requested too */
+    /* True if the value is marked as private. A lookup through struct apply_source sets this member
+     * only if the caller also asks for the tags. */
+    bool is_private;
 };
 
-/* Returns false to end a walk. */
+/* Called for each key of an iteration. Returns false to stop the iteration. */
 typedef bool key_visitor(void *owner, struct span key, struct key_version version);
 
 struct recent_key {
@@ -50,7 +53,7 @@ void recent_keys_add(struct recent_keys *recent, struct span key, struct key_ver
                      const struct texts *tags, uint64_t index);
 
 /* Finds the newest change of a key. Returns false if the key is not in this table, which means that
- * it is in state.db or was never written. */
+ * the key is in state.db or was never written. */
 bool recent_keys_find(const struct recent_keys *recent, struct span key,
                       struct key_version *version);
 
@@ -62,7 +65,8 @@ bool recent_keys_find_tags(const struct recent_keys *recent, struct span key, st
 void recent_keys_walk(const struct recent_keys *recent, struct span prefix, key_visitor *visit,
                       void *owner);
 
-/* Returns an id such that this table contains exactly the keys that have changed after that id. */
+/* Returns the change id after which this table begins: a key is in the table if and only if it has
+ * changed after that id. */
 uint64_t recent_keys_stored_id(const struct recent_keys *recent, uint64_t last_id);
 
 /* Tells the table that state.db has all keys up to the entry at `index`. */
