@@ -4,7 +4,8 @@
 
 enum { PACE_MS = 20 };
 
-/* Sets the limit of the queue, and continues to raise it while a job is running. */
+/* Sets the size limit of the state thread's queue. While a job is running, a timer repeats this
+ * call to raise the limit gradually. */
 static void pace_writes(void *owner)
 {
     struct flush_scheduler *scheduler = owner;
@@ -39,7 +40,9 @@ static enum flush_action next_action(const struct flush_scheduler *scheduler, ui
     facts.steps_due = scheduler->steps_due;
     facts.is_snapshot_due = snapshot_due(&scheduler->snapshots->snapshot, now_ms);
     facts.pause_end_ms = scheduler->pace.pause_end_ms;
-    if (flush_policy_decide(&facts) != FLUSH_ACTION_STEP) /* measuring costs a system call */
+    /* Measure the free space only if it can affect the decision, because measuring costs a system
+     * call. */
+    if (flush_policy_decide(&facts) != FLUSH_ACTION_STEP)
         facts.is_disk_full = !state_writer_has_space(scheduler->writer);
     return flush_policy_decide(&facts);
 }
@@ -134,8 +137,8 @@ enum err flush_scheduler_end_job(struct flush_scheduler *scheduler)
 }
 
 /* Data that waits for the next flush counts as still in the queue, so the apply thread waits when
- * the disk cannot keep up. A full disk must not stop the apply thread, because the entry that frees
- * space may be next. */
+ * the disk cannot keep up. The data is not counted if both the buffer and the disk are full: the
+ * apply thread must continue, because the next entry may be the one that frees space. */
 void flush_scheduler_hold_unwritten(const struct flush_scheduler *scheduler)
 {
     const struct state_buffer *buffer = &scheduler->writer->buffer;

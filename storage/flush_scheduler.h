@@ -25,11 +25,12 @@ struct flush_scheduler {
 /* Before this call, the caller must set the pointer members and zero the others. */
 void flush_scheduler_open(struct flush_scheduler *scheduler);
 
-/* Returns true if the thread must not yield the processor, because its backlog would grow. */
+/* Returns true if the state thread has fallen behind. It must then not yield the processor, or its
+ * backlog would grow. */
 bool flush_scheduler_is_behind(const struct flush_scheduler *scheduler);
 
-/* Starts a job, or does one step of other work. *worked is set if there may be more. After an
- * error the node stops. */
+/* Starts a flush or a checkpoint, or does one step of other work. Sets *worked if more work may be
+ * waiting. An error is fatal to the node. */
 MUST_USE enum err flush_scheduler_work(struct flush_scheduler *scheduler, bool *worked);
 
 /* Waits for the running job, and reports its result to the other threads. Returns the errors of

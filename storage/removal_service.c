@@ -6,17 +6,19 @@
 #include "storage/keys/deleted_keys.h"
 #include "storage/keys/expiries.h"
 
-/* Returns true if unused tags are due to be forgotten (apply_tags.h). Applying any entry would
- * forget them, but a cluster that is idle or low on disk space appends no entries, so a trim entry
- * must be proposed for this purpose. */
+/* Returns true if unused tags are due to be forgotten, that is, dropped from the state
+ * (apply_tags.h). Normally this happens when the next log entry of any kind is applied. However, a
+ * cluster that is idle or low on disk space appends no entries, so a trim entry must be proposed
+ * for this purpose. */
 static bool has_forgettable_tags(const struct apply_mark *at, uint64_t now_ts)
 {
     return at->settings.tags_s > 0 && at->tags.forgotten_id < at->tags.trimmed_id &&
            now_ts >= at->tags.trimmed_ts + at->settings.tags_s * TABLE_NS_PER_S;
 }
 
-/* If deletions or tags can be forgotten, adds forgotten_id to the trim in `body`. If `body` is
- * empty, creates a trim that removes no log entries. */
+/* If old deletions or unused tags are due to be forgotten, updates the trim entry encoded in `body`
+ * with forgotten_id, the change id up to which deletions are forgotten. If `body` is empty in that
+ * case, creates a trim entry that removes no log entries. */
 static enum err plan_forgetting(struct state_writer *writer, uint64_t now_ts, struct bytes *body)
 {
     const struct apply_mark *at = &writer->buffer.at;

@@ -8,7 +8,7 @@
 #include "storage/maintenance/retention_tags.h"
 #include "storage/flush/state_writer.h"
 
-/* To open it, zero it and set the first three fields. */
+/* To initialize the struct, zero it and set the first three fields. */
 struct removal_service {
     struct state_writer *writer;
     struct segment_set *segments;
@@ -17,8 +17,9 @@ struct removal_service {
     struct applied_times applied; /* the caller updates this with applied_times_add() */
 };
 
-/* Replies to MAY_CUT. If planning one kind of removal fails, the reply still contains the others.
- * Logs the errors, and returns the first. */
+/* Replies to MAY_CUT, the leader's request for the removals that are due. If planning one kind of
+ * removal fails, the reply still contains the other kinds. Logs every error, and returns the first
+ * error. */
 MUST_USE enum err removal_service_reply(struct removal_service *service, uint32_t neighbour,
                                         const struct message_may_cut *request);
 

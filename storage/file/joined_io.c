@@ -7,19 +7,21 @@
 
 enum {
     RUN_BYTES = 124 << 10, /* the unix VFS writes less than 128 KiB in one call */
-    NEAR_BYTES = 16 << 10, /* a read that follows the last one this closely is sequential */
+    /* A read counts as sequential if it starts within this many bytes after the previous read. */
+    NEAR_BYTES = 16 << 10,
 };
 
 /* https://www.sqlite.org/walformat.html and https://www.sqlite.org/fileformat2.html#walformat */
 enum {
     FRAME_HEADER_SIZE = 24,
-    FRAME_COMMIT_AT = 4, /* not 0 in the last frame of a transaction */
+    /* The offset of the frame header field that is nonzero only in a commit frame. */
+    FRAME_COMMIT_AT = 4,
     SHM_REGION_SIZE = 32 << 10,
     SHM_FRAMES_AT = 16,     /* mxFrame */
     SHM_ATTEMPTED_AT = 128, /* nBackfillAttempted */
 };
 
-/* Adjacent bytes of a file. */
+/* A buffered copy of a contiguous range of a file. */
 struct run {
     struct bytes bytes;
     sqlite3_int64 offset;
@@ -29,14 +31,15 @@ struct joined_file {
     sqlite3_file base;
     sqlite3_file *inner; /* the underlying file, allocated directly after this struct */
     bool is_wal;
-    bool joins;                  /* writes are held back */
+    bool joins;                  /* adjacent writes are buffered and combined */
     bool has_shm;                /* a database with a WAL index in shared memory */
     bool ends_commit;            /* the next write is the page of a commit frame */
     sqlite3_int64 commit_offset; /* the file offset of the latest commit frame */
     struct run unwritten;
 };
 
-/* The checkpoint that this thread is running. Its WAL does not change meanwhile. */
+/* The state of the checkpoint that this thread is running. The WAL does not change during the
+ * checkpoint, so the data read ahead stays valid. */
 static _Thread_local struct {
     bool is_running;
     struct run ahead;

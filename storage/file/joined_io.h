@@ -3,15 +3,15 @@
  * SQLite makes two system calls for each page that it appends to a WAL, and two more when it copies
  * the page into the database. These calls cost several times as much as moving the bytes.
  *
- * A write is buffered only if SQLite is certain to make another call, which can report a write
- * error, before it relies on the data. This is true of WAL writes before the commit frame, and of
- * database writes during a checkpoint that ends with a sync. The files have the same content as
- * without this VFS. */
+ * A write is buffered only if SQLite is certain to call the VFS again before it relies on the data,
+ * so that the later call can report a write error. This condition holds for WAL writes before the
+ * commit frame, and for database writes during a checkpoint that ends with a sync. The files have
+ * the same content as without this VFS. */
 #ifndef STORAGE_FILE_JOINED_IO_H
 #define STORAGE_FILE_JOINED_IO_H
 
-/* Returns the name of the VFS. The first call registers it on top of the default one. Use it only
- * for a connection that is the sole writer of its database. */
+/* Returns the name of the VFS. The first call registers it as a wrapper around the default VFS. Use
+ * this VFS only for a connection that is the sole writer of its database. */
 const char *joined_io_vfs(void);
 
 #endif

@@ -23,7 +23,7 @@ MUST_USE enum err pragma_set_exclusive(sqlite3 *db);
 
 MUST_USE enum err pragma_page_size(sqlite3 *db, uint32_t *page_size);
 
-/* Runs one pragma; `value` becomes its result as text. */
+/* Runs one pragma, and copies its result to `value` as text. */
 MUST_USE enum err pragma_query(sqlite3 *db, const char *sql, char *value, size_t capacity);
 
 #endif

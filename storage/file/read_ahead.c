@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 /* The file is requested in steps, because Linux truncates each request to the disk's read-ahead
- * window. This is the default size of that window. */
+ * window. STEP_BYTES is the default size of that window. */
 enum { STEP_BYTES = 128 << 10 };
 
 void read_ahead_file(const char *path, const char *suffix, uint64_t *budget)

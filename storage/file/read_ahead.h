@@ -1,7 +1,8 @@
 /* read_ahead.h - brings a whole file into the cache of the operating system, in large reads.
  *
- * SQLite reads the pages of a table in the order of its tree, which the kernel does not recognize
- * as sequential if rows have overflow pages. Each page would then cost one wait for the disk. */
+ * SQLite reads the pages of a table in the order of its B-tree. If rows have overflow pages, the
+ * kernel does not recognize these reads as sequential, so each uncached page costs one wait for the
+ * disk. */
 #ifndef STORAGE_FILE_READ_AHEAD_H
 #define STORAGE_FILE_READ_AHEAD_H
 

@@ -11,7 +11,8 @@
 
 enum { SLICE_BYTES = 1 << 20, PATH_BYTES_MAX = 4096 };
 
-/* Copies a slice to the same offset in `to`, which may be the same file. */
+/* Copies `size` bytes at offset `at` of `from` to the same offset of `to`, which may be the same
+ * file. */
 static enum err copy_slice(int from, int to, uint64_t at, size_t size, const char *path)
 {
     SCOPED(bytes) slice = {0};

@@ -15,8 +15,8 @@ static void update_urgency(void *owner)
     worker_set_urgent(queue_load(owner) > URGENT_BYTES || queue_is_full(owner));
 }
 
-/* Checkpoints state.db, and then reads back its apply_mark and the lowest log index that its values
- * refer to. Only what is read back counts as durable. */
+/* Checkpoints state.db, and then reads back its applied state (apply_mark) and the lowest log index
+ * that its values refer to. Only what is read back counts as durable. */
 static enum err run_checkpoint(struct flush_job *job)
 {
     TRY(store_checkpoint(&job->state->store));

@@ -1,8 +1,8 @@
 /* flush_job.h - the slow part of one flush or checkpoint of state.db.
  *
- * It can run in a thread of its own, so that the state thread keeps serving reads. The job's thread
- * uses nothing but this struct and what it points to. state_writer.h prepares the job and takes its
- * results. */
+ * The job can run in a thread of its own, so that the state thread keeps serving reads. The job's
+ * thread uses nothing but this struct and what it points to. state_writer.h prepares the job and
+ * takes its results. */
 #ifndef STORAGE_FLUSH_FLUSH_JOB_H
 #define STORAGE_FLUSH_FLUSH_JOB_H
 
@@ -13,7 +13,8 @@ enum flush_job_kind {
     FLUSH_JOB_NONE,
     FLUSH_JOB_FLUSH,
     FLUSH_JOB_CHECKPOINT,
-    FLUSH_JOB_REWRITE, /* REWRITE and then EMPTY_WAL erase deleted data from the files */
+    /* A REWRITE job followed by an EMPTY_WAL job erases deleted data from state.db and its WAL. */
+    FLUSH_JOB_REWRITE,
     FLUSH_JOB_EMPTY_WAL,
 };
 
@@ -29,7 +30,7 @@ struct flush_job {
     /* the results */
     enum err err;
     struct apply_mark mark; /* the applied state, as read back from state.db after a checkpoint */
-    uint64_t first_ref;     /* the result of log_values_first() after a checkpoint */
+    uint64_t first_ref;     /* the lowest log index that state.db refers to, after a checkpoint */
 };
 
 /* Runs the job in the calling thread. */

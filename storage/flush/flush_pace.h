@@ -3,7 +3,8 @@
  * A flush of scattered keys can take seconds. If the queue's full capacity were available as soon
  * as a flush begins, fast writers would fill it immediately, and then all writes would stop until
  * the flush ends. So the capacity is released gradually, at a rate that follows from the duration
- * of the previous flush. The rate falls if this flush takes longer, but never reaches zero. */
+ * of the previous flush. The rate falls if the running flush takes longer, but never reaches
+ * zero. */
 #ifndef STORAGE_FLUSH_FLUSH_PACE_H
 #define STORAGE_FLUSH_FLUSH_PACE_H
 
@@ -19,7 +20,7 @@ enum { FLUSH_PACE_FIRST_BYTES = 4 << 20, FLUSH_PACE_ALL_BYTES = 48 << 20 };
 /* A zeroed struct is the state before the first flush. */
 struct flush_pace {
     uint64_t begun_ms;      /* when the latest flush began */
-    uint64_t pause_end_ms;  /* see flush_pace_end() */
+    uint64_t pause_end_ms;  /* until this time, a snapshot may delay the next flush */
     uint64_t previous_ms;   /* the duration of the last completed flush */
     bool is_cold, was_cold; /* whether the latest and the previous flush read from disk */
     bool is_replay;
@@ -30,16 +31,17 @@ struct flush_pace {
  * sooner if the full capacity is available. */
 void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms, bool is_replay);
 
-/* Records the end of a flush, and sets `pause_end_ms`: other work may delay the next flush for half
- * as long as this one took, but at most half a second. A snapshot needs this share of the time to
- * finish under full load. */
+/* Records the end of a flush, and sets `pause_end_ms`. Work on a snapshot may delay the next flush
+ * by half the duration of the flush that just ended, up to half a second. Without this pause, a
+ * snapshot could not finish under full load. */
 void flush_pace_end(struct flush_pace *pace, uint64_t now_ms);
 
-/* Records that the running flush has to read its pages from disk. If the previous flush did not,
- * its duration is no useful estimate, so a long duration is assumed. */
+/* Records that the running flush has to read its pages from disk. If the previous flush found its
+ * pages in the cache, its duration is not a useful estimate, so the running flush is assumed to
+ * take at least four seconds. */
 void flush_pace_set_cold(struct flush_pace *pace);
 
-/* Returns the bytes that may wait while a flush, or a checkpoint after it, is running. */
+/* Returns how many bytes may be queued while a flush, or the checkpoint after it, is running. */
 size_t flush_pace_limit(const struct flush_pace *pace, uint64_t now_ms);
 
 #endif

@@ -6,8 +6,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A buffer that is not full is flushed after FLUSH_WAIT_MS. While changes arrive without a pause,
- * it waits longer, because more of them then share a row or a page. */
+/* A buffer that is not full is flushed after FLUSH_WAIT_MS. While changes keep arriving less than
+ * FLUSH_PAUSE_MS apart, the wait is extended to FLUSH_GROWING_WAIT_MS, because in a larger flush
+ * more changes share a row or a page. */
 enum {
     FLUSH_WAIT_MS = 500,
     FLUSH_GROWING_WAIT_MS = 2000,
@@ -26,15 +27,15 @@ struct flush_facts {
 
     bool is_durable;        /* everything that was flushed is durable */
     bool has_checkpointed;  /* a checkpoint has run since the process started */
-    bool has_moved_data;    /* values were copied or the file was shrunk, outside of a flush */
+    bool has_moved_data;    /* state.db was shrunk, or values were copied into it outside a flush */
     bool seal_waits;        /* a full segment can be sealed after a checkpoint */
     bool purge_waits;       /* a trimmed segment can be deleted after a checkpoint */
     uint64_t checkpoint_ms; /* when the last checkpoint ended */
     uint64_t not_before_ms; /* the earliest time to retry after a failed checkpoint */
 
     uint32_t steps_due; /* steps of other work due before the next flush; see maintenance_steps() */
-    bool is_snapshot_due;  /* a snapshot has a step to do */
-    uint64_t pause_end_ms; /* a snapshot may delay the flush until then: flush_pace.h */
+    bool is_snapshot_due;  /* a snapshot is being built, or is due to be removed */
+    uint64_t pause_end_ms; /* a snapshot may delay the flush until this time (flush_pace.h) */
 };
 
 enum flush_action {
@@ -44,9 +45,9 @@ enum flush_action {
     FLUSH_ACTION_CHECKPOINT,
 };
 
-/* Returns what to do while no job is running. A full disk never turns FLUSH_ACTION_STEP into
- * another action, so the caller needs to measure the free space only if the result is not
- * FLUSH_ACTION_STEP. */
+/* Returns what to do while no job is running. The caller may first ask with `is_disk_full` false.
+ * If the result is FLUSH_ACTION_STEP, it would be the same on a full disk, so the caller need not
+ * measure the free space. */
 enum flush_action flush_policy_decide(const struct flush_facts *facts);
 
 #endif

@@ -27,8 +27,8 @@ static enum err keep_value(struct flush *flush, struct span key, struct span row
 }
 
 /* Sets how many bytes of overwritten values this flush may copy, depending on the free disk space.
- * Copies need room in the WAL, and without that room the flush that frees space would fail every
- * time. */
+ * The copies take space in the WAL. Without a limit, they would make every flush fail on a nearly
+ * full disk, including the flush that is needed to free space. */
 static void set_budget(struct flush *flush)
 {
     size_t bytes = KEY_FLUSH_KEPT_BYTES_MAX;

@@ -7,8 +7,8 @@
 
 #include <assert.h>
 
-/* All other background work waits for the job, so after this time the job stops yielding the
- * processor. */
+/* The job stops yielding the processor once it has run this long, because all other background work
+ * waits for it. */
 enum { YIELDING_MS = 500 };
 
 static void update_urgency(void *owner)

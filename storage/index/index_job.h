@@ -1,8 +1,8 @@
 /* index_job.h - work on the whole index of one segment, in a thread of its own.
  *
- * An index can have millions of tags or keys. Writing, checking or freeing it then takes seconds,
- * during which the state thread must continue to serve reads. One job runs at a time. Until it has
- * ended, the state thread does not change or remove its segment. */
+ * An index can have millions of tags or keys. Writing, checking or freeing such an index takes
+ * seconds, during which the state thread must continue to serve reads. One job runs at a time. The
+ * state thread does not change or remove the job's segment until the job has ended. */
 #ifndef STORAGE_INDEX_INDEX_JOB_H
 #define STORAGE_INDEX_INDEX_JOB_H
 
@@ -17,7 +17,8 @@ struct index_task {
      * in-memory index. It may write only to the job, and to fields of `owner` that no other thread
      * uses. */
     enum err (*work)(struct index_job *job);
-    /* Runs in the state thread with the result of `work`, and may be NULL. It can start a job. */
+    /* Runs in the state thread with the result of `work`, and may be NULL. It may start the next
+     * job. */
     enum err (*finish)(struct index_job *job, enum err err);
 };
 
@@ -39,8 +40,8 @@ static inline bool index_job_is_running(const struct index_job *job)
     return job->task != NULL;
 }
 
-/* The job must be idle. Without a queue, or if no thread can be started, the whole task is done
- * before this returns, and the result is that of `finish`. */
+/* Starts `task` in a new thread. The job must be idle. If `state_queue` is NULL or no thread can be
+ * started, this function runs the whole task itself and returns the result of `finish`. */
 MUST_USE enum err index_job_start(struct index_job *job, const struct index_task *task,
                                   struct segment_handle *handle, void *owner);
 

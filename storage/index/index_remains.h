@@ -16,11 +16,12 @@ struct index_remains {
 
 void index_remains_close(struct index_remains *remains);
 
-/* Adds what SEGMENT_PATH.index contains, if it exists, and sorts both lists. Returns ERR_IO or
- * ERR_NOMEM. */
+/* Adds the runs and hashes found in SEGMENT_PATH.index, if that file exists, and sorts both lists.
+ * Returns ERR_IO or ERR_NOMEM. */
 MUST_USE enum err index_remains_read(struct index_remains *remains, const char *segment_path);
 
-/* Returns the first run at or after a log index, or zeros if there is none. */
+/* Returns the first run that starts at or after log index `index`, or a zeroed run if there is
+ * none. */
 struct segment_index_run index_remains_next_run(const struct index_remains *remains,
                                                 uint64_t index);
 

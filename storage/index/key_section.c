@@ -8,7 +8,7 @@
 enum {
     BLOCK_BYTES = 3840,
     RECORD_FIXED = 2 + 2 + 4,
-    BLOOM_LEVELS = 4, /* a key's prefixes are added up to this many slashes */
+    BLOOM_LEVELS = 4, /* the Bloom filter gets at most this many prefixes of each key */
     RECORDS_PER_CLOCK = 1024,
 };
 
@@ -28,7 +28,7 @@ static size_t shared_size(struct span a, struct span b)
 /* ---- the Bloom filter ------------------------------------------------------------------------ */
 
 /* Adds a key to the filter, along with its slash-terminated prefixes that the previous key does not
- * share. Returns the number of items. If `bloom` is NULL, it only counts them. */
+ * share. Returns the number of strings added. If `bloom` is NULL, the strings are only counted. */
 static uint32_t add_to_bloom(struct bytes *bloom, struct span key, struct span previous)
 {
     size_t shared = shared_size(key, previous);
@@ -195,13 +195,16 @@ static enum err read_block(struct key_cursor *cursor, uint64_t block)
 }
 
 /* Sets *is_below if the first key of the block sorts before `key`. `step` is the index into the
- * cache of probes; the steps of the binary search are numbered like the nodes of a heap. */
+ * cache of first keys (`probes`). The steps of the binary search are numbered like the nodes of a
+ * heap. */
 static enum err is_block_below(struct key_cursor *cursor, uint64_t block, uint64_t step,
                                struct span key, bool *is_below)
 {
     struct key_probe *probe = step < KEY_SECTION_PROBES ? &cursor->section->probes[step] : NULL;
     struct span first = probe != NULL ? SPAN(probe->bytes, probe->size) : (struct span){0};
-    if (span_starts_with(key, first)) { /* the probe is empty, or too short to decide */
+    /* Read the block if its first key is not cached, or if the cached part is too short to decide
+     * the comparison. */
+    if (span_starts_with(key, first)) {
         TRY(read_block(cursor, block));
         first = cursor->key;
     }
@@ -282,7 +285,8 @@ void key_cursor_close(struct key_cursor *cursor)
 enum err key_cursor_seek(struct key_cursor *cursor, struct span key)
 {
     uint64_t low = 0, high = cursor->section->block_count;
-    /* The search ends with the wanted record in block `low`, or first in the next block. */
+    /* When the search ends, the wanted record is either in block `low` or is the first record of
+     * the next block. */
     for (uint64_t step = 1; high - low > 1;) {
         uint64_t middle = low + (high - low) / 2;
         bool is_below;

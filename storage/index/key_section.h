@@ -2,12 +2,13 @@
  *
  * The table `keys` has one record for each change that has a key. A change is identified by its
  * offset, which is its id minus the segment's first id. The records are sorted by key and offset,
- * and stored in numbered blocks that each fit on a page. A record is the number of bytes that its
- * key shares with the previous one in the block (2 bytes), the number of other bytes (2), those
- * bytes, and the offset (4). The table `key_summary` has the number of blocks and a Bloom filter.
+ * and stored in numbered blocks that each fit on a page. A record has four fields: the length of
+ * the prefix that its key shares with the previous key in the block (2 bytes), the length of the
+ * rest of the key (2 bytes), the rest of the key, and the offset (4 bytes). The table `key_summary`
+ * has the number of blocks and a Bloom filter.
  *
- * The section is optional. Earlier versions ignore it and write files without it;
- * maintenance/key_reindex.h adds it to such files. */
+ * These two tables form the key section, which is optional. Earlier versions ignore it and write
+ * files without it; maintenance/key_reindex.h adds it to such files. */
 #ifndef STORAGE_INDEX_KEY_SECTION_H
 #define STORAGE_INDEX_KEY_SECTION_H
 
@@ -43,13 +44,14 @@ enum { KEY_SECTION_PROBES = 256 };
 
 /* The beginning of the first key of a block. */
 struct key_probe {
-    uint8_t size; /* 0: the block was not read yet */
+    uint8_t size; /* 0 if the block has not been read yet */
     uint8_t bytes[31];
 };
 
-/* To open it, zero it and set the first three fields. */
+/* A reader of one file's key section. To initialize the struct, zero it and set the first three
+ * fields. */
 struct key_section {
-    struct store *store; /* borrowed; NULL: the file has no section */
+    struct store *store; /* borrowed; NULL if the file has no key section */
     uint64_t block_count, change_count;
     sqlite3_stmt *read;
     /* Caches the blocks' first keys for the first steps of the binary search. */
@@ -58,7 +60,7 @@ struct key_section {
 
 void key_section_close(struct key_section *section);
 
-/* A position among the records. To open it, zero it and set `section`. */
+/* A position among the records. To initialize a cursor, zero it and set `section`. */
 struct key_cursor {
     struct key_section *section;
     struct span key; /* the key of the current record; empty at the end */
@@ -76,7 +78,7 @@ MUST_USE enum err key_cursor_seek(struct key_cursor *cursor, struct span key);
 MUST_USE enum err key_cursor_next(struct key_cursor *cursor);
 
 /* Appends the offsets of the changes whose key matches the filter, as uint32_t, ordered by key.
- * Returns ERR_TIMEOUT if the timer stops it. */
+ * Returns ERR_TIMEOUT if the timer stops the search. */
 MUST_USE enum err key_section_find(struct key_section *section, struct key_filter filter,
                                    const struct query_timer *timer, struct bytes *offsets);
 

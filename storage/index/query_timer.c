@@ -4,10 +4,10 @@
 
 #include <stddef.h>
 
-/* The grace periods for loading lists of change ids from an index. A long query runs in time
- * slices, and each slice gets the longer period: its time limit only serves to let other queries
- * run, and without the lists, this slice and the following ones would have to read every change of
- * the segment. */
+/* The grace periods for loading lists of matching change ids from an index. A long query runs in
+ * time slices, and each slice gets the longer grace period, for two reasons. First, the time limit
+ * of a slice exists only to let other queries run. Second, without the lists, the query would have
+ * to read every change of the segment. */
 enum { LISTS_GRACE_US = 1000, SLICE_LISTS_GRACE_US = 12000 };
 
 void query_timer_start(struct query_timer *timer, uint64_t (*now_us)(void), uint64_t limit_us)

@@ -1,8 +1,8 @@
 /* query_timer.h - the time limit of one query.
  *
  * The state thread runs one query at a time, so every loop whose length depends on the data asks
- * the timer whether to stop. A query that stops reports how far it came. Each function accepts
- * NULL, which means that there is no limit. */
+ * the timer whether to stop. A query that stops reports how far it got. Each function that checks a
+ * timer accepts NULL, which means that there is no limit. */
 #ifndef STORAGE_INDEX_QUERY_TIMER_H
 #define STORAGE_INDEX_QUERY_TIMER_H
 
@@ -12,7 +12,7 @@
 struct query_timer {
     uint64_t (*now_us)(void);
     uint64_t limit_us, due_us;
-    bool is_reading; /* query_timer_is_late was called */
+    bool is_reading; /* query_timer_is_late() has been called since the timer was started */
 };
 
 void query_timer_start(struct query_timer *timer, uint64_t (*now_us)(void), uint64_t limit_us);

@@ -8,9 +8,11 @@
 
 enum { NONE = UINT32_MAX, YIELD_COMPARISONS = 1 << 14 };
 
-/* Offsets are divided into groups. A prefix search skips a group if its Bloom filter lacks the
- * first byte of the prefix or one of its slash-terminated paths. It also skips a group whose keys
- * all sort before or after the prefix, which helps to find one file in a published directory. */
+/* Consecutive offsets are divided into groups, so that a prefix search can skip whole groups. A
+ * group's Bloom filter holds the first byte and the slash-terminated prefixes ("paths") of its
+ * keys. The search skips a group if the filter lacks the first byte or any path of the wanted
+ * prefix. It also skips a group whose keys all sort before or after the prefix. This second test
+ * speeds up the search for one file in a published directory. */
 enum { GROUP_OFFSETS = 256, GROUP_BITS = 512, PATH_BYTES_MAX = 64 };
 
 struct path_filter {
@@ -112,8 +114,8 @@ static bool is_outside_range(const struct segment_keys *keys, uint32_t offset, s
 
 /* ---- sorting --------------------------------------------------------------------------------- */
 
-/* `head` has the first eight bytes after the prefix that all names share, so that most comparisons
- * do not read the names. */
+/* A key to be sorted. `head` holds the key's first eight bytes after the prefix that all keys
+ * share, so that most comparisons need not read the keys themselves. */
 struct sort_item {
     uint64_t head;
     uint32_t number;

@@ -13,7 +13,9 @@ struct segment_keys {
     struct string_table names;
     struct bytes newest; /* the newest offset of each key, as uint32_t */
     struct bytes uses;   /* for each offset, its key's number and that key's previous offset */
-    struct bytes paths;  /* for each group of offsets, a Bloom filter of its keys' prefixes */
+    /* For each fixed-size group of consecutive offsets, a Bloom filter of the prefixes of the
+     * group's keys. */
+    struct bytes paths;
     struct bytes ranges; /* for each group, the numbers of its lowest and its highest key */
 };
 

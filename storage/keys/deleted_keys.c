@@ -28,9 +28,10 @@ static enum err remove_listed(struct key_tables *tables, uint64_t forgotten_id, 
     return tombstones_remove(tables->store, *done ? forgotten_id : row.id);
 }
 
-/* Removes deletions made below feature level 4. They are not in the table `deletions`, but are
- * older than all listed deletions, so a single pass over the table `keys` removes them. The row
- * KEY_NOTE_SWEEP stores the rowid below which the pass continues. */
+/* Removes the rows of keys that were deleted while the feature level was below 4. These deletions
+ * are missing from the table `deletions`, so the table `keys` is scanned for them. One pass is
+ * enough, because they are older than every row of `deletions`. The pass runs in descending rowid
+ * order, and saves its position in the row KEY_NOTE_SWEEP. */
 static enum err remove_unlisted(struct key_tables *tables, uint64_t forgotten_id, bool *done)
 {
     struct key_row note;

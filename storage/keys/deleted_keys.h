@@ -2,8 +2,9 @@
  *
  * A deleted key keeps its row in state.db, so that a watch that resumes after the log was trimmed
  * still learns of the deletion. Once the deletion is trimmed and older than retention.deleted_s,
- * the leader raises forgotten_id with a trim entry. From that entry on the deletion counts as
- * absent on every node, and each node removes the row independently. */
+ * the leader appends a trim entry that raises forgotten_id, the change id up to which deletions are
+ * forgotten. After applying that entry, every node ignores the deletion's row. Each node later
+ * removes the row independently. */
 #ifndef STORAGE_KEYS_DELETED_KEYS_H
 #define STORAGE_KEYS_DELETED_KEYS_H
 
@@ -17,9 +18,9 @@ MUST_USE enum err deleted_keys_find_forgettable(struct key_tables *tables,
                                                 const struct apply_mark *at, uint64_t now_ts,
                                                 uint64_t *id);
 
-/* Removes some rows of deletions up to `forgotten_id`, and the earlier values that were kept for
- * them (past_values.h), in a transaction of its own. Sets *done if none is left. Returns
- * ERR_NOSPACE, ERR_CORRUPT or ERR_IO. */
+/* Removes one batch of the rows of keys deleted by changes up to `forgotten_id`, together with the
+ * past values kept for these keys (past_values.h). Runs in a transaction of its own. Sets *done if
+ * no such row is left. Returns ERR_NOSPACE, ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err deleted_keys_remove(struct key_tables *tables, uint64_t forgotten_id, bool *done);
 
 #endif

@@ -4,7 +4,7 @@
 
 enum {
     DELETIONS_MAX = 4096,
-    BYTES_MAX = 2 << 20, /* the limit on the rows read and the bodies built for the deletions */
+    BYTES_MAX = 2 << 20, /* the limit on the total size of the expired keys and their rows */
     /* The limit on the rows scanned. Not every row yields a deletion, because renewed or deleted
      * keys stay in the table `expiries` until the next flush. */
     ROWS_MAX = 32768,
@@ -64,8 +64,8 @@ static enum err search_rows(struct search *search, const struct expiry_clocks *c
         if (count % YIELD_ROWS == 0)
             worker_yield();
     }
-    /* Continue immediately only if something was found. Otherwise the same rows would be scanned
-     * again too soon. */
+    /* ROWS_MAX was reached. Ask to be called again after 1 ms only if an expired key was found,
+     * because otherwise the next call would just scan the same rows again. */
     *again_ms = search->deletions > 0;
     return ERR_NONE;
 }

@@ -1,7 +1,7 @@
 /* expiries.h - finds the keys that are due to expire, for the leader.
  *
- * Every node lists the keys with a TTL by their expiry time (key_tables.h), so any node can take
- * over. The rules are in storage/apply/expiry.h. */
+ * Every node keeps a table of the keys that have a TTL, ordered by expiry time (key_tables.h), so
+ * any node can take over as leader. The expiry rules are in storage/apply/expiry.h. */
 #ifndef STORAGE_KEYS_EXPIRIES_H
 #define STORAGE_KEYS_EXPIRIES_H
 

@@ -4,7 +4,8 @@
 
 enum { STEP_BYTES = 4 << 20 };
 
-/* SQLite knows the length of a blob without reading it. */
+/* Selects the rowid and content size of the next row. The query is cheap, because SQLite knows the
+ * length of a blob without reading the blob. */
 #define NEXT_SIZE(table) \
     "SELECT rowid, length(content) FROM " table " WHERE rowid > ?1 ORDER BY rowid LIMIT 1"
 

@@ -7,9 +7,11 @@
 
 #include "storage/keys/past_values.h"
 
-/* To begin a pass, zero it and set the first two fields. */
+/* To begin a pass, zero this struct and set the first two fields. */
 struct past_discard {
-    uint64_t wanted_bytes; /* the pass ends when it has discarded this much; 0: it only measures */
+    /* The pass ends once it has discarded this many bytes. If 0, the pass only measures the values
+     * and discards nothing. */
+    uint64_t wanted_bytes;
     bool only_large;
     uint64_t bytes; /* the bytes measured or discarded so far */
     bool has_large; /* the pass has seen a value of at least PAST_VALUES_LARGE_BYTES */

@@ -130,7 +130,8 @@ static enum err lose(struct copying *copying, struct key_row row, uint64_t next_
     return past_base_lose(&past->base, &copying->state->tables, KEY_PURGED_SET, row, next_id);
 }
 
-/* `id` is the last change of the key in this segment. */
+/* Copies the value written by change `id` to the table `purged`, if a later change has overwritten
+ * it. `id` is the key's last change in the oldest segment. */
 static enum err copy_value(struct copying *copying, struct span key, uint64_t id)
 {
     struct key_tables *tables = &copying->state->tables;
@@ -179,8 +180,8 @@ static enum err copy_values(struct copying *copying, struct span from, uint64_t 
     return ERR_NONE;
 }
 
-/* Removes some of the values replaced by changes before `next_id`. These changes are below
- * first_id, so no read needs the values that they replaced. */
+/* Removes some of the values replaced by changes before `next_id`. These changes have been trimmed
+ * from the log, so no read needs the values that they replaced. */
 static enum err prune(struct past_values *past, struct key_tables *tables, uint64_t next_id)
 {
     TRY(key_tables_write(tables, KEY_REPLACED_PRUNE, &(struct key_row){.id = next_id}));
@@ -240,8 +241,9 @@ void past_values_update(struct past_values *past, struct segment_set *segments,
         past->base.earliest_id = segments->last_id;
 }
 
-/* The stored base lags behind `base` only after values were given up. In that case `purged` is
- * cleared, because its rows may be out of date and are no longer needed. */
+/* The position stored in state.db lags behind `base` only if a segment's values were given up
+ * instead of copied. In that case the table `purged` is cleared, because its rows may be out of
+ * date and are no longer needed. */
 enum err past_base_store(const struct past_base *base, struct key_tables *tables)
 {
     struct past_base stored;

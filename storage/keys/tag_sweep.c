@@ -6,7 +6,8 @@ enum { STEP_TAGS = 1024 };
 
 #define FORGOTTEN "FROM tags WHERE tag > ?1 AND tag <= ?2 AND last <= ?3"
 
-/* The tags of one step. They are read first, so that only verified rows are removed. */
+/* The range of tags that one step processes. Their rows are read and verified before any of them is
+ * removed. */
 struct slice {
     struct span after;
     struct bytes last;

@@ -16,8 +16,10 @@ struct tag_sweep {
 
 void tag_sweep_close(struct tag_sweep *sweep);
 
-/* Continues the pass, in a transaction of its own. `forgotten_id` comes from the apply_mark stored
- * in state.db. Returns ERR_NOSPACE, after which the step can be repeated, ERR_CORRUPT or ERR_IO. */
+/* Does one step of the pass, in a transaction of its own. A tag is removed if the id of its newest
+ * change is at most `forgotten_id`. The caller takes `forgotten_id` from the applied state stored
+ * in state.db. Returns ERR_NOSPACE, ERR_CORRUPT or ERR_IO. After ERR_NOSPACE, the step can be
+ * retried. */
 MUST_USE enum err tag_sweep_step(struct tag_sweep *sweep, struct state *state,
                                  uint64_t forgotten_id);
 

@@ -3,7 +3,9 @@
 #include "common/worker.h"
 #include "storage/file/columns.h"
 
-enum { BACKLOG_ROWS = 4096 }; /* rows that a flush moves in addition to its own deletions */
+/* The number of extra rows that each flush may move, to work off deletions left over from an
+ * earlier feature level. */
+enum { BACKLOG_ROWS = 4096 };
 
 struct update {
     struct state *state;

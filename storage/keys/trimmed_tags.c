@@ -25,7 +25,7 @@ static enum err write_range(struct store *store, uint64_t from, uint64_t to)
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
-/* Some tags of one segment. */
+/* The batch of a segment's tags that one step records. */
 struct slice {
     struct index_lookup index;
     uint64_t first_id; /* the first id of the segment */
@@ -67,7 +67,7 @@ static enum err write_tags(const struct trimmed_tags *trimmed, struct store *sto
 }
 
 /* Writes the next tags of a segment. The transaction that writes the last tag also extends the
- * range. */
+ * range of change ids for which the table is complete. */
 static enum err write_slice(struct trimmed_tags *trimmed, struct store *store, struct slice *slice)
 {
     uint64_t count = index_lookup_tag_count(&slice->index);
@@ -89,10 +89,11 @@ static enum err write_slice(struct trimmed_tags *trimmed, struct store *store, s
     return ERR_NONE;
 }
 
-/* Shortens the range so that it ends at first_id. A copy of state.db may contain the range of a
- * trim that is not yet part of its applied state. After a restore from such a copy, the ids in that
- * range can be assigned to different changes. The rows of the tags may stay, because an id that is
- * too high only prevents a proof. */
+/* Shortens the recorded range so that it ends at first_id, the oldest untrimmed change. This is
+ * needed because a copy of state.db may have recorded a trim that is not yet part of its applied
+ * state. After a restore from such a copy, the ids from first_id on can be assigned to different
+ * changes. The rows in `trimmed_tags` may stay: an id that is too high can make
+ * trimmed_tags_prove() give up, but cannot make its result wrong. */
 static enum err shorten_range(struct trimmed_tags *trimmed, struct store *store,
                               const struct segment_set *segments)
 {
@@ -104,8 +105,8 @@ static enum err shorten_range(struct trimmed_tags *trimmed, struct store *store,
 
 /* ---- proving --------------------------------------------------------------------------------- */
 
-/* Sets *is_clear if no trimmed change above `since` matches the term. `rows` yields the tags in
- * order, starting at the term's tag or path. */
+/* Sets *is_clear if no trimmed change above `since` matches the filter term `term`. `rows` yields
+ * the tags in order, starting at the first tag that could match `term`. */
 static enum err check_rows(struct store *store, sqlite3_stmt *rows, struct span term,
                            uint64_t since, uint32_t *budget, bool *is_clear)
 {
@@ -145,10 +146,11 @@ static enum err count_clear(struct store *store, const struct texts *terms, uint
     return err;
 }
 
-/* Returns the terms of filter->all that are covered by a term of filter->any. If filter->any is
- * empty, returns every term of filter->all. A tenant may name any tag in `all`, but only its own in
- * `any`. A proof based on the other terms would tell the tenant whether, and up to which id,
- * another tenant has used a tag. */
+/* Returns the terms of filter->all that are covered by a term of filter->any, or every term of
+ * filter->all if filter->any is empty. trimmed_tags_prove() ignores the remaining terms, to avoid
+ * leaking information. A tenant may name only its own tags in `any`, but can name another tenant's
+ * tag in `all`. A result based on that tag would reveal whether, and up to which id, the other
+ * tenant has used it. */
 static struct texts own_terms(const struct filter *filter)
 {
     struct texts own = {0};

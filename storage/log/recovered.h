@@ -15,13 +15,15 @@ struct recovered_segment {
     char *path;
     uint32_t number;
     uint64_t first, last; /* log indexes; both 0 if empty, which only the newest segment can be */
-    bool sealed;          /* it has left WAL mode: open it by segment_open_sealed only */
-    bool indexed;         /* its .index file is beside it */
-    bool damaged;         /* it is sealed and cannot be read; only its .index describes it */
+    bool sealed;          /* no longer in WAL mode; open only with segment_open_sealed() */
+    bool indexed;         /* the segment has an .index file */
+    bool damaged;         /* sealed but unreadable; described only by its .index file */
 };
 
 struct recovered {
-    const char *home; /* directory of log and state (generation.h); NULL: the data directory */
+    /* The directory that contains the log and the state (generation.h), or NULL if they are in the
+     * data directory itself. */
+    const char *home;
     uint64_t generation;
     struct recovered_segment *segments; /* oldest first, without a gap */
     uint32_t segment_count;
@@ -38,8 +40,9 @@ struct recovered {
 
 struct recovery {
     char *data_dir;
-    char *home; /* directory of log and state (generation.h) */
-    /* Holds the lock of the data directory; 0: none (S11 in docs/internals/guarantees.md). */
+    char *home; /* the directory that contains the log and the state (generation.h) */
+    /* The descriptor that holds the lock on the data directory, or 0 if no lock is held (S11 in
+     * docs/internals/guarantees.md). */
     int lock_fd;
     struct segment_dir dir;
     struct ballot ballot;
@@ -51,8 +54,8 @@ struct recovery {
      * none. */
     uint64_t base_index, base_term;
     uint8_t base_hash[HASH_SIZE];
-    /* True if the segment found most recently is corrupt. The next segment has a copy of the
-     * corrupt segment's last entry. */
+    /* True if the segment that recovery examined last is corrupt. The term and hash of its last
+     * entry are then read from the next segment, which stores a copy of them. */
     bool last_unreadable;
     uint64_t last_term; /* the term of the last entry; 0 if the log is empty */
     uint8_t last_hash[HASH_SIZE];

@@ -1,7 +1,8 @@
 /* index_repair.h - rebuilds corrupt .index files while the node is running.
  *
- * It also copies the runs of each intact index, which map log entries to change ids, into state.db
- * (saved_runs.h). With that copy, even a file that is lost completely can be rebuilt. */
+ * An index contains "runs", which map log entries to change ids. This module also copies the runs
+ * of each intact index into state.db (saved_runs.h). With that copy, even an .index file that is
+ * lost completely can be rebuilt. */
 #ifndef STORAGE_MAINTENANCE_INDEX_REPAIR_H
 #define STORAGE_MAINTENANCE_INDEX_REPAIR_H
 
@@ -15,7 +16,8 @@ struct index_repair {
     const char *state_path;
 };
 
-/* Returns the segment that needs a step now, or NULL. */
+/* Returns a segment whose index must be rebuilt or whose runs must be saved, or NULL if no such
+ * work is due. */
 struct segment_handle *index_repair_next(const struct index_repair *repair,
                                          const struct segment_set *segments, uint64_t now_ms);
 

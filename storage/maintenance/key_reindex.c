@@ -6,7 +6,8 @@
 
 enum { STEP_CHANGES = 1000, STEP_BYTES = 256 << 10, RETRY_MS = 60000 };
 
-/* The free space needed to write an .index file, which is smaller than its segment. */
+/* The free disk space required before an .index file is written. The estimate relies on an .index
+ * file being smaller than its segment. */
 enum { FREE_BYTES_MIN = DISK_SPACE_MARGIN_BYTES + (64 << 20) };
 
 /* Returns the newest segment whose index lacks the key section, or NULL. Newer segments come first

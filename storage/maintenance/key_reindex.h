@@ -8,7 +8,7 @@
 
 /* A zeroed struct is ready for use. */
 struct key_reindex {
-    uint64_t first_index; /* the first log index of the segment being read; 0: none */
+    uint64_t first_index; /* the first log index of the segment being read, or 0 if idle */
     uint64_t next_id;
     struct segment_keys keys;
     uint32_t key_count; /* the number of keys in the file being written */
@@ -20,8 +20,9 @@ void key_reindex_close(struct key_reindex *reindex);
 bool key_reindex_due(const struct key_reindex *reindex, const struct segment_set *segments,
                      uint64_t now_ms);
 
-/* Reads some changes, or starts the job that writes the file. After corruption or on a full disk it
- * tries again later. Returns ERR_IO. */
+/* Collects the keys of the next batch of a segment's changes. Once all keys are collected, starts
+ * the job that rewrites the .index file. Corruption or a full disk causes a later retry. Returns
+ * ERR_IO on a disk error. */
 MUST_USE enum err key_reindex_step(struct key_reindex *reindex, struct segment_set *segments,
                                    uint64_t now_ms);
 

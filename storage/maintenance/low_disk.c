@@ -7,9 +7,11 @@
 
 enum {
     PAUSE_MS = 1000,
-    /* Extra space to free, so that the next few writes do not make the disk low again. */
+    /* Extra space to free, so that the next few writes do not cause low disk space again. */
     HEADROOM_BYTES = 64 << 20,
-    WORTHWHILE_BYTES = 4 << 20, /* past values are not discarded if they total less */
+    /* Past values (overwritten values kept for reads of past states) are discarded only if they
+     * total at least this many bytes. */
+    WORTHWHILE_BYTES = 4 << 20,
     WAL_BYTES_MAX = 8 << 20,
 };
 
@@ -89,7 +91,9 @@ enum err low_disk_step(struct low_disk *low, struct state_writer *writer, uint64
     enum err err = take_step(low, writer, now_ms);
     if (err != ERR_NONE)
         low->phase = LOW_DISK_IDLE;
-    if (low->phase == LOW_DISK_IDLE) /* other work gets at least half of the time */
+    /* Pause for at least as long as the finished round took, so that other work gets at least half
+     * of the time. */
+    if (low->phase == LOW_DISK_IDLE)
         low->due_ms = now_ms + max_u64(PAUSE_MS, now_ms - low->began_ms);
     if (err == ERR_NOSPACE || err == ERR_BUSY || err == ERR_LOCKED)
         return ERR_NONE;

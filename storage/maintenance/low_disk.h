@@ -1,9 +1,10 @@
 /* low_disk.h - shrinks state.db while disk space is low (S8 in docs/internals/guarantees.md).
  *
- * A round releases the free pages and empties the WAL. If that is not enough, it discards the
- * overwritten values kept for reads of past states (past_values.h), large ones first. It does so
- * only if that would free a substantial part of the space needed. It does not trim the log or
- * delete keys: those are decisions of the cluster. */
+ * The work is done in rounds. Each round releases the free pages and empties the WAL. If space is
+ * still low, the round discards the overwritten values kept for reads of past states
+ * (past_values.h), large ones first. Values are discarded only if they make up a substantial part
+ * of the space needed. This module never trims the log or deletes keys, because only the cluster
+ * can decide to do so. */
 #ifndef STORAGE_MAINTENANCE_LOW_DISK_H
 #define STORAGE_MAINTENANCE_LOW_DISK_H
 

@@ -1,16 +1,16 @@
 /* value_repair.h - replaces corrupt values that are still in the log (log_values.h) with the copies
  * that other servers made when they trimmed their logs.
  *
- * No server has the log entry any more, so the segment cannot be repaired. The segment can be
- * deleted once no key's value depends on it. Requests for values are sent together with the
- * requests of segment_repair.h. */
+ * This is needed when no other server has the log entry any more, so that the segment itself cannot
+ * be repaired. The corrupt segment can be deleted once no key's value depends on it. Requests for
+ * values are sent together with the requests of segment_repair.h. */
 #ifndef STORAGE_MAINTENANCE_VALUE_REPAIR_H
 #define STORAGE_MAINTENANCE_VALUE_REPAIR_H
 
 #include "storage/flush/state_writer.h"
 
 struct value_repair {
-    uint64_t next; /* the log index from which corrupt segments are searched */
+    uint64_t next; /* the log index at which the search for corrupt values continues */
     /* The key whose value is corrupt in the entry at `next` - 1; empty if there is none. */
     struct bytes key;
     struct bytes row; /* the row received from another server, not stored yet */

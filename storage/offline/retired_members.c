@@ -10,7 +10,8 @@
 /* Returns true if the data directory is a copy. The supervisor detects a copy only when it starts
  * the node, so this offline code checks the supervisor's file `identity/place` itself. That file
  * begins with its own inode number, or with 0 if inode numbers are not stable
- * (supervisor/copy_check.h). */
+ * (supervisor/copy_check.h). A copy is recognized because its actual inode number differs from the
+ * recorded number. */
 static bool is_copy(const char *data_dir)
 {
     char path[PATH_MAX], text[32];
@@ -36,8 +37,9 @@ static void add_members(const struct new_history *new_history, struct former_mem
     }
 }
 
-/* Reuses the list written by an interrupted attempt, which may already have changed the
- * incarnation. Returns false if the list has no member of the history being replaced. */
+/* Reuses the list written by an interrupted run of force-new-cluster. That run may already have
+ * changed this node's incarnation, so that the node no longer appears to be a member. Returns false
+ * if the list has no member of the history being replaced. */
 static bool resume(const struct new_history *new_history, struct former_members *list)
 {
     bool is_found = false;

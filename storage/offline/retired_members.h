@@ -6,12 +6,13 @@
 #include "protocol/log/former_members.h"
 #include "storage/offline/new_history.h"
 
-/* Lists the members that the node must notify once it has the new history, including the members of
- * earlier histories that it has replaced. Call it before new_history_write.
+/* Fills `list` with the members that this node must tell to stop once it has the new history. The
+ * list includes the members of any histories that this node replaced earlier. Call this function
+ * before new_history_write().
  *
- * Returns false if the current members are not in the list. They are retired only if the command
- * runs on a member's original data directory, so that a recovery drill on a copy does not stop the
- * cluster that the copy came from. */
+ * Returns false if the members of the cluster now being replaced were left out of the list. They
+ * are retired only if the command runs on a member's original data directory, so that a recovery
+ * drill on a copy does not stop the cluster that the copy came from. */
 bool retired_members_list(const struct new_history *new_history, struct former_members *list);
 
 #endif

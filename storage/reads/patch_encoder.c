@@ -12,19 +12,20 @@
 
 enum {
     VALUE_BYTES_MIN = 512,
-    /* A query with a short time limit patches only large values. It has time to read at most one
-     * base, because the base's whole put must be read. */
+    /* A query with a short time limit patches only values of at least this size. Such a query has
+     * time to read at most one base (the previous value that a patch is relative to), because
+     * reading a base means reading the whole put that contains it. */
     SHORT_QUERY_VALUE_BYTES_MIN = 64 << 10,
     /* A patch must be this many times smaller than the value, because plain compression achieves
      * about this ratio anyway. */
     SHRINK_FACTOR_MIN = 4,
-    /* From this size of the base on, zstd's long-distance matching is enabled, because its normal
-     * search remembers too few positions. */
+    /* zstd's long-distance matching is enabled for a base of at least this size, because zstd's
+     * normal search remembers too few positions. */
     LONG_DISTANCE_BYTES = 32 << 10,
 };
 
 struct base {
-    uint64_t id; /* 0: there is none */
+    uint64_t id; /* the id of the change that wrote the value, or 0 if there is no base */
     struct span value;
 };
 
@@ -32,7 +33,8 @@ struct base {
 struct candidate {
     struct span row;
     struct base base; /* `base.value` is empty unless the base is in this page */
-    /* The location of the patched row in `patched_rows`; the size is 0 if the row stays whole. */
+    /* The location of the patched row in `patched_rows`; the size is 0 if the row is not
+     * patched. */
     size_t patched_at, patched_size;
 };
 
@@ -154,8 +156,8 @@ static void patch_row(struct patch_encoder *encoder, struct candidate *candidate
     if (change.data.size == 0)
         return;
     change_row_encode(id, ts, hash.data, &change, out);
-    /* Increment the field count of the msgpack map, for `size`. The map is small, so the count is
-     * in its first byte. */
+    /* Increment the field count of the msgpack map, because the field "size" is appended below. The
+     * map is small, so the count is in its first byte. */
     out->data[map_at]++;
     wire_pack_counter(out, "size", size);
     candidate->patched_at = map_at;
@@ -174,8 +176,9 @@ static int compare_rows(const void *left, const void *right)
     return (a->row.data > b->row.data) - (a->row.data < b->row.data);
 }
 
-/* Appends the page with its patches. Reading a base reads its whole put, and the reader caches only
- * the last put, so the patches are made in the order of their bases. */
+/* Creates the patches, and appends the patched page to `out`. Reading a base loads the whole put
+ * that contains it, and the reader caches only the last put. The patches are therefore created in
+ * the order of their bases' ids, so that each put is loaded only once. */
 static void append_page(struct patch_encoder *encoder, struct bytes *out)
 {
     struct candidate *candidates = (struct candidate *)(void *)encoder->candidates.data;

@@ -10,11 +10,12 @@ enum search_phase { SEARCH_LOG, SEARCH_KEYS, SEARCH_DONE };
 struct prefix_search {
     enum search_phase phase;
     uint64_t bound;
-    uint64_t newest_key; /* SEARCH_KEYS: the highest id of the keys up to `after` */
+    uint64_t newest_key; /* in SEARCH_KEYS, the highest change id of the keys scanned so far */
     struct bytes after;
 
-    /* prefix_bounds_newest and find_newest_of_few search up to `id`. The previous search by
-     * prefix_bounds_newest found `known_newest` to be the newest change up to `known_id`. */
+    /* `id` is the last change id that a search by prefix_bounds_newest() or find_newest_of_few()
+     * covers. The other two fields hold the previous result of prefix_bounds_newest(): among the
+     * changes up to `known_id`, the newest under the prefix was `known_newest`. */
     uint64_t id, known_id, known_newest;
 };
 
@@ -90,9 +91,10 @@ static enum err note_key(void *owner, struct span key, struct state_key *row)
     return ERR_NONE;
 }
 
-/* Scans one page of keys for their newest change. If a key's newest change has an id above
- * search->bound, the bound cannot be lowered, because the key may also have changed just below it.
- * The result is at least `floor`, unless the bound is lower. */
+/* Scans one page of the keys under the prefix. After the last page, lowers search->bound to the
+ * highest change id among the keys, but not below `floor`. If a key's newest change is above the
+ * bound, the search ends and leaves the bound unchanged, because that key may also have had a
+ * change just below the bound. */
 static enum err search_keys(struct read_service *service, struct span prefix,
                             const struct texts *except, uint64_t floor,
                             struct prefix_search *search)
@@ -128,11 +130,12 @@ static struct prefix_search *search_up_to(struct prefix_bounds *bounds, struct s
                      &(struct prefix_search){.phase = SEARCH_LOG, .bound = id});
 }
 
-/* Finds the newest change of a prefix with at most FEW_KEYS keys. If each machine of a fleet has a
- * prefix of its own, a search of the log for each of them takes quadratic time. The few keys of
- * such a prefix give its newest change directly, which is the bound for every id from there to the
- * present. The result is cached under the id 0. *newest is UINT64_MAX for a prefix with more
- * keys. */
+/* Sets *newest to the newest change under a prefix that has at most FEW_KEYS keys, by reading those
+ * keys instead of the log. *newest is UINT64_MAX if the prefix has more keys or the scan times out.
+ *
+ * This shortcut matters if each machine of a fleet has its own prefix, because searching the log
+ * once per machine takes quadratic time. The result is a valid bound for every `id` from *newest to
+ * the last applied change, so it is cached once per prefix, under the placeholder id 0. */
 static enum err find_newest_of_few(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
                                    uint64_t *newest)
 {
@@ -154,8 +157,8 @@ static enum err find_newest_of_few(struct prefix_bounds *bounds, struct span pre
     return ERR_NONE;
 }
 
-/* Returns the cached search for prefix_bounds_newest. Its name includes forgotten_id, because the
- * result changes when deletions are forgotten. */
+/* Returns the cached search for prefix_bounds_newest. Its cache key includes forgotten_id, because
+ * the result changes when deletions are forgotten. */
 static struct prefix_search *newest_search_of(struct prefix_bounds *bounds, struct span prefix,
                                               const struct texts *except)
 {
@@ -175,8 +178,8 @@ static struct prefix_search *newest_search_of(struct prefix_bounds *bounds, stru
 
 /* Does one step of prefix_bounds_newest. The first search reads the keys, because a log search
  * would scan the whole log if the prefix rarely changes. Later searches read only the part of the
- * log added since the previous search. The log's index cannot exclude the keys in `except`, so with
- * exclusions a match leads to another scan of the keys. */
+ * log added since the previous search. The log's index cannot exclude the keys in `except`, so if
+ * `except` is not empty, a match in the log is checked by scanning the keys again. */
 static enum err step_to_newest(struct read_service *service, struct span prefix,
                                const struct texts *except, struct prefix_search *search)
 {
@@ -218,7 +221,8 @@ enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, ui
     if (*is_complete)
         return ERR_NONE;
     struct prefix_search *search = search_up_to(bounds, prefix, id);
-    /* A forgotten deletion may have been under the prefix. */
+    /* A scan of the keys must not lower the bound below forgotten_id, because a forgotten deletion
+     * may have been under the prefix. */
     uint64_t floor = service->writer->buffer.at.forgotten_id;
     for (uint32_t steps = 0;; steps++) {
         *bound = search->bound;

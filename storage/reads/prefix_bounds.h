@@ -2,16 +2,16 @@
  * given id.
  *
  * A watcher is up to date with change N if its prefix has not changed between its position and N.
- * Many watchers share a prefix, and a rollout polls repeatedly, so the results are cached; they
- * stay valid within one history. The search reads the index of the log backwards. If it reaches the
- * start of the log, it continues by scanning the newest change of each key. For a prefix with few
- * keys, scanning the keys is usually enough. */
+ * Many watchers share a prefix, and a rollout polls repeatedly, so the results are cached. The
+ * cache is cleared when the log starts a new history, as after a restore. The search reads the
+ * index of the log backwards. If it reaches the start of the log, it continues by scanning the
+ * newest change of each key. For a prefix with few keys, scanning the keys is usually enough. */
 #ifndef STORAGE_READS_PREFIX_BOUNDS_H
 #define STORAGE_READS_PREFIX_BOUNDS_H
 
 #include "storage/reads/read_service.h"
 
-/* To open it, zero it and set `service`. */
+/* To initialize the struct, zero it and set `service`. */
 struct prefix_bounds {
     struct read_service *service; /* borrowed */
     uint64_t history;
@@ -22,18 +22,22 @@ struct prefix_bounds {
 
 void prefix_bounds_close(struct prefix_bounds *bounds);
 
-/* Sets *bound such that no change of the prefix lies after *bound and up to `id`. Change `id` must
- * already be applied. The search ends when the bound is at most `goal`. Otherwise the bound is the
- * id of a change of the prefix, or only an upper bound for that id if the log has been trimmed. If
- * the timer of the service expires first, *is_complete is false, and the next call continues the
- * search. Returns ERR_CORRUPT or ERR_IO. */
+/* Sets *bound so that no change under the prefix has an id in (*bound, id]. Change `id` must
+ * already be applied. The search stops early once *bound is at most `goal`. If the search ends
+ * above `goal`, *bound is the id of the newest change under the prefix up to `id`, or only an upper
+ * bound for that id if the log has been trimmed.
+ *
+ * If the service's query timer expires first, *is_complete is false, and the next call continues
+ * the search. Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
                                      uint64_t goal, uint64_t *bound, bool *is_complete);
 
 struct prefix_newest {
-    uint64_t id;          /* 0: the prefix has no key, and no deletion that is remembered */
-    uint64_t searched_id; /* the id up to which the search looked; always the end of a put */
-    bool is_complete;     /* false: the timer has expired, and the next call continues */
+    /* The id of the newest change, or 0 if the prefix has neither a live key nor a retained
+     * deletion. */
+    uint64_t id;
+    uint64_t searched_id; /* the last id that the search covered; always the end of a put */
+    bool is_complete;     /* false if the search timed out; the next call resumes it */
 };
 
 /* Finds the newest change under a prefix, ignoring keys that begin with a string in `except`. The

@@ -24,8 +24,8 @@ static bool may_read_prefix(const struct listing *listing, const struct consumer
                                key_prefixes_cover(&listing->readable, row->prefix));
 }
 
-/* A row for a rejected watcher belongs to the client whose report was rejected, not to the client
- * that owns the consumer name. */
+/* Returns true if the row belongs to the client `owner`. A row that records a rejected report
+ * belongs to the client that sent the report, not to the client that owns the consumer name. */
 static bool is_owned(const struct consumer_row *row, struct span owner)
 {
     return consumers_is_owned(
@@ -41,9 +41,10 @@ static bool is_listed(const struct listing *listing, const struct consumer_row *
            !consumer_expiry_is_due(&listing->expiry, row);
 }
 
-/* Returns true if ids reported in `history` are valid in the current log. After a restore, a
- * consumer may be using changes that were lost, whatever its stored position is. A row from below
- * feature level 5 has the history 0. */
+/* Returns true if change ids that a consumer reported in `history` are valid in the current log. A
+ * restore starts a new history. Ids from an older history are not trusted, because the consumer may
+ * be using changes that the restore lost, whatever its stored position is. Rows written below
+ * feature level 5 have history 0, and are trusted only while the log is in its first history. */
 static bool is_present_history(const struct listing *listing, uint64_t history)
 {
     const struct apply_mark *at = &listing->service->writer->buffer.at;
@@ -51,8 +52,9 @@ static bool is_present_history(const struct listing *listing, uint64_t history)
 }
 
 /* Sets *reaches if the consumer's state at `id` includes `change`. An `id` below `change` also
- * qualifies if the consumer's prefix has not changed in between. This is checked only if the client
- * may read the prefix, because the answer reveals when the prefix has changed. */
+ * qualifies if the consumer's prefix has not changed in between. This second case is checked only
+ * if the client may read the prefix, because the answer reveals at what point the prefix has
+ * changed. */
 static enum err check_state(const struct listing *listing, const struct consumer_row *row,
                             uint64_t change, uint64_t id, uint64_t history, bool *reaches,
                             bool *is_complete)
@@ -65,9 +67,10 @@ static enum err check_state(const struct listing *listing, const struct consumer
     return ERR_NONE;
 }
 
-/* Sets *state to "has", "failed" or "behind", or to NULL if the query ran out of time. If a
- * consumer reports a failure for the version at its own position, it no longer has that version,
- * for example because its machine was reinstalled. */
+/* Decides whether the consumer has the requested change. Sets *state to "has", "failed" or
+ * "behind", or to NULL if the query ran out of time. If a consumer reports a failure for a version
+ * that it had already reached, it is considered to have lost that version, for example because its
+ * machine was reinstalled. */
 static enum err decide(const struct listing *listing, const struct consumer_row *row,
                        const char **state)
 {

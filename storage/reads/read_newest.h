@@ -4,7 +4,8 @@
 
 #include "storage/reads/prefix_bounds.h"
 
-/* Replies to a READ_PAST request that has `is_search` set. Returns true if it met corrupt data. */
+/* Replies to a READ_PAST request that has `is_search` set. Returns true if the read found corrupt
+ * data. */
 bool read_newest(struct prefix_bounds *bounds, uint32_t neighbour,
                  const struct message_read_past *request);
 

@@ -13,7 +13,8 @@ struct past_query {
     struct message_past_read *reply;
     uint64_t point;
     struct filter_scan scan;
-    /* A separate timer for key searches, which are useless unless they finish. */
+    /* The search for one key's past value has its own timer, because a search that is cut short
+     * yields no usable result. */
     struct query_timer timer;
     struct change_reader reader;
     struct bytes row;
@@ -53,8 +54,9 @@ static enum err read_kept_row(struct past_query *query, struct span key, struct 
     return ERR_NONE;
 }
 
-/* Replaces the newest row of a key with its row at the query's point. ERR_BUSY is temporary,
- * because a search times out only in a segment whose keys are not indexed yet. */
+/* Replaces *row, the newest row of a key, with the key's row at the query's point (the change id as
+ * of which the query reads). Returns ERR_BUSY if the search times out. This error is temporary,
+ * because it occurs only in a segment whose keys are not indexed yet. */
 static enum err select_at_point(void *owner, struct span key, struct state_key *row)
 {
     struct past_query *query = owner;
@@ -112,8 +114,8 @@ static enum err find_point_by_time(struct past_query *query, uint64_t ts, uint64
     return trimmed_ts != 0 && trimmed_ts <= ts ? ERR_NONE : ERR_TRUNCATED;
 }
 
-/* Moves the point to the last change of its put. An ENTRY_IMPORT contains many puts, which can be
- * told apart only by their times. */
+/* Advances the point to the last change of the put that contains it. An ENTRY_IMPORT log entry
+ * contains many puts, which can be told apart only by their timestamps. */
 static enum err extend_to_end_of_put(struct past_query *query)
 {
     struct change_time time;
@@ -140,7 +142,8 @@ static enum err find_point(struct past_query *query)
 }
 
 /* Puts the earliest readable point and its time into the reply, and returns ERR_TRUNCATED. If that
- * time is unknown, the time of the next change is used, which is also readable. */
+ * time is unknown, the reply gets the time of the next change instead, because a read as of that
+ * later time also succeeds. */
 static enum err name_earliest_point(struct past_query *query)
 {
     struct state_writer *writer = query->service->writer;
@@ -202,8 +205,9 @@ static bool add_to_history(struct past_query *query, struct span row)
     return fits;
 }
 
-/* Sets *row to the key's newest change if that is a trimmed deletion marked as private, because a
- * publisher needs to know that the key was private. Otherwise *row is empty. */
+/* Sets *row to the key's newest change if that change is a deletion, has been trimmed from the log,
+ * and is marked as private. Otherwise *row is empty. A key's history includes such a deletion
+ * because a publisher needs to know that the key was private. */
 static enum err find_private_deletion(struct past_query *query, struct span *row)
 {
     struct state_writer *writer = query->service->writer;
@@ -221,7 +225,8 @@ static enum err find_private_deletion(struct past_query *query, struct span *row
     return ERR_NONE;
 }
 
-/* Adds the final row of a history: the key's value at the start of the log, if it is known. */
+/* Adds the final row of a key's history: the key's value at the start of the log, if it is
+ * known. */
 static enum err end_history(struct past_query *query)
 {
     struct span row;

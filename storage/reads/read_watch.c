@@ -20,8 +20,9 @@ static void begin_with_reset(struct step *step)
 }
 
 /* Handles a position from another history of the log, as after a restore. Keeps the position if it
- * lies before the fork of the two histories, and otherwise resets the watch. The request must have
- * `is_confirmed` set, because otherwise this node's own history might be the outdated one. */
+ * lies before the fork of the two histories, and otherwise resets the watch. Returns ERR_NOT_READY
+ * unless the request has `is_confirmed` set, because this node, rather than the client, might have
+ * the outdated history. */
 static enum err change_history(struct step *step)
 {
     struct watch_position *position = &step->position;
@@ -55,8 +56,9 @@ static enum err read_log(struct step *step)
     query_read(step->service->segments, &callbacks, &read, &step->service->buffers, &page);
     if (page.error.size > 0)
         return err_by_name((const char *)page.error.data, page.error.size);
-    /* Send no patches while catching up after a scan, because the client may have newer values than
-     * the bases of the patches. */
+    /* Send whole values instead of patches while catching up after a scan of the keys. A patch
+     * applies to the key's previous value, but the scan may already have given the client a newer
+     * value. */
     if (request->patches && page.count > 0 && position->seen <= position->id)
         patch_encoder_apply(step->service);
     position->id = page.scanned_to;

@@ -1,7 +1,7 @@
-/* snapshot_stage.h - the last check of a received snapshot, which then becomes a generation
- * directory (generation.h).
+/* snapshot_stage.h - does the final check of a received snapshot, and turns the snapshot into a
+ * generation: a directory with a complete log and state (generation.h).
  *
- * Whether and when the node changes over to that directory is decided in snapshot_install.h. */
+ * snapshot_install.h decides whether and when the node switches to that directory. */
 #ifndef STORAGE_SNAPSHOT_SNAPSHOT_STAGE_H
 #define STORAGE_SNAPSHOT_SNAPSHOT_STAGE_H
 
@@ -9,9 +9,10 @@
 #include "storage/snapshot/snapshot_receive.h"
 
 /* Checks a completely received snapshot, prepares its newest segment for writing, syncs everything,
- * and renames the directory to that of `generation`. `incoming` is empty afterwards. Writes the
- * name of the newest segment to `newest`. If the state, log and manifest do not agree, removes the
- * snapshot and returns ERR_CORRUPT. Returns ERR_IO on a disk error. */
+ * and renames the snapshot's directory so that it becomes generation number `generation`.
+ * `incoming` is empty afterwards. Writes the name of the newest segment to `newest`. If the state,
+ * log and manifest do not agree, removes the snapshot and returns ERR_CORRUPT. Returns ERR_IO on a
+ * disk error. */
 MUST_USE enum err snapshot_stage_build(struct snapshot_receive *incoming, uint64_t generation,
                                        char newest[SEGMENT_NAME_MAX]);
 

@@ -5,7 +5,8 @@
 #include "storage/file/columns.h"
 
 enum { KEY, ID, REMOVED, ROW, CRC, ROWID }; /* the columns of a result */
-/* This many leading bytes of a row contain its id, even if a value_ref comes first. */
+/* The change id of a stored row is always within its first ROW_HEAD_BYTES bytes, even if the row
+ * begins with a reference into the log (value_ref.h). */
 enum { ROW_HEAD_BYTES = 32 };
 
 #define SELECT(table) "SELECT key, id, removed, row, crc FROM " table
@@ -20,8 +21,9 @@ enum { ROW_HEAD_BYTES = 32 };
     "SELECT " IS_INTACT(table, "< ?1 ORDER BY i.key DESC") " AND " IS_INTACT( \
         table, ">= ?1 ORDER BY i.key")
 
-/* Scans without reading large values. The checksum is stored after the value, so it is not read for
- * a large row either. The CRC column then tells whether the index and the row have the same key. */
+/* VERSIONS scans a table without reading large values. The checksum of a large row is skipped too,
+ * because it is stored after the value. For such a row, the result's CRC column instead holds 1 if
+ * the index entry and the table row have the same key, and 0 otherwise. */
 #define IF_SMALL "CASE WHEN length(row) <= 2048 THEN"
 #define VERSIONS(table)                                                                   \
     "SELECT key, id, removed, " IF_SMALL " row END, " IF_SMALL " crc ELSE key IS (SELECT" \
@@ -70,8 +72,8 @@ static enum err check_large_row(struct key_reader *reader)
 }
 
 /* Verifies that a key is really absent, and not hidden by a corrupt index. If a flipped bit has led
- * the search to a wrong position, a corrupt key is next to that position, so both neighbours are
- * checked. */
+ * the search to a wrong position, a corrupt key is next to that position, so the index entries on
+ * both sides of the position are checked. */
 static enum err check_neighbours(struct key_reader *reader, struct span key)
 {
     bool found;

@@ -9,7 +9,7 @@
 struct state_key {
     uint64_t id;
     bool removed;
-    struct span row; /* borrowed until the next call */
+    struct span row; /* borrowed until the reader is used again */
 };
 
 enum key_table { KEY_TABLE_KEYS, KEY_TABLE_TOMBSTONES };
@@ -32,16 +32,16 @@ MUST_USE enum err key_reader_open(struct key_reader *reader, struct store *store
                                   enum key_table table);
 void key_reader_close(struct key_reader *reader);
 
-/* Reads the row of a key. Its id is 0 if there is none. */
+/* Reads the row of a key. row->id is 0 if the table does not contain the key. */
 MUST_USE enum err key_reader_find(struct key_reader *reader, struct span key,
                                   struct state_key *row);
 
-/* Sets *id to that of the row with the highest rowid, or to 0 if the table is empty. */
+/* Sets *id to the change id of the row with the highest rowid, or to 0 if the table is empty. */
 MUST_USE enum err key_reader_last_id(struct key_reader *reader, uint64_t *id);
 
-/* Begins a scan at the first key that is not below `from`, which is borrowed until the scan ends.
- * With `skips_values`, large rows have only `id` and `removed`. The caller must call
- * key_reader_end(), even after an error. */
+/* Begins a scan at the first key that is not below `from`. The reader borrows `from` until the scan
+ * ends. If `skips_values` is set, only `id` and `removed` are read from large rows. The caller must
+ * call key_reader_end(), even after an error. */
 MUST_USE enum err key_reader_begin(struct key_reader *reader, struct span from, bool skips_values);
 MUST_USE enum err key_reader_next(struct key_reader *reader);
 void key_reader_end(struct key_reader *reader);

@@ -48,8 +48,9 @@ static const char *const statements[KEY_STATEMENT_COUNT] = {
     [KEY_NOTE_FIND] = SELECT "notes WHERE id = ?1",
 };
 
-/* The last column is the rowid found by looking the row up again. It must equal the row's own
- * rowid. */
+/* Selects the rows to verify, in descending rowid order. Each row is also looked up a second time
+ * with the clause `search`, and the last column is the rowid that this lookup finds. In an intact
+ * table, the two rowids are equal. */
 #define CHECK_ROWS(table, search)                                                              \
     "SELECT id, ts, key, content, crc, rowid, (SELECT s.rowid FROM " table " AS s " search ")" \
     " FROM " table " AS t WHERE rowid < ?1 ORDER BY rowid DESC"

@@ -1,8 +1,8 @@
 /* key_tables.h - the auxiliary tables that state.db has in addition to `keys`, from feature level 4
  * on.
  *
- * All have the same columns and a checksum, and none is read when entries are applied, so their
- * rows can differ between nodes.
+ * All of these tables have the same columns, including a checksum. Their rows may differ between
+ * nodes, because applying log entries never reads them.
  *
  * table       id                      ts            content       used by
  * expiries    a change with a TTL     expiry time   the TTL       expiries.h
@@ -16,7 +16,7 @@
 #include "storage/file/store.h"
 
 struct key_row {
-    uint64_t id; /* 0 in a result: there is no such row */
+    uint64_t id; /* in a result, 0 means that no row was found */
     uint64_t ts;
     struct span key, content;
 };
@@ -50,11 +50,11 @@ enum key_statement {
 
 enum { KEY_TABLES_COUNT = 5, KEY_TABLES_STEP_ROWS = 256 };
 
-/* To open it, zero it and set `store`. */
+/* To initialize the struct, zero it and set `store`. */
 struct key_tables {
     struct store *store; /* borrowed */
     bool exist;
-    sqlite3_stmt *statements[KEY_STATEMENT_COUNT]; /* prepared by their first use */
+    sqlite3_stmt *statements[KEY_STATEMENT_COUNT]; /* each is prepared on first use */
     struct bytes found;
 };
 
@@ -63,11 +63,12 @@ void key_tables_close(struct key_tables *tables);
 /* Creates the tables if they are missing, inside a transaction. */
 MUST_USE enum err key_tables_create(struct key_tables *tables);
 
-/* Ends a transaction: commits it, or rolls it back if `err` is an error, which it returns. */
+/* Commits the transaction if `err` is ERR_NONE. If `err` is an error or the commit fails, rolls the
+ * transaction back and returns that error. */
 MUST_USE enum err key_tables_finish(struct key_tables *tables, enum err err);
 
-/* Must be called after a rollback that did not go through key_tables_finish(), because the rollback
- * may have removed the tables. */
+/* Clears the cached flag that says the tables exist. Must be called after a rollback that did not
+ * go through key_tables_finish(), because the rollback may have undone their creation. */
 void key_tables_forget(struct key_tables *tables);
 
 /* Runs a statement that writes. The errors are those of store_step(). */

@@ -144,7 +144,7 @@ static enum err copy_value(struct state_keys *keys, struct value_reader *reader,
     TRY(state_keys_read(keys, key, &row));
     struct span stored = row.row;
     if (value_ref_take(&stored).index != index)
-        return ERR_NONE; /* the key has a newer change */
+        return ERR_NONE; /* the reference is stale: the key has changed since */
     enum err err = value_reader_load(reader, &row.row);
     if (err != ERR_NONE) {
         step->unreadable = index;
@@ -201,7 +201,7 @@ static enum err copy_and_commit(struct state_keys *keys, struct segment_set *seg
 }
 
 /* Empties a long WAL when disk space is tight. A checkpoint needs as much additional space as the
- * WAL occupies, and must not use up the reserve. */
+ * WAL occupies, and must not use up the reserved disk space. */
 static enum err keep_wal_short(struct store *store)
 {
     enum { WAL_BYTES_MAX = 4 << 20, AMPLE_BYTES = 3 * DISK_SPACE_RESERVE_BYTES };

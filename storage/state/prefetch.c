@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 
 enum {
-    KEYS_MIN = 256, /* fewer keys are not worth starting threads for */
+    KEYS_MIN = 256, /* with fewer keys, prefetching is not worth starting the threads */
     SAMPLE_PARTS = 32,
     SAMPLE_WAITS = 8,
     THREADS = 8,

@@ -1,8 +1,8 @@
 /* prefetch.h - brings pages of state.db into the cache of the operating system.
  *
  * SQLite reads one page at a time. If state.db is not cached, as after a reboot, a task that needs
- * scattered pages would wait for the disk thousands of times in a row. Several threads that read
- * the same rows first let the disk serve many reads at once. */
+ * scattered pages would wait for the disk thousands of times in a row. To avoid this, several
+ * threads read the task's rows in advance, so that the disk can serve many reads in parallel. */
 #ifndef STORAGE_STATE_PREFETCH_H
 #define STORAGE_STATE_PREFETCH_H
 
@@ -17,7 +17,8 @@ struct prefetch_parts {
     const void *owner;
 };
 
-/* Reads a sample of the parts. Returns true if many of these reads had to wait. */
+/* Reads a sample of the parts. Returns true if many of these reads blocked, which suggests that
+ * state.db is not cached. */
 bool prefetch_is_needed(struct state *state, const struct prefetch_parts *parts);
 
 /* Reads all parts from the file of `state`, and returns when that is done. Errors are logged but

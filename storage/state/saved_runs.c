@@ -10,8 +10,9 @@ static struct segment_index_run step_to(const struct segment_index_run *runs, ui
     return (struct segment_index_run){runs[slot].id - before.id, runs[slot].index - before.index};
 }
 
-/* Encodes the differences between consecutive runs. Each series of equal differences becomes three
- * msgpack numbers: its length, the difference of the ids, and the difference of the indexes. */
+/* Encodes the differences between consecutive runs (pairs of a change id and a log index). Each
+ * series of equal differences becomes three msgpack numbers: the length of the series, the
+ * difference of the ids, and the difference of the indexes. */
 static void encode(const struct segment_index *index, struct bytes *out)
 {
     for (uint32_t slot = 0, end; slot < index->run_count; slot = end) {

@@ -26,8 +26,8 @@ static int compare_updates(const void *one, const void *other)
     return order != 0 ? order : (a->name.data > b->name.data) - (a->name.data < b->name.data);
 }
 
-/* Writes the updates sorted by name. A large table does not fit in the cache, so in the order of
- * arrival SQLite would write and read each page many times. */
+/* Writes the updates sorted by name. A large table does not fit in the cache, so unsorted updates
+ * would make SQLite write and read each page many times. */
 static enum err write_rows(struct store *store, sqlite3_stmt *replace, sqlite3_stmt *remove,
                            struct span updates)
 {

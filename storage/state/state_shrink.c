@@ -60,7 +60,9 @@ static enum err vacuum(struct store *store)
     return err;
 }
 
-/* VACUUM builds the new file in an attached database in memory, and commits it through the WAL. */
+/* Shrinks the file with VACUUM, if more than half of its pages are free. VACUUM builds the new
+ * content in memory and commits it through the WAL, so it is skipped unless the used pages fit both
+ * in memory and on the disk. */
 static enum err rewrite(struct store *store, struct pages pages)
 {
     uint64_t bytes = (pages.total - min_u64(pages.free, pages.total)) * store->page_size;
@@ -103,8 +105,9 @@ enum err state_shrink_fully(struct store *store, bool *done)
     return ERR_NONE;
 }
 
-/* The temporary copy has private values, so it stays in the data directory. sqlite3_temp_directory
- * is global, but no other connection of a node uses temporary files. */
+/* VACUUM's temporary copy of the database contains private values, so it is created next to
+ * state.db instead of in the system's temporary directory. Changing the global
+ * sqlite3_temp_directory is safe, because no other connection of a node uses temporary files. */
 enum err state_shrink_rewrite(struct store *store)
 {
     char path[PATH_MAX];

@@ -55,10 +55,10 @@ static enum err find_tag(void *owner, struct span tag, uint64_t *id)
     return state_load_tag(&source->state, tag, id);
 }
 
-/* Continues the scan that fills the filter of private keys (private_keys.h). It advances in
- * proportion to the reads that the filter could save, so a node that never looks up whether a key
- * is private does not scan. A corrupt row ends the scan, and is left for the background scrub to
- * handle. */
+/* Continues the scan that fills the filter of private keys (private_keys.h). The scan advances in
+ * proportion to the number of lookups of whether a key is private, because these are the reads that
+ * the filter can avoid. A node that makes no such lookups does not scan. A corrupt row ends the
+ * scan, and is left for the background scrub to handle. */
 static enum err continue_scan(struct state_source *source)
 {
     if (source->private_keys == NULL || source->scan_rows < SCAN_ROWS_MIN)

@@ -2,7 +2,8 @@
  * outcomes of earlier requests, and the newest change of each key and tag.
  *
  * The newest outcomes are in memory until state.db has them. All reads between two calls of
- * state_source_end() share one transaction: SQLite then locks the file once and keeps its pages. */
+ * state_source_end() share one transaction: SQLite then locks the file once and keeps its page
+ * cache between the reads. */
 #ifndef STORAGE_STATE_STATE_SOURCE_H
 #define STORAGE_STATE_STATE_SOURCE_H
 
@@ -16,8 +17,8 @@ struct state_source {
     sqlite3_stmt *begin, *commit;
     bool is_reading;
     uint64_t key_reads;
-    /* The filter of private keys in struct apply, which an incremental scan of state.db fills. NULL
-     * once the scan has ended. */
+    /* Points to the filter in struct apply that tells which keys may be private (private_keys.h).
+     * An incremental scan of state.db fills the filter. NULL once the scan has ended. */
     struct private_keys *private_keys;
     struct bytes scan_from; /* the key at which the scan for private keys continues */
     uint64_t scan_rows;     /* the number of rows for the scan's next step */
@@ -29,8 +30,8 @@ MUST_USE enum err state_source_open(struct state_source *source, const char *hom
                                     struct apply *apply);
 void state_source_close(struct state_source *source);
 
-/* Returns the callbacks to pass to apply. They return the errors of state_load_outcome() and
- * state_load_key(). */
+/* Returns the callbacks through which the code that applies entries reads this source. They return
+ * the errors of state_load_outcome() and state_load_key(). */
 struct apply_source state_source_for_apply(struct state_source *source);
 
 /* Ends the read transaction, if there is one. An open transaction blocks checkpoints, and does not
@@ -38,9 +39,9 @@ struct apply_source state_source_for_apply(struct state_source *source);
  * the scan for private keys. */
 MUST_USE enum err state_source_end(struct state_source *source);
 
-/* Records that the api has asked whether keys are private, so that the next state_source_end()
- * advances the scan. Once the filter is complete, it saves the api such requests. Returns the
- * errors of a read. */
+/* Records that the api process has asked whether certain keys are private, so that the next
+ * state_source_end() advances the scan. Such requests drive the scan because a complete filter lets
+ * the api avoid most of them. Returns the errors of store_step(). */
 MUST_USE enum err state_source_note_lookup(struct state_source *source);
 
 #endif

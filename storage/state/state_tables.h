@@ -12,9 +12,9 @@
 MUST_USE enum err state_tables_write(struct store *store, const struct apply_tables *tables,
                                      enum apply_table table);
 
-/* Loads all tables, and the consumers of state_consumers.h, into `tables`, which must be zeroed or
- * hold earlier content to replace. Tables that were never written are empty. Returns ERR_CORRUPT if
- * a row is corrupt, or ERR_IO. */
+/* Loads all tables, and the consumers of state_consumers.h, into `tables`. The struct must be
+ * zeroed or already loaded; any previous content is replaced. Tables that were never written are
+ * empty. Returns ERR_CORRUPT if a row is corrupt, or ERR_IO. */
 MUST_USE enum err state_tables_read(struct store *store, struct apply_tables *tables);
 
 /* Verifies the stored tables without keeping the consumers in memory. Returns the errors of

@@ -5,9 +5,9 @@
  * level 4 on, the stored row refers to the log entry instead:
  *
  *  at size
- *   0  1  0xc1, which begins no msgpack value
+ *   0  1  0xc1, a marker that no msgpack value can start with
  *   1  8  log index of the entry
- *   9  4  offset of the value in its body
+ *   9  4  offset of the value in the entry's body
  *  13     the row with `size` instead of `data` (change.h)
  *
  * log_values.h reads such values, and copies them before their segment is deleted. */
@@ -19,7 +19,7 @@
 enum { VALUE_REF_BYTES_MIN = 1024 };
 
 struct value_ref {
-    uint64_t index; /* 0: the row contains its value */
+    uint64_t index; /* the log index of the entry, or 0 if the value is in the row itself */
     uint32_t offset;
 };
 
@@ -32,7 +32,8 @@ struct value_ref value_ref_choose(const struct effect_changes *changes);
 /* Appends the 13-byte reference that precedes the row. */
 void value_ref_encode(struct value_ref ref, struct bytes *out);
 
-/* Removes the reference from the front of a stored row, if there is one. */
+/* Removes the reference from the front of a stored row, and returns it. If the row has no
+ * reference, returns a zeroed struct. */
 struct value_ref value_ref_take(struct span *row);
 
 #endif
