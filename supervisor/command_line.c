@@ -13,7 +13,9 @@ void command_line_fill(const struct command *command, const char *words[COMMAND_
     static char program[PROGRAM_PATH_MAX], ready_fd[16], parent_fd[16], own_pid[16];
     const struct config *config = command->config;
     bool is_supervised = !command->asks_leader && command->checks[0] == NULL;
-    const char *no_rejoin = config->file != NULL ? "no" : NULL; /* a flag overrides the file */
+    /* If rejoin is off and there is a configuration file, pass "--rejoin no" explicitly, so that
+     * the supervisor's setting overrides the value in the file. */
+    const char *no_rejoin = config->file != NULL ? "no" : NULL;
     const char *const flags[][2] = {
         {"--data", command->data},
         {"--run-dir", command->run_dir},
@@ -65,6 +67,8 @@ enum err command_line_run(const struct command *command, int *exit_code)
     const char *words[COMMAND_WORDS_MAX];
     char *given[COMMAND_WORDS_MAX];
     command_line_fill(command, words);
-    memcpy(given, words, sizeof given); /* posix_spawn takes char *, but changes nothing */
+    /* Copy the pointers to drop the const. posix_spawn takes char *, but does not modify the
+     * strings. */
+    memcpy(given, words, sizeof given);
     return child_run(given, exit_code);
 }

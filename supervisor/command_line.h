@@ -1,4 +1,5 @@
-/* command_line.h - how the supervisor calls the programs of the node. */
+/* command_line.h - builds the command lines with which the supervisor starts the node's
+ * programs. */
 #ifndef SUPERVISOR_COMMAND_LINE_H
 #define SUPERVISOR_COMMAND_LINE_H
 
@@ -9,12 +10,14 @@ enum { COMMAND_WORDS_MAX = 44 + 2 * OPTION_LIST_MAX };
 struct command {
     const struct config *config;
     const char *name, *data, *run_dir; /* `name` selects the program changeagent-NAME */
-    const char *node_endpoint;         /* for the gateway; NULL: not given */
-    const char *checks[2]; /* arguments that make the program only check and exit, or NULL */
-    bool founds;           /* the process may bootstrap a cluster now */
-    bool is_quiet;         /* the process logs only errors */
-    bool is_restart;       /* discovery has run before under this supervisor */
-    bool asks_leader;      /* discovery runs alone, to find out whether the cluster has a leader */
+    const char *node_endpoint;         /* the gateway's --node-endpoint; omitted if NULL */
+    /* Extra arguments that make the program run a check and exit. Unused elements are NULL. */
+    const char *checks[2];
+    bool founds;     /* the process may bootstrap a cluster now */
+    bool is_quiet;   /* the process logs only errors */
+    bool is_restart; /* this supervisor has started changeagent-discovery before */
+    /* Run changeagent-discovery on its own, only to find out whether the cluster has a leader. */
+    bool asks_leader;
 };
 
 /* Fills `words` with the NULL-terminated argument vector, which is valid until the next call. */

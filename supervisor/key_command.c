@@ -34,7 +34,8 @@ static enum err replace_key(const struct config *config, struct identity *identi
 enum err key_command_run(const struct config *config, struct identity *identity)
 {
     char id[NODE_ID_TEXT_SIZE], key[KEY_TEXT_SIZE];
-    /* An existing identity is read without the lock, which a running node holds. */
+    /* Read an existing identity without locking the data directory, so that --show-key works while
+     * a running node holds the lock. */
     if (config->new_key || keys_read(&identity->keys, config->data) != ERR_NONE) {
         TRY(identity_lock(identity, config->data, config->lock_wait_ms, NULL, NULL));
         TRY(config->new_key ? replace_key(config, identity)

@@ -30,7 +30,7 @@ static inline void on_demand_died(struct on_demand *process, uint64_t now_ms)
     process->delay_ms = was_stable || process->delay_ms == 0 ? FIRST_MS : 2 * process->delay_ms;
     if (process->delay_ms > MOST_MS)
         process->delay_ms = MOST_MS;
-    if (!process->wanted) /* the process was asked to exit */
+    if (!process->wanted) /* the process was asked to exit, so its next start is not delayed */
         process->delay_ms = 0;
     process->running = false;
     process->due_ms = now_ms + process->delay_ms;

@@ -49,8 +49,9 @@ static bool read_history(const char *backup, char history[HISTORY_TEXT_SIZE])
     return count == 1;
 }
 
-/* Checks that no configured server is serving another history. Runs both changeagent-consensus,
- * which knows the listed members, and changeagent-discovery, which knows all other servers. */
+/* Checks that no configured server is serving a different history than the backup's. Runs both
+ * changeagent-consensus, which knows the members listed in the configuration, and
+ * changeagent-discovery, which knows all other servers. */
 static enum err ask_servers(const struct config *config, const char *data)
 {
     static const char *const names[] = {"consensus", "discovery"};

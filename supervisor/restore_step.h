@@ -1,6 +1,6 @@
-/* restore_step.h - restores a backup before the node starts, unless other servers are still serving
- * a different history of the log, which would split the cluster. The files are written by
- * storage/offline/restore.h. */
+/* restore_step.h - restores a backup before the node starts. The restore is rejected if other
+ * servers are still serving a different history of the log than the backup's, because restoring
+ * would then split the cluster. The files are written by storage/offline/restore.h. */
 #ifndef SUPERVISOR_RESTORE_STEP_H
 #define SUPERVISOR_RESTORE_STEP_H
 

@@ -9,7 +9,8 @@
 
 static const int stopping[] = {SIGTERM, SIGINT, SIGHUP};
 
-/* nohup(1) starts a program with SIGHUP ignored. */
+/* Returns true if the signal is currently ignored, as SIGHUP is in a program started by
+ * nohup(1). */
 static bool is_ignored(int signal)
 {
     struct sigaction action;
@@ -27,7 +28,8 @@ static bool has_terminal(void)
 enum err signals_open(int *fd)
 {
     sigset_t set;
-    /* Log rotation may send SIGUSR1 or SIGUSR2, like SIGHUP, to ask for a new log file. */
+    /* Ignore SIGUSR1 and SIGUSR2. Log rotation tools may send them, like SIGHUP, to ask for a new
+     * log file, and by default they would terminate the process. */
     signal(SIGUSR1, SIG_IGN);
     signal(SIGUSR2, SIG_IGN);
     if (!has_terminal())

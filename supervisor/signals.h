@@ -6,10 +6,10 @@
 
 #include <stdbool.h>
 
-/* Blocks these signals, and opens a signalfd(2) for them in *fd. SIGHUP is included only if the
- * node has a terminal, where it means that the terminal was closed. Without a terminal, SIGHUP
- * comes from log rotation and is ignored. Returns ERR_SYSTEM if the descriptor cannot be
- * created. */
+/* Blocks SIGTERM, SIGINT, SIGHUP and SIGCHLD, and opens a signalfd(2) for them in *fd. SIGHUP is
+ * included only if the node has a terminal, in which case the signal means that the terminal was
+ * closed. Without a terminal, SIGHUP is assumed to come from log rotation and is ignored. Returns
+ * ERR_SYSTEM if the descriptor cannot be created. */
 MUST_USE enum err signals_open(int *fd);
 
 /* Returns true if a signal that stops the node is pending. */
