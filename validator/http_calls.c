@@ -21,7 +21,9 @@ struct http_calls {
     const char *ca_file;
     http_calls_result *result;
     void *owner;
-    uint64_t probed_ms[VALIDATORS_MAX]; /* when each validator was last probed; 0: never */
+    /* When each validator was last sent a probe (a request that tests whether it has recovered), or
+     * 0 if it has never been probed. */
+    uint64_t probed_ms[VALIDATORS_MAX];
 };
 
 struct http_call {
@@ -78,7 +80,7 @@ static void free_call(struct http_call *call)
 }
 
 /* Stores up to REPLY_MAX bytes of the reply. A longer reply aborts the transfer, but its HTTP
- * status still counts. */
+ * status still decides the result. */
 static size_t on_data(char *data, size_t one, size_t size, void *owner)
 {
     struct http_call *call = owner;
@@ -162,7 +164,7 @@ static void add_headers(struct http_call *call, const char *bearer)
 {
     char line[1100];
     add_header(call, "Content-Type: application/json");
-    add_header(call, "Expect:"); /* no round trip before a large body */
+    add_header(call, "Expect:"); /* do not wait for "100 Continue" before sending a large body */
     if (bearer == NULL)
         return;
     snprintf(line, sizeof line, "Authorization: Bearer %s", bearer);
@@ -170,12 +172,13 @@ static void add_headers(struct http_call *call, const char *bearer)
     explicit_bzero(line, sizeof line);
 }
 
-/* Turns off libcurl's default CA directory if a CA file is available. Otherwise the directory is
- * trusted in addition to `ca_file`, and the file is parsed again for each connection. */
+/* Turns off libcurl's default CA directory if a CA file is available. With the directory enabled,
+ * libcurl would trust it in addition to `ca_file`, and would parse the CA file again for each
+ * connection. */
 static void set_trust(const struct http_calls *calls, CURL *easy)
 {
     char *system_file = NULL;
-#if CURL_AT_LEAST_VERSION(7, 87, 0) /* earlier versions have no cache for the file */
+#if CURL_AT_LEAST_VERSION(7, 87, 0) /* earlier versions cannot cache the CA file */
     curl_easy_getinfo(easy, CURLINFO_CAINFO, &system_file);
     curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, (long)CA_CACHE_S);
 #endif
@@ -210,8 +213,10 @@ static void set_options(const struct http_calls *calls, CURL *easy, struct http_
     set_trust(calls, easy);
 }
 
-/* A firewall can drop a connection silently, and libcurl keeps an HTTP/2 connection after timeouts.
- * So a validator that is down is probed on a new connection, and older ones are not used again. */
+/* Makes a probe of a validator that is down use a new connection, and keeps later requests from
+ * reusing connections older than the probe. The old connections may be dead: a firewall can drop a
+ * connection silently, and libcurl keeps an HTTP/2 connection even after requests on it time
+ * out. */
 static void set_reuse(struct http_calls *calls, CURL *easy, const struct judge_call *call)
 {
 #if CURL_AT_LEAST_VERSION(7, 80, 0)
@@ -335,7 +340,8 @@ void http_calls_close(struct http_calls **takes)
     if (calls->epoll >= 0)
         close(calls->epoll);
     if (calls->multi != NULL)
-        curl_multi_cleanup(calls->multi); /* calls in flight end when the process exits */
+        /* Requests still in flight are not freed here. They end when the process exits. */
+        curl_multi_cleanup(calls->multi);
     bytes_free(calls);
     *takes = NULL;
 }

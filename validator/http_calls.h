@@ -12,9 +12,9 @@
 
 struct http_calls;
 
-/* Receives the result of a call. `detail` is as for judge_on_reply(). `cause` is libcurl's message
- * about a failure, or empty; it may contain addresses, so it is only for the log. Both are
- * borrowed. */
+/* Receives the result of an HTTP request. `detail` is as for judge_on_reply(). `cause` is libcurl's
+ * message about a failure, or empty; it may contain addresses, so it is only for the log. `detail`
+ * and `cause` are borrowed. */
 typedef void http_calls_result(void *owner, const struct judge_call *call, enum judge_reply reply,
                                struct span detail, const char *cause);
 
@@ -24,7 +24,8 @@ MUST_USE enum err http_calls_open(struct http_calls **gives, struct loop *loop, 
                                   http_calls_result *result, void *owner);
 void http_calls_close(struct http_calls **takes);
 
-/* Sends a request. `bearer` may be NULL. The result may come before this function returns. */
+/* Sends a request. `bearer` may be NULL. The result callback may run before this function
+ * returns. */
 void http_calls_send(struct http_calls *calls, const struct judge_call *call,
                      const struct validator *validator, const char *bearer, struct span body);
 

@@ -47,7 +47,8 @@ static bool has_room(const struct judge *judge, uint64_t concerned)
     return judge->count < JUDGE_CHECKS_MAX;
 }
 
-/* Moves the put from the `waiting` counts of its previous validators to those of `validators`. */
+/* Updates the per-validator counts of waiting puts, so that this put is counted for exactly the
+ * validators in the bit mask `validators`. */
 static void count_for(struct judge *judge, struct judge_check *check, uint64_t validators)
 {
     for (uint32_t i = 0; i < judge->table.count; i++) {
@@ -149,7 +150,9 @@ static void find_original(struct judge *judge, struct judge_check *check)
 static void begin(struct judge *judge, struct judge_check *check)
 {
     if (check->original != 0 && find(judge, check->original) == NULL)
-        check->original = 0; /* the original got its verdict before this copy was ready */
+        /* The put that this retry duplicates has already received its verdict, so the retry is
+         * validated on its own. */
+        check->original = 0;
     check->concerned = check->unasked = check->original == 0 ? check->counted : 0;
     check->pending = check->failed = 0;
     check->err = ERR_NONE;
@@ -208,8 +211,10 @@ static void fail(const struct judge *judge, struct judge_check *check, uint32_t 
              (int)name.size, (const char *)name.data, judge->states[validator].reason);
 }
 
-/* Returns true, and fills `call`, if a request must be sent. A validator that is down counts as
- * failed immediately, but is still probed every JUDGE_PROBE_MS. */
+/* Decides whether to ask `validator` about the put now. Returns true, and fills `call`, if a
+ * request must be sent. If the validator is down, the put does not wait for it, and a failure is
+ * recorded immediately. A request is still sent every JUDGE_PROBE_MS, to detect when the validator
+ * recovers. */
 static bool ask(struct judge *judge, struct judge_check *check, uint32_t validator, uint64_t now_ms,
                 struct judge_call *call)
 {
@@ -247,8 +252,8 @@ bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *ca
     return false;
 }
 
-/* Masks the put's private values in the reason, which ends up in the output and logs of the client
- * that sent the put. */
+/* Masks the put's private values in the validator's reason for a rejection, because the reason ends
+ * up in the output and logs of the client that sent the put. */
 static struct span mask_reason(const struct judge_check *check, const char *reason,
                                struct secret_mask *mask)
 {
@@ -346,8 +351,9 @@ static void remove_at(struct judge *judge, uint32_t place)
         memmove(check, check + 1, (judge->count - place) * sizeof *check);
 }
 
-/* Returns the position of the next put to receive the verdict of the put at `place`. Its copies
- * (retries by the client) come first, and the put itself last. */
+/* The verdict of the put at queue position `place` goes first to the put's copies (retries by the
+ * client), and last to the put itself. Returns the position of the next copy, or `place` if no copy
+ * is ready. */
 static uint32_t find_copy(const struct judge *judge, uint32_t place)
 {
     const struct judge_check *check = check_at(judge, place);
@@ -359,7 +365,9 @@ static uint32_t find_copy(const struct judge *judge, uint32_t place)
 
 bool judge_next_verdict(struct judge *judge, struct judge_verdict *verdict)
 {
-    uint64_t held = 0; /* the validators of earlier puts that are still waiting */
+    /* The validators of earlier puts that are still waiting, as a bit mask. A later put that shares
+     * one of these validators must wait too, so that verdicts stay in order. */
+    uint64_t held = 0;
     begin_waiting(judge);
     for (uint32_t i = 0; i < judge->count; i++) {
         struct judge_check *check = check_at(judge, i);

@@ -7,8 +7,8 @@
  * are validated again. Requests are sent in http_calls.h.
  *
  * A put stays queued even after the leader has given up on it. To keep a slow validator from
- * filling the queue, a new put is queued only if, for each of its validators, the puts already
- * waiting for that validator take up less space than is still free. */
+ * filling the queue, each validator's share is limited. A new put is not queued if the puts waiting
+ * for one of its validators already take up at least as much of the queue as remains free. */
 #ifndef VALIDATOR_JUDGE_H
 #define VALIDATOR_JUDGE_H
 
@@ -16,13 +16,15 @@
 #include "protocol/tables/validators.h"
 
 enum {
-    JUDGE_CHECKS_MAX = 8192,     /* waiting puts; one validator can use half */
-    JUDGE_BYTES_MAX = 128 << 20, /* bytes of waiting puts; one validator can use half */
-    JUDGE_CALLS_MAX = 64,        /* requests at a time for each validator */
+    /* The limits on the number and the total size of waiting puts. The puts that wait for a single
+     * validator can use half of each limit. */
+    JUDGE_CHECKS_MAX = 8192,
+    JUDGE_BYTES_MAX = 128 << 20, /* in bytes */
+    JUDGE_CALLS_MAX = 64,        /* the limit on concurrent requests to one validator */
     JUDGE_FAILURES_DOWN = 5,     /* consecutive failures after which a validator is down */
     JUDGE_PROBE_MS = 1000,       /* the interval for probing a validator that is down */
     JUDGE_DETAIL_MAX = 320,      /* room for a validator's name and 256 bytes of its reply */
-    JUDGE_REASON_MAX = VALIDATOR_FAILURE_TEXT_MAX, /* why a request failed */
+    JUDGE_REASON_MAX = VALIDATOR_FAILURE_TEXT_MAX, /* the buffer size for a failure's reason */
 };
 
 /* The result of a request to a validator. */
@@ -31,7 +33,9 @@ enum judge_reply { REPLY_ACCEPTS, REPLY_REFUSES, REPLY_FAILED };
 /* A put that waits for its verdict. In the bit masks, bit N stands for row N of the table of
  * validators. */
 struct judge_check {
-    uint64_t ticket, index; /* validation waits until `index` has been applied */
+    /* `ticket` identifies the put. Its validation begins once log index `index` has been
+     * applied. */
+    uint64_t ticket, index;
     /* If this put is a retry of a waiting put, the ticket of that original put; otherwise 0. */
     uint64_t original;
     struct bytes record;
@@ -47,8 +51,8 @@ struct judge_check {
 struct judge_validator {
     uint32_t calls, failures;         /* requests in flight, and consecutive failures */
     size_t waiting, waiting_bytes;    /* the puts that match this validator, including copies */
-    uint64_t probe_ms;                /* when the next probe is due, while it is down */
-    uint64_t asked, rejected, failed; /* counters */
+    uint64_t probe_ms;                /* if the validator is down, when its next probe is due */
+    uint64_t asked, rejected, failed; /* the totals of requests, rejections and failures */
     char reason[JUDGE_REASON_MAX];    /* the reason for the last failure */
     uint32_t failure; /* the result of the last request, as enum validator_failure */
 };
@@ -56,9 +60,11 @@ struct judge_validator {
 struct judge {
     struct validators table;
     uint64_t applied; /* the log index up to which the table is current */
-    uint64_t version; /* incremented when the table changes; older replies are ignored */
+    /* Incremented when the table changes. Replies to requests that were sent under an earlier
+     * version are ignored. */
+    uint64_t version;
     struct judge_validator states[VALIDATORS_MAX];
-    struct judge_check *checks; /* in the order of their arrival, from `first` on */
+    struct judge_check *checks; /* the waiting puts in arrival order, starting at checks[first] */
     uint32_t first, count;
     size_t bytes; /* the total size of the records in `checks` */
 };
@@ -66,8 +72,10 @@ struct judge {
 /* A request to be sent. */
 struct judge_call {
     uint64_t ticket, version;
-    uint32_t validator; /* row of the table */
-    bool is_probe;      /* no put waits for its reply */
+    uint32_t validator; /* the validator's row number in the table */
+    /* The request only tests whether a validator that is down has recovered. No put waits for the
+     * reply. */
+    bool is_probe;
     struct span record; /* borrowed until the next call of a judge_ function */
     /* The enum validator_failure of a failed request, if the cause is known. The caller sets it. */
     uint32_t failure;
@@ -77,7 +85,8 @@ struct judge_verdict {
     uint64_t ticket, index; /* the verdict is valid as of log index `index` */
     enum err err;
     char detail[JUDGE_DETAIL_MAX];
-    /* A validator failed. If the put is accepted, that is because its `on_failure` is accept. */
+    /* True if a validator was unavailable. The put can still be accepted if that validator's
+     * `on_failure` setting is accept. */
     bool unchecked;
 };
 
@@ -97,8 +106,9 @@ void judge_forget_all(struct judge *judge);
 /* Returns true, and fills `call`, if there is a request to send. */
 bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *call);
 
-/* For a rejection, `detail` is the validator's reply, which may be any bytes. For a failure, it is
- * the reason that writers are shown. */
+/* Records the result of a request. For a rejection, `detail` is the validator's reply, which may
+ * contain any bytes. For a failure, `detail` is the reason shown to the client that sent the
+ * put. */
 void judge_on_reply(struct judge *judge, const struct judge_call *call, enum judge_reply reply,
                     struct span detail, uint64_t now_ms);
 

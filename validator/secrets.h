@@ -1,4 +1,5 @@
-/* secrets.h - bearer tokens for validators, from files of this node. They are not in the log. */
+/* secrets.h - reads the bearer tokens for validators from files on this node. The tokens are never
+ * stored in the replicated log. */
 #ifndef VALIDATOR_SECRETS_H
 #define VALIDATOR_SECRETS_H
 
@@ -12,7 +13,7 @@ struct secrets {
         char name[VALIDATOR_NAME_MAX];
         char value[SECRET_BYTES_MAX + 1];
         const char *path; /* borrowed from the options */
-        bool failed;      /* the file could not be read the last time */
+        bool failed;      /* the last attempt to read the file failed */
     } at[OPTION_LIST_MAX];
     uint32_t count;
 };

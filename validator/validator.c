@@ -22,7 +22,8 @@ struct validator_process {
     uint8_t cluster[CLUSTER_ID_SIZE];
     bool has_table, is_announced;
     uint64_t missing; /* bit mask of the validators whose missing secret has been logged */
-    uint64_t quiet_until_ms[VALIDATORS_MAX]; /* no failure of the validator is logged until then */
+    /* For each validator, the earliest time at which another failure may be logged. */
+    uint64_t quiet_until_ms[VALIDATORS_MAX];
 };
 
 static const struct option options[] = {
@@ -128,8 +129,8 @@ static void on_flush(void *owner)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
-/* Tells consensus that this process is ready, with an empty CHECKED message. Consensus sends puts
- * to the process that has announced itself. */
+/* Tells the consensus process that this process is ready, by sending an empty CHECKED message. The
+ * consensus process sends puts for validation only after this announcement. */
 static void announce(struct validator_process *self)
 {
     struct message message = {.type = MESSAGE_CHECKED};
@@ -210,8 +211,8 @@ static enum err on_feed(void *owner, uint32_t neighbour, const struct message *m
 
 /* ---- counters -------------------------------------------------------------------------------- */
 
-/* Sends the validators' counters to consensus. `status` shows them among the counters of consensus,
- * as validator.NAME.asked and so on. */
+/* Sends the validators' counters to the consensus process. The `status` command shows them among
+ * that process's counters, with names such as validator.NAME.asked. */
 static void on_counters(void *owner)
 {
     struct validator_process *self = owner;
