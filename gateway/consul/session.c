@@ -15,7 +15,7 @@
 
 enum { PAGE_KEYS = 10000 };
 
-/* A request that writes a session. */
+/* The state of a request that creates, renews or destroys a session. */
 struct call {
     char id[CONSUL_ID_SIZE + 1], alive[CONSUL_NAME_MAX];
     struct bytes record;            /* for create: the record to store */
@@ -60,7 +60,8 @@ static bool check_writer(struct http_request *request)
     return false;
 }
 
-/* Starts a job for the session in the path. Jobs for the same session run in order. */
+/* Starts a job (plan_run.h) that updates the session whose ID is in the request path. Jobs for the
+ * same session run in order. */
 static enum http_next start_job(struct http_request *request, struct plan_job job)
 {
     if (!check_id(request) || !check_writer(request))

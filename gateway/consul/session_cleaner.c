@@ -78,8 +78,9 @@ static void note_change(struct session_cleaner *cleaner, const struct ca_row *ro
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
-/* Applies watch events to the table of sessions. Returns the error if the watch fails, or CA_OK if
- * the cleaner is stopping or the cluster handle must be replaced. */
+/* Applies watch events to the table of sessions. Returns the error if the watch fails. Returns
+ * CA_OK if the cleaner is stopping, or if the credentials file has changed and the cluster handle
+ * must therefore be reopened. */
 static enum ca_code follow(struct session_cleaner *cleaner, struct ca_watch *watch)
 {
     uint64_t checked_ms = clock_now_ms();

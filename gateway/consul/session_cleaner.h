@@ -3,8 +3,8 @@
  * A session has ended if its record, `_consul/session/ID`, exists but `_consul/alive/ID` does not.
  * The cleaner watches for such sessions and passes them to cleanup_pool.h, which releases their
  * locks. Every gateway runs a cleaner. The cleanup writes (session_plan.h) are conditional, so
- * cleaners can safely repeat or interrupt each other's work. With credentials that may not read
- * `_consul/`, the cleaner does nothing and logs nothing. */
+ * cleaners can safely work on the same session at the same time. If the gateway's credentials do
+ * not permit reading `_consul/`, the cleaner does nothing and logs nothing. */
 #ifndef GATEWAY_CONSUL_SESSION_CLEANER_H
 #define GATEWAY_CONSUL_SESSION_CLEANER_H
 
@@ -18,7 +18,8 @@ struct session_cleaner {
     bool stops; /* accessed atomically */
 };
 
-/* Starts the threads. Returns ERR_SYSTEM if a thread cannot be created. */
+/* Starts the cleaner's thread and the threads of its cleanup pool. Returns ERR_SYSTEM if a thread
+ * cannot be created. */
 MUST_USE enum err session_cleaner_open(struct session_cleaner *cleaner,
                                        const struct cluster_access *access);
 

@@ -19,8 +19,9 @@ struct session_keys {
     struct plan_key *alive, *record;
 };
 
-/* Reads the `alive` key and the record of a session. An ended session never becomes alive again,
- * and the record of a live session never changes. */
+/* Reads the two keys that store a session: the `alive` key, which exists until the session ends,
+ * and the record with the session's settings. Callers may assume that an ended session never
+ * becomes alive again, and that the record of a live session never changes. */
 static enum err read_session(struct plan *plan, struct span id, struct session_keys *keys)
 {
     char name[CONSUL_NAME_MAX];
@@ -34,9 +35,9 @@ static void write_empty(struct plan *plan, struct plan_key *key, uint64_t ttl_s)
     key->ttl_s = ttl_s;
 }
 
-/* Returns true if session `id` still holds the lock on `key`. A write or deletion through the
- * native API breaks a lock without removing the `held` key (layout.h) that records the lock for the
- * session. */
+/* Returns true if session `id` still holds the lock on `key`. Each lock is also recorded in a
+ * separate `held` key (layout.h), but that record can be outdated: writing or deleting `key`
+ * through the native API breaks the lock and leaves the `held` key in place. */
 static bool is_held(const struct plan_key *key, struct span id)
 {
     return key->exists && span_is(id, key->value.session);

@@ -1,4 +1,7 @@
-/* session_plan.h - PURE: the puts that create, renew and end a session.
+/* session_plan.h - PURE: builds the writes that create, renew and end a Consul session.
+ *
+ * Each function adds its writes to a plan (plan.h), which is an optimistic transaction that is
+ * later submitted as one conditional put.
  *
  * A session is stored as a record with its settings, an `alive` key that exists until the session
  * ends, and one `held` key for each lock (layout.h). To free a locked key means to unlock or delete
@@ -20,22 +23,24 @@ MUST_USE enum err session_plan_renew(struct plan *plan, struct span id,
                                      const struct plan_key **record);
 
 /* Ends a session. If the session holds locks, this sets `plan->has_more`, and the caller must then
- * free the locked keys with session_plan_clean. They are freed in a separate put, so that a
- * validator that rejects writes to them cannot keep the session alive.
+ * free the locked keys with session_plan_clean. The keys are freed in a separate put, so the
+ * session ends even if a validator rejects the writes to those keys.
  *
  * A token that may not use the session gets ERR_DENIED, unless the session holds locks and the
  * token may write every locked key. */
 MUST_USE enum err session_plan_destroy(struct plan *plan, struct span id);
 
-/* Frees some keys of a session that has ended, and sets `has_more` if others are left. The plan
- * that frees the last keys also deletes the session record. Does nothing for a session that is
- * alive. */
+/* Frees a batch of the keys that an ended session has locked, and sets `plan->has_more` if more
+ * keys remain. The plan that frees the last keys also deletes the session record. Does nothing if
+ * the session is alive. */
 MUST_USE enum err session_plan_clean(struct plan *plan, struct span id);
 
-/* Frees only one key of a session that has ended, so that a key that cannot be written does not
- * keep the others locked. Processes the session's first `held` key whose name sorts after the
- * string `after`, which may be empty, and copies that name into `last`. `last` is set to an empty
- * string if there is no such key. The record is not deleted. */
+/* Like session_plan_clean, but frees a single key and never deletes the session record. This lets
+ * the caller skip a key that cannot be written and still free the remaining keys.
+ *
+ * The function processes the session's first `held` key whose name sorts after `after`. Pass an
+ * empty string to start at the beginning. The name of the processed `held` key is copied into
+ * `last`. If no `held` key follows `after`, `last` is set to an empty string. */
 MUST_USE enum err session_plan_clean_one(struct plan *plan, struct span id, const char *after,
                                          char last[CONSUL_NAME_MAX]);
 

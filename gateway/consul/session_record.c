@@ -87,7 +87,7 @@ static bool read_delay(struct span object, int64_t *delay_ns)
 }
 
 /* Reads the field Checks or NodeChecks, and returns false if it is malformed. An empty list in
- * either field removes the default check. */
+ * either field removes the session's default health check, NODE_CHECK. */
 static bool read_node_checks(struct span list, struct settings *settings)
 {
     struct span item;
@@ -116,7 +116,8 @@ static bool read_service_checks(struct span list, struct settings *settings)
     return true;
 }
 
-/* Returns what is wrong with a field, or NULL. */
+/* Reads the fields of the request into `settings`. Returns an error message if a field is invalid,
+ * or NULL on success. */
 static const char *read_fields(struct span object, struct settings *settings)
 {
     if (!consul_field_text(object, "Name", &settings->name) ||
@@ -224,7 +225,8 @@ static uint64_t seconds_rounded_up(int64_t ns)
     return (uint64_t)((ns + SECOND_NS - 1) / SECOND_NS);
 }
 
-/* The lifetime is twice the TTL, because Consul behaves this way and clients rely on it. */
+/* A session expires only after twice its TTL, because Consul's sessions do so and clients rely on
+ * the extra time. */
 struct session_terms session_record_terms(struct span record)
 {
     SCOPED(bytes) ttl = {0};

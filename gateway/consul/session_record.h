@@ -1,7 +1,7 @@
 /* session_record.h - PURE: the settings of a session, and which tokens may use it.
  *
  * The record is the value of `_consul/session/ID`. It is a JSON object with Consul's fields and the
- * name of the token that created the session, and never changes. */
+ * name of the token that created the session. A record never changes. */
 #ifndef GATEWAY_CONSUL_SESSION_RECORD_H
 #define GATEWAY_CONSUL_SESSION_RECORD_H
 
@@ -11,9 +11,10 @@
 enum { SESSION_WRONG_MAX = 256, SESSION_NAME_MAX = 4096 };
 
 /* Builds a session record from a request body, which may be empty, and appends it to `record`. The
- * session belongs to `node` unless the body names another. On failure, writes the error message for
- * the client into `wrong`, and returns ERR_BAD_REQUEST for a malformed body, ERR_CONFIG for an
- * invalid setting, ERR_LIMIT for a long name, or ERR_UNSUPPORTED for a health check. */
+ * session belongs to `node` unless the body names another node. On failure, writes the error
+ * message for the client into `wrong`, and returns ERR_BAD_REQUEST for a malformed body, ERR_CONFIG
+ * for an invalid setting, ERR_LIMIT for a name that is too long, or ERR_UNSUPPORTED for a health
+ * check other than serfHealth. */
 MUST_USE enum err session_record_encode(struct span body, const char *node,
                                         const struct rights *rights, struct bytes *record,
                                         char wrong[SESSION_WRONG_MAX]);
@@ -24,8 +25,10 @@ MUST_USE enum err session_record_encode(struct span body, const char *node,
 bool session_record_allows(struct span record, const struct rights *rights);
 
 struct session_terms {
-    uint64_t life_s; /* how long the session lasts without a renewal; 0: it does not expire */
-    /* How long the session's keys cannot be locked again after the session has ended. */
+    /* How long the session lasts without a renewal, or 0 if the session never expires. */
+    uint64_t life_s;
+    /* Consul's lock delay: after the session ends, the keys that it had locked cannot be locked
+     * again for this many seconds. */
     uint64_t delay_s;
     bool deletes; /* when the session ends, its locked keys are deleted instead of unlocked */
 };

@@ -17,22 +17,24 @@ struct txn_ops {
 
     /* `results` and `errors` hold the outcome of the last evaluation. */
     struct kv_results results;
-    struct bytes errors; /* the items of a JSON array; empty if the evaluation succeeded */
+    /* The failed operations as comma-separated JSON objects; empty if the evaluation succeeded. */
+    struct bytes errors;
 };
 
 void txn_ops_close(struct txn_ops *ops);
 
-/* Reads the body of a request, and checks it with kv_op_allow. `wrong` gets the reason for
- * ERR_BAD_REQUEST, ERR_LIMIT and ERR_DENIED. Returns ERR_UNSUPPORTED for operations other than
- * KV. */
+/* Parses a request body into `ops`, and checks that the token permits each operation (kv_op_allow).
+ * On ERR_BAD_REQUEST, ERR_LIMIT or ERR_DENIED, writes the error message into `wrong`. Returns
+ * ERR_UNSUPPORTED for operations other than KV. */
 MUST_USE enum err txn_ops_read(struct txn_ops *ops, struct span body, const struct rights *rights,
                                char wrong[PLAN_WRONG_MAX]);
 
-/* Evaluates the operations in order. If any operation fails, `errors` lists the failures and the
- * plan has no changes. Only errors that abort the whole plan are returned. */
+/* Evaluates the operations in order. If any operation fails, `ops->errors` lists the failures and
+ * the plan has no changes, but the function still returns ERR_NONE. It returns an error only if the
+ * evaluation cannot be completed, for example because a key cannot be read. */
 MUST_USE enum err txn_ops_apply(struct txn_ops *ops, struct plan *plan);
 
-/* Appends the body of the reply, once the plan has taken effect. */
+/* Appends the JSON body of the reply to `out`. Call this after the plan has been run. */
 void txn_ops_write(const struct txn_ops *ops, const struct plan *plan, struct bytes *out);
 
 #endif

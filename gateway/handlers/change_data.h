@@ -11,7 +11,8 @@ bool change_data_allow(struct http_request *request, const struct change *change
 
 void change_data_write(struct http_request *request, const struct ca_row *row);
 
-/* Copies the cursor of `page`, if it has one, into the reply to a key read. */
+/* Sets the cursor header of the reply to the cursor of `page`, if the page has a cursor. `page` is
+ * the result of reading a single key. */
 void change_data_set_cursor(struct http_request *request, const struct ca_page *page);
 
 #endif

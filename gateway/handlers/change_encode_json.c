@@ -10,8 +10,8 @@
 
 #include <stdio.h>
 
-/* Collects the encoded changes before the put body is written, because the start of the body
- * depends on them. */
+/* Collects the encoded changes before the put body is written. The body begins with the number of
+ * changes and the required feature level, which are known only after all changes are encoded. */
 struct encoder {
     const struct encode_options *options;
     struct bytes changes;
@@ -100,8 +100,8 @@ static enum err add_change(struct encoder *encoder, const struct change *change,
     return ERR_NONE;
 }
 
-/* Writes the put body. If a change has a TTL, the body requires CHANGE_LEVEL_KEYS, so that an older
- * cluster rejects the put instead of ignoring the TTL. */
+/* Writes the put body. If a change has a TTL, the body requires the cluster feature level
+ * CHANGE_LEVEL_KEYS, so that an older cluster rejects the put instead of ignoring the TTL. */
 static void write_body(const struct encoder *encoder, struct bytes *body)
 {
     const struct change_terms terms = {.expect = encoder->options->expect,
@@ -119,8 +119,8 @@ static bool is_ignored(struct span name, struct span value)
     return span_is(value, "null");
 }
 
-/* Rejects an object that has only fields that change_json_read ignores. The client meant such an
- * object as data, and the data would be lost. */
+/* Rejects a JSON object if change_json_read ignores all of its fields, as in {"_id":1}. The client
+ * presumably wanted to store the object itself as data, but the resulting change would be empty. */
 static enum err check_used(struct span object, char wrong[ENCODE_WRONG_MAX])
 {
     struct span name, value, ignored = {0};

@@ -82,8 +82,9 @@ static void suspend(void *owner)
 
 static http_step poll_again;
 
-/* Makes a long poll wait for changes after the end of an empty page. Returns false if the poll must
- * continue immediately, for example because new changes have arrived. */
+/* Makes a long poll wait for new changes after the cluster has returned an empty page, which `info`
+ * describes. Returns false if the poll must continue immediately, for example because new changes
+ * have already arrived. */
 static bool wait_after(struct http_request *request, const struct ca_page_info *info)
 {
     struct ring *ring = &request->gateway->ring;
@@ -113,7 +114,8 @@ static bool read_page(struct http_request *request, struct reader *reader)
     if (change_query_read(request, reader, size, &page, &error) != CA_OK) {
         http_request_fail(request, &error, false);
         if (http_status_of(&error) == HTTP_GONE && error.code != CA_TRUNCATED)
-            reader_reset(reader); /* the log may have been replaced */
+            /* Close the cluster handle, because it may refer to a log that has been replaced. */
+            reader_reset(reader);
         return true;
     }
     ca_page_info(page, &info);
@@ -204,7 +206,7 @@ static void open_poll(struct http_request *request)
     ring_join(&request->gateway->ring, &poll->consumer);
 }
 
-/* ---- starts ---------------------------------------------------------------------------------- */
+/* ---- request handlers ------------------------------------------------------------------------ */
 
 static bool check_block(struct http_request *request)
 {

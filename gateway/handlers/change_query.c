@@ -72,7 +72,7 @@ void change_query_resume(struct params *params, struct span cursor)
     params->text[PARAM_CURSOR] = cursor;
 }
 
-/* The query points to its own lists, so it must not be copied. */
+/* `query` contains pointers into `tags`, so this struct must not be copied. */
 struct change_query {
     struct ca_query query;
     const char *tags[3][TEXTS_MAX]; /* the tag filters: any of, all of, and none of */
@@ -120,7 +120,8 @@ static void set_before(struct ca_query *query, uint64_t id)
     query->before = NULL;
     query->last = true;
     query->until = id > 1 ? id - 1 : 0;
-    /* If id <= 1, no change may match. A time limit of 1 ns excludes all changes. */
+    /* If id <= 1, the page must be empty, but `until` = 0 would mean no limit. Setting `until_time`
+     * to 1 ns after the epoch excludes all changes instead. */
     query->until_time = id > 1 ? query->until_time : 1;
 }
 
@@ -146,12 +147,13 @@ static enum ca_code check_head(const struct cursor *cursor, struct ca *ca, struc
     return error->code;
 }
 
-/* Replaces the query's cursor with a plain change id if the hash in the cursor is zero or must be
- * ignored. In that case, fails with E_HISTORY if the cursor has another cluster id or history id.
+/* Replaces the query's cursor with a plain change id if the cursor's log hash is zero or the token
+ * may not read everything. The node then never sees the cursor, so this function checks the
+ * cursor's cluster id and history id, and fails with E_HISTORY on a mismatch.
  *
- * A token that may not read everything receives cursors with a zero hash. Any hash that such a
- * token sends is ignored, because the reply would otherwise let the client verify a guess about the
- * changes that the hash covers. */
+ * The log hash also covers changes that a restricted token may not read, so restricted tokens
+ * receive cursors with a zero hash. A hash that they send is ignored. Otherwise a client could
+ * guess the hidden changes, compute the hash, and learn from the reply whether it guessed right. */
 static enum ca_code resolve(struct change_query *query, const struct rights *rights, struct ca *ca,
                             struct ca_error *error)
 {
@@ -178,8 +180,8 @@ static enum ca_code resolve(struct change_query *query, const struct rights *rig
     return CA_OK;
 }
 
-/* Reads a page. For a query by id, checks the cluster and history again, because the cluster may
- * have been restored since `resolve` checked them. */
+/* Reads a page. If resolve() has replaced the cursor with a change id, checks the cursor's cluster
+ * id and history id again, because the cluster may have been restored in the meantime. */
 static enum ca_code read_page(const struct change_query *query, const struct ca_key_filter *keys,
                               struct ca *ca, struct ca_page **page, struct ca_error *error)
 {
@@ -200,7 +202,7 @@ static enum ca_code read_page(const struct change_query *query, const struct ca_
 }
 
 /* Changes the query so that it may succeed after E_TRUNCATED. Returns false if the request asks for
- * changes that are gone. */
+ * changes that have been trimmed from the log. */
 static bool avoid_trimmed(struct ca_query *query, const struct params *params, uint64_t first_id)
 {
     if (params->number[PARAM_OLDEST] != 0 && first_id > query->since + 1) {
@@ -208,8 +210,8 @@ static bool avoid_trimmed(struct ca_query *query, const struct params *params, u
         return true;
     }
     /* Retry with the cursor alone. A node rejects a since_time that precedes its oldest change,
-     * even if nothing after the cursor was trimmed. Such a time excludes no retained change, so it
-     * can be dropped. */
+     * even if nothing after the cursor was trimmed. Dropping since_time is safe in that case,
+     * because all retained changes are newer. */
     if (params_has(params, PARAM_CURSOR) && query->since_time != 0) {
         query->since_time = 0;
         return true;
@@ -217,9 +219,10 @@ static bool avoid_trimmed(struct ca_query *query, const struct params *params, u
     return false;
 }
 
-/* Turns an empty page that makes no backward progress into E_TRUNCATED. A node normally returns
- * that error when only trimmed matches are left. After set_before, however, the node cannot tell
- * that the client reads backward, and would return the same empty page every time. */
+/* Fails with E_TRUNCATED if a client that pages backward got an empty page whose `prev` cursor has
+ * not moved back. This happens when all earlier matching changes were trimmed. A node normally
+ * reports the error itself, but it cannot recognize backward paging in a query that set_before has
+ * rewritten. Without this check, the client would get the same empty page forever. */
 static enum ca_code check_progress(const struct ca_query *query, struct ca_page **page,
                                    struct ca_error *error)
 {

@@ -20,17 +20,19 @@ bool change_query_allow(struct http_request *request);
  * given. */
 void change_query_select_keys(const struct params *params, struct ring_consumer *consumer);
 
-/* Removes a relative `since-time` from the request of a client that resumes. Evaluating the time
- * again would skip changes. */
+/* Removes the parameter `since-time` if it is relative, such as -2h. Call this when a client
+ * resumes an earlier read: the same relative time now denotes a later moment, so applying it again
+ * would skip changes. */
 void change_query_drop_relative_time(struct params *params);
 
 /* Sets an error reply and returns false if mutually exclusive parameters are given. */
 bool change_query_check_start(struct http_request *request);
 
-/* Makes the request continue at a cursor, which is borrowed, instead of its original start. */
+/* Changes the parameters so that the next read starts at `cursor` instead of the position that the
+ * client requested. `cursor` is borrowed. */
 void change_query_resume(struct params *params, struct span cursor);
 
-/* Reads the page that the parameters describe. The caller closes it. After a failure,
+/* Reads the page that the parameters describe. The caller must close the page. After a failure,
  * `error->checkpoint` may point to memory that the reader's client handle owns. */
 enum ca_code change_query_read(const struct http_request *request, struct reader *reader,
                                struct change_query_size size, struct ca_page **page,

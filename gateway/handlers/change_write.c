@@ -26,9 +26,10 @@ static bool has_cursor(const struct params *params)
            (key != NULL && strchr(key, '.') != NULL);
 }
 
-/* Replaces the detail of E_UNSUPPORTED with upgrade advice, because an older node reports only that
- * the body has an unknown field. If no condition contains a cursor, a POST can fail this way only
- * because of a TTL or if-prefix, so the advice names those two features. */
+/* Replaces the message of an E_UNSUPPORTED error with advice to upgrade the servers. An older node
+ * reports only that the put has an unknown field, so this function infers the missing feature from
+ * the request. If a condition contains a cursor, the advice names that feature. Otherwise, only a
+ * TTL or if-prefix can have caused the error for POST /changes, so the advice names both. */
 static void explain_unsupported(const struct http_request *request, struct ca_error *error)
 {
     const struct params *params = &request->params;
@@ -46,8 +47,8 @@ static void explain_unsupported(const struct http_request *request, struct ca_er
                  "or later");
 }
 
-/* Lists the possible causes of a conflict with if-prefix, because the node does not report which
- * cause applied. */
+/* If a write with if-prefix fails with a conflict, replaces the error message with a list of the
+ * possible causes. The node does not report the actual cause. */
 static void explain_conflict(const struct http_request *request, struct ca_error *error)
 {
     if (error->code == CA_CONFLICT && params_has(&request->params, PARAM_IF_PREFIX))
@@ -104,8 +105,8 @@ static void on_done(struct put *put)
  */
 
 /* Derives the transaction id from the Idempotency-Key header, if present, and the hash of the
- * token. If the token's name were used instead, other clients could guess the id. Sets an error
- * reply and returns false if the header is invalid. */
+ * token. The token's hash is used rather than its name, so that other clients cannot guess the id.
+ * Sets an error reply and returns false if the header is invalid. */
 static bool set_txid(struct http_request *request, struct put *put)
 {
     const char *key = http_request_header(request, "Idempotency-Key");
@@ -172,7 +173,8 @@ static enum err read_ttl(struct span text, uint64_t *ttl_s, char wrong[ENCODE_WR
     return ERR_BAD_REQUEST;
 }
 
-/* Parses `if-prefix`. It is split at the last equals sign, because the prefix may contain one. */
+/* Parses `if-prefix`. The value has the form PREFIX=POSITION, and is split at the last `=` because
+ * the prefix itself may contain that character. */
 static enum err read_if_prefix(const struct http_request *request, struct condition *condition,
                                char wrong[ENCODE_WRONG_MAX])
 {
@@ -298,8 +300,9 @@ static bool is_conditional(const struct preconditions *conditions)
     return conditions->match != NULL || conditions->none_match != NULL;
 }
 
-/* Chooses a change id that satisfies If-Match and If-None-Match. Sets an error reply and returns
- * false if the headers are invalid or cannot be satisfied. */
+/* Chooses the change id that the put will expect the key to have. The id satisfies both If-Match
+ * and If-None-Match. Sets an error reply and returns false if the headers are invalid or cannot be
+ * satisfied. */
 static bool choose_expected(struct http_request *request, uint64_t *id)
 {
     const struct preconditions conditions = conditions_of(request);
@@ -319,8 +322,9 @@ static bool choose_expected(struct http_request *request, uint64_t *id)
         http_reply_error(&request->reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
                          "If-Match: no ETag of this gateway can satisfy the conditions; send the "
                          "ETag that GET returns");
-    /* Reject an Idempotency-Key if several ids satisfy the conditions. A repeated request could
-     * expect a different id, and the log would not recognize it as a duplicate. */
+    /* Reject an Idempotency-Key if several ids satisfy the conditions. If the client repeated the
+     * request, the second put could expect a different id than the first, and the cluster would not
+     * recognize the second put as a duplicate. */
     else if (count > 1 && is_conditional(&conditions) &&
              http_request_header(request, "Idempotency-Key") != NULL)
         http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
@@ -360,8 +364,9 @@ static enum err encode_key(const struct http_request *request, struct put *put,
     return change_encode_one(&change, &options, &put->body, wrong);
 }
 
-/* Handles the result of a key write. A put can expect only one id for the key. If the key has a
- * different id that also satisfies the request's conditions, the put is retried with that id. */
+/* Handles the result of a key write. If-Match and If-None-Match may allow several change ids, but a
+ * put can expect only one id for the key. If the key has a different id that also satisfies the
+ * request's conditions, the put is retried with that id. */
 static void on_key_done(struct put *put)
 {
     static const struct ca_error contended = {

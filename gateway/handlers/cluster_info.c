@@ -148,8 +148,8 @@ enum http_next members_start(struct http_request *request)
 /* ---- diagnostics
  * --------------------------------------------------------------------------------- */
 
-/* Returns the status of the node that ?node= names or, without that parameter, of the first node
- * that replied. Returns NULL if no such node replied. */
+/* Returns the status of the node named in the parameter `node`. If the parameter is absent, returns
+ * the status of the first node that replied. Returns NULL if no matching node replied. */
 static const struct ca_status *find_node(const struct http_request *request)
 {
     const struct node_watch *watch = &request->gateway->watch;
@@ -163,8 +163,9 @@ static const struct ca_status *find_node(const struct http_request *request)
     return NULL;
 }
 
-/* Writes the Raft state of a node. The index fields hold change ids, for compatibility with the
- * earlier Go program. add_node_config closes the JSON object. */
+/* Writes the Raft state of a node. Fields such as `lastIndex` hold change ids rather than Raft
+ * indexes, for compatibility with the earlier Go implementation of changeagent. add_node_config
+ * closes the JSON object. */
 static void add_raft(struct http_reply *reply, const struct ca_status *state)
 {
     struct json_out json = {.to = &reply->body};

@@ -21,9 +21,9 @@ static bool is_wanted(const struct params *params, enum rollout_state state)
            span_is(params->text[PARAM_STATE], rollout_state_name(state));
 }
 
-/* Writes one consumer. A consumer that is up to date with `states->change` (ROLLOUT_HAS) gets a lag
- * of 0 regardless of its position, because the position of a watcher advances only with changes
- * under its prefix. */
+/* Writes one consumer as a JSON object. The lag is measured against the target change id,
+ * `states->change`. An up-to-date consumer (ROLLOUT_HAS) gets a lag of 0 even if its position is
+ * below the target, because a watcher's position advances only with changes under its prefix. */
 static void write_consumer(struct json_out *json, const struct consumer_states *states,
                            const struct ca_consumer_info *info, enum rollout_state state)
 {

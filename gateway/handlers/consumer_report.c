@@ -16,7 +16,7 @@
 
 enum { EXACT_NAMES_MAX = 1000, COUNT_KEPT_MS = 10000 };
 
-/* ---- in a thread that asks the cluster ------------------------------------------------------- */
+/* ---- in a reader thread ---------------------------------------------------------------------- */
 
 static bool reply_with(struct http_request *request, struct reader *reader, enum ca_code code)
 {
@@ -51,15 +51,16 @@ static enum ca_code count_names(struct ca *ca, struct span name, const char *suf
     snprintf(pattern, sizeof pattern, "%.*s%s", (int)name.size, name.data, suffix);
     enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
     for (uint32_t i = 0; i < list.all.count; i++)
-        /* Entries for reports that the cluster has rejected do not count against this token,
-         * because other clients cause those entries. */
+        /* When the cluster rejects a report, it lists a placeholder consumer, NAME@CLIENT. Other
+         * clients cause these placeholders, so they do not count toward this token's limit. */
         *count += !list.all.at[i].is_rejected;
     return code;
 }
 
-/* Counts the consumers whose names the token is permitted to use. This requires listing all their
- * names, so a large count is cached. Until it expires, the cached count does not reflect removed
- * names or names added through other gateways. */
+/* Counts the consumers whose names the token is permitted to use. Counting requires listing all
+ * these consumers, so a count above EXACT_NAMES_MAX is cached for COUNT_KEPT_MS. During that time,
+ * the count does not reflect consumers that were removed, or that were added through other
+ * gateways. */
 static enum ca_code count_owned(struct rights *rights, struct ca *ca, uint64_t *count)
 {
     enum ca_code code = CA_OK;
@@ -129,8 +130,8 @@ static enum ca_code send_start(const struct params *params, struct ca *ca)
     return consumer_put_report(ca, &report, &result);
 }
 
-/* Sends the watcher's position or failure to the cluster. The position may go back, because a
- * watcher can restart with an older copy of the data. */
+/* Sends the watcher's position or failure to the cluster. The position may be lower than in the
+ * previous report, because a watcher can restart with an older copy of the data. */
 static enum ca_code send_report(const struct http_request *request, struct ca *ca,
                                 const struct cursor *cursor)
 {

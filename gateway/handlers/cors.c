@@ -22,8 +22,9 @@ bool cors_is_preflight(const struct http_request *request, const char *method)
            http_request_header(request, "Access-Control-Request-Method") != NULL;
 }
 
-/* Returns true if the request appears to come through a proxy. HTTP/1.0 counts as a sign of a
- * proxy: no browser uses it, whereas nginx by default uses it and adds no forwarding header. */
+/* Returns true if the request appears to come through a proxy. By default, nginx adds no forwarding
+ * header but uses HTTP/1.0. No browser uses that version, so HTTP/1.0 also counts as a sign of a
+ * proxy. */
 static bool is_proxied(const struct http_request *request)
 {
     return request->gateway->is_behind_proxy || request->is_http_1_0 ||
@@ -31,10 +32,11 @@ static bool is_proxied(const struct http_request *request)
            http_request_header(request, "Forwarded") != NULL;
 }
 
-/* Returns true for a proxied write that a browser would send across origins only after a preflight.
- * The gateway cannot check the origin of such a write, because the proxy may have replaced Host or
- * may allow other origins itself. The write is nevertheless safe to accept, because the preflight
- * fails unless the proxy allows the origin. */
+/* Returns true if the write came through a proxy and is of a kind that needs a CORS preflight: any
+ * method other than POST, or a POST with JSON. The gateway cannot check the origin of a proxied
+ * request, because the proxy may have replaced Host or may allow other origins itself. These writes
+ * are safe to accept without the check. If neither the proxy nor the gateway allows the origin, the
+ * preflight fails and the browser never sends the write. */
 static bool is_safe_behind_proxy(const struct http_request *request)
 {
     return is_proxied(request) &&
@@ -43,8 +45,8 @@ static bool is_safe_behind_proxy(const struct http_request *request)
 }
 
 /* Returns true unless a browser sent the request from another origin. Browsers send Sec-Fetch-Site
- * only over HTTPS or to a loopback address, so the fallback is Origin, which they send with every
- * write. Clients other than browsers send neither header. */
+ * only over HTTPS or to a loopback address. If that header is absent, Host is compared with Origin,
+ * which browsers send with every write. Clients other than browsers send neither header. */
 static bool is_same_origin(const struct http_request *request)
 {
     const char *site = http_request_header(request, "Sec-Fetch-Site");

@@ -1,4 +1,5 @@
-/* cors.h - lets pages of the origins in `cors_origins` use the gateway from a browser. */
+/* cors.h - cross-origin resource sharing (CORS). A web page may call the gateway if the page's
+ * origin is listed in the option `cors_origins`. */
 #ifndef GATEWAY_HANDLERS_CORS_H
 #define GATEWAY_HANDLERS_CORS_H
 
@@ -6,10 +7,11 @@
 
 struct MHD_Response;
 
-/* Returns true for a preflight request of an allowed origin. It needs no token. */
+/* Returns true if this is a CORS preflight request from an allowed origin. A preflight request
+ * needs no token. */
 bool cors_is_preflight(const struct http_request *request, const char *method);
 
-/* Adds the headers that the reply to this request needs, if any. */
+/* Adds the CORS headers that the reply to this request needs, if any. */
 void cors_add_headers(const struct http_request *request, struct MHD_Response *response);
 
 /* Rejects a write that a browser sends for a page whose origin is neither the gateway's own nor

@@ -62,14 +62,13 @@ void event_stream_add_error(struct http_request *request, const struct ca_error 
     struct http_reply *reply = &request->reply;
     http_request_fail(request, error, false);
     event_stream_add(request->stream, "event: end\n");
-    event_stream_add_data(request->stream,
-                          SPAN(reply->body.data, reply->body.size - 1)); /* without its newline */
+    event_stream_add_data(
+        request->stream, SPAN(reply->body.data, reply->body.size - 1)); /* omit the final newline */
     http_reply_close(reply);
     request->stream->ended = true;
 }
 
-/* ---- what is in the cluster -------------------------------------------------------------------
- */
+/* ---- reading from the cluster ---------------------------------------------------------------- */
 
 static void set_position(struct event_stream *stream, const char *cursor)
 {
@@ -177,8 +176,8 @@ void event_stream_fail_start(struct http_request *request, struct reader *reader
     reader_reset(reader);
 }
 
-/* Reads the first page. Even a stream that starts at the end of the log does this, so that a node
- * checks the requested tags. */
+/* Reads the first page. The page is read even if the stream starts at the end of the log, so that a
+ * node validates the tags in the request. */
 static bool begin(struct http_request *request, struct reader *reader)
 {
     struct ca_error error;
@@ -186,15 +185,16 @@ static bool begin(struct http_request *request, struct reader *reader)
     if (code == CA_OK)
         code = read_page(request, reader, &error);
     request->stream->has_begun = code == CA_OK;
-    /* Restore the request's own since-time, because a time from Last-Event-ID applies only to the
-     * first page. */
+    /* resume_at may have replaced the parameter since-time with a time from Last-Event-ID. That
+     * time applies only to the first page, so restore the original value. */
     request->params.number[PARAM_SINCE_TIME] = request->stream->consumer.since_time;
     if (code != CA_OK)
         event_stream_fail_start(request, reader, &error);
     return true;
 }
 
-/* Adds an event id of the form @SECONDS.NANOSECONDS, at which a client without a cursor resumes. */
+/* Adds an event whose id is a time, in the form @SECONDS.NANOSECONDS. A client that reconnects
+ * before it has received a cursor resumes from this time. */
 static void add_time(struct event_stream *stream, uint64_t ns)
 {
     char text[48];
@@ -203,9 +203,9 @@ static void add_time(struct event_stream *stream, uint64_t ns)
     event_stream_add(stream, text);
 }
 
-/* Resumes the stream at the Last-Event-ID `id`, and sends that id again, because some clients
- * forget it when they reconnect. An id that is not a valid time is treated as a cursor, and is
- * rejected later if it is malformed. */
+/* Resumes the stream at `id`, the value of the Last-Event-ID header. The id is also sent back to
+ * the client, because some clients forget their last event id when they reconnect. `id` is either a
+ * time (see add_time) or a cursor. A malformed id is rejected later, by the first read. */
 static void resume_at(struct http_request *request, const char *id)
 {
     struct params *params = &request->params;
@@ -222,7 +222,7 @@ static void resume_at(struct http_request *request, const char *id)
 
 /* Determines where the stream starts. A start such as "the end of the log" or "two hours ago" would
  * mean a later position when the client reconnects. The stream therefore begins with an event id
- * that fixes the start position. */
+ * that records the start as an absolute time or cursor. */
 static void set_start(struct http_request *request)
 {
     const char *last = http_request_header(request, "Last-Event-ID");
@@ -249,8 +249,8 @@ static void suspend(void *owner)
     http_request_suspend(owner);
 }
 
-/* Forces a write after a hangup. The client may only have closed its sending side, and a write
- * shows whether it has disconnected. */
+/* Handles a hangup by making a keep-alive message due immediately. The client may have closed only
+ * its sending side, and writing to the socket shows whether the client is really gone. */
 static void probe(struct http_request *request)
 {
     request->stream->due_ms = 0;
@@ -338,7 +338,8 @@ static bool read_cluster(struct http_request *request)
     return true;
 }
 
-/* Takes the next changes, or waits for them. Returns true if the request is suspended. */
+/* Adds the next changes to the stream's output, or waits for new changes. Returns true if the
+ * request is suspended. */
 static bool advance(struct http_request *request, size_t max)
 {
     struct event_stream *stream = request->stream;
@@ -368,7 +369,8 @@ enum http_next event_stream_start(struct http_request *request)
     return event_stream_begin(request, begin);
 }
 
-/* Fills `out`. Returns false if no output is available and the request was suspended. */
+/* Fills the stream's output buffer. Returns false if no output is available and the request was
+ * suspended. */
 static bool fill(struct http_request *request, size_t max)
 {
     struct event_stream *stream = request->stream;

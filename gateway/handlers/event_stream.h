@@ -23,20 +23,23 @@ struct event_stream {
     struct bytes out; /* buffered output; the bytes from offset `sent` on are still unsent */
     size_t sent;
     uint64_t due_ms; /* when the next keep-alive message is due */
-    /* For a stream that starts at the end of the log: the time of the request. It is reset to 0
-     * once the end has been found. */
+    /* If the stream starts at the end of the log, this holds the time of the request until a node
+     * has reported where the log ends. Otherwise it is 0. If the stream cannot begin, the client is
+     * told to resume from this time. */
     uint64_t start_time;
-    bool has_begun; /* the first page was read, so there is a position */
+    bool has_begun; /* the first page has been read from the cluster */
     bool live;      /* the stream has reached the end of the log and added the `live` event */
-    bool is_stuck;  /* reading from the cluster again immediately would not help */
-    bool ended;     /* the stream closes once `out` has been sent */
+    /* True if the stream should pause before its next read from the cluster, because an immediate
+     * read is unlikely to return anything new. */
+    bool is_stuck;
+    bool ended; /* the stream closes once `out` has been sent */
 };
 
 /* True for GET /watch, and for GET /changes with Accept: text/event-stream. */
 bool event_stream_is_wanted(const struct http_request *request);
 
-/* Handles GET /changes with Accept: text/event-stream. If the stream can begin, request->stream is
- * set. Otherwise the reply is a permanent error. */
+/* Handles GET /changes with Accept: text/event-stream. Sets request->stream, unless the request
+ * fails with a permanent error, in which case it sets an error reply. */
 http_step event_stream_start;
 
 /* Copies up to `max` bytes of output into `to`, and returns the number of bytes. Returns 0 if the
@@ -47,8 +50,8 @@ void event_stream_close(struct http_request *request);
 
 /* ---- for other kinds of streams -------------------------------------------------------------- */
 
-/* Makes the request a stream. event_stream_close frees `stream`, which may be the first member of
- * a larger allocation. */
+/* Initializes `stream`, and makes it the reply to the request. event_stream_close frees `stream`,
+ * which may be the first member of a larger allocation. */
 void event_stream_open(struct http_request *request, struct event_stream *stream,
                        event_stream_advance *advance);
 
@@ -57,7 +60,8 @@ void event_stream_open(struct http_request *request, struct event_stream *stream
  * that temporarily cannot begin is closed with status 200, so that the client reconnects. */
 enum http_next event_stream_begin(struct http_request *request, http_job *job);
 
-/* Replaces the stream by an error reply, unless the error is temporary. */
+/* Handles a failure of the stream's first read. If the error is permanent, closes the stream and
+ * sets an error reply. Does nothing if the error is temporary. */
 void event_stream_fail_start(struct http_request *request, struct reader *reader,
                              const struct ca_error *error);
 

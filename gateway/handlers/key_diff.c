@@ -19,9 +19,9 @@ static void write_end(struct json_out *json, const struct differences *differenc
     json_out_end_line(json, '}');
 }
 
-/* Returns true if one side of the comparison has consumed all rows of its current page. write_page
- * checks its deadline only then or after finding a difference, because rows that are already in
- * memory are cheap to compare. */
+/* Returns true if one side of the comparison has consumed all rows of its current page. Rows that
+ * are already in memory are cheap to compare, so write_page checks its deadline only at the end of
+ * a page of rows or after finding a difference. */
 static bool is_page_used(const struct differences_side *side)
 {
     return side->page != NULL && side->next > 0 && side->next == ca_page_count(side->page);

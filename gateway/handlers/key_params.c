@@ -23,8 +23,9 @@ bool key_params_allow_all(struct http_request *request, struct span key_or_prefi
     return false;
 }
 
-/* The token must cover the whole prefix, because `next` in the reply reveals the name of the last
- * key that was examined. */
+/* The token's permissions must cover the whole prefix. Filtering the listed keys is not enough,
+ * because the reply's `next` field reveals the name of the last key that was examined, even if the
+ * token may not read that key. */
 bool key_params_allow_listing(struct http_request *request)
 {
     struct span prefix = request->params.text[PARAM_PREFIX];

@@ -9,22 +9,25 @@
 /* Replies with 400 and a message that names the parameter. Always returns false. */
 bool key_params_reject(struct http_request *request, enum param_name name, const char *reason);
 
-/* Checks that the token may read all changes of a key or prefix. `what` names the request in the
- * error. */
+/* Checks that the token may read all changes of a key or prefix. `what` describes the request in
+ * the error message, for example "a watch". */
 bool key_params_allow_all(struct http_request *request, struct span key_or_prefix,
                           const char *what);
 
-/* Checks that the token may know the names of all keys under `prefix`. */
+/* Checks that the token may list the names of all keys under the request parameter `prefix`. */
 bool key_params_allow_listing(struct http_request *request);
 
-/* Checks that at most one of `key` and `prefix` is given, and then calls key_params_allow_all. */
+/* Checks that at most one of the parameters `key` and `prefix` is given, and that the token may
+ * read all changes of the selected keys (see key_params_allow_all). */
 bool key_params_allow_selection(struct http_request *request, const char *what);
 
-/* Returns `key` if it is given, else `prefix`, else "". The string is borrowed. */
+/* Returns the parameter `key` if it is given, otherwise the parameter `prefix`, or "" if both are
+ * absent. The string is borrowed. */
 const char *key_params_selection(const struct params *params);
 
-/* Reads the optional parameter `name`, which is a change id or a time, and the parameter `history`
- * into `point`. The caller must have zeroed `point`. */
+/* Reads a point in the log from two optional request parameters. The parameter selected by `name`
+ * holds a change id or a time, and the parameter `history` holds the history id from an earlier
+ * reply. The caller must have zeroed `point`. */
 bool key_params_read_point(struct http_request *request, enum param_name name,
                            struct ca_point *point);
 

@@ -6,8 +6,9 @@
 #include "gateway/handlers/key_params.h"
 #include "protocol/export/change_json.h"
 
-/* Reads `at` and `history`, if they are given. Sets an error reply and returns false if they are
- * invalid or the token lacks permission. */
+/* Reads the optional parameters `at` and `history`, which select a past point in the log, into
+ * `point`. Sets an error reply and returns false if a parameter is invalid or the token lacks
+ * permission to read past values of `keys`. */
 static bool read_point(struct http_request *request, struct span keys, struct ca_point *point)
 {
     if (!params_has(&request->params, PARAM_AT))
@@ -17,8 +18,8 @@ static bool read_point(struct http_request *request, struct span keys, struct ca
            key_params_allow_all(request, keys, "a read with `at`");
 }
 
-/* Begins the reply with the changes of a page. If `terms` is not NULL, includes only the changes
- * that it permits reading. */
+/* Begins the reply with the changes of a page. `terms` lists the tags that the token may read, and
+ * changes that the token may not read are omitted. If `terms` is NULL, all changes are included. */
 static struct json_out write_changes(struct http_request *request, const struct ca_page *page,
                                      const struct terms *terms)
 {

@@ -26,11 +26,14 @@ struct plan {
     struct differences differences;
     struct prefix_put put;
     struct split_check split;
-    /* check_split could not find out whether a validator covers a file; see `split.error`. */
+    /* True if check_split failed to determine whether a validator applies to a large file.
+     * `split.error` holds the cause. */
     bool has_split_failed;
-    uint64_t key_id; /* for a single key: its change id at `base`, or 0 if it is absent */
-    /* The change id that the client asked to restore, if it lies in the middle of a publish that
-     * spans several puts. Otherwise 0. */
+    /* In a rollback of a single key, the key's change id at `base`, or 0 if the key was absent. */
+    uint64_t key_id;
+    /* If the requested point lies in the middle of a publish that spans several puts, the rollback
+     * restores the last complete state before that publish instead. This field then holds the
+     * change id of the requested point. Otherwise it is 0. */
     uint64_t inside;
     uint64_t begin_ms;
     bool is_preview;
@@ -58,9 +61,9 @@ static bool is_unchanged(const struct difference *difference, struct span header
     return differences_compare(difference->from, &restored) == 0;
 }
 
-/* Fails the plan if it would restore a large file that is subject to a validator. Such a file is
- * split across several keys, so the validator cannot check it. Previews skip this check, because it
- * may perform a dry run of a put. */
+/* Rejects the rollback if it would restore a large file that is subject to a validator. Such a file
+ * is split across several keys, so the validator cannot check it. Previews do not call this
+ * function, because looking for a validator may require a dry run of a put. */
 static void check_split(struct plan *plan, const struct difference *difference,
                         const struct change *change)
 {
@@ -78,8 +81,8 @@ static void check_split(struct plan *plan, const struct difference *difference,
              (int)min_u64(file.key.size, KEY_SHOWN), (const char *)file.key.data);
 }
 
-/* Adds the change that restores one key, with the name of the requesting token in its headers. The
- * key is skipped if that change would leave it as it is. */
+/* Adds a change that restores one key to the put. The change's headers name the token that
+ * requested the rollback. The key is skipped if the change would not alter it. */
 static void add_key(struct plan *plan, struct difference difference)
 {
     const struct encode_options options = {.rights = plan->request->rights};
@@ -121,9 +124,9 @@ static void check_size(struct plan *plan)
     plan->err = ERR_LIMIT;
 }
 
-/* Fails the plan if a large publish (one that spans several puts) is incomplete in the current
- * state or in the state to restore. A rollback in one put can neither finish such a publish nor
- * restore a partial one. */
+/* Rejects the rollback if a large publish (one that spans several puts) is incomplete in the
+ * current state or in the state to restore. A rollback in one put can neither finish such a publish
+ * nor restore a partial one. */
 static void check_marker(struct plan *plan, const struct difference *difference)
 {
     struct prefix_marker earlier = prefix_marker_decode(difference_data(difference->to));
@@ -165,7 +168,8 @@ static enum ca_code collect(struct plan *plan)
 
 /* ---- the two routes -------------------------------------------------------------------------- */
 
-/* Sets the plan's error as the reply. Always returns true, which the calling job returns. */
+/* Sets the plan's error as the reply. Always returns true, which is the value that a read job
+ * (read_job.h) returns when its reply is ready. */
 static bool reject(struct plan *plan, enum http_status status)
 {
     http_reply_error(&plan->request->reply, status, plan->err, "%s", plan->wrong);
@@ -205,8 +209,9 @@ static bool preview(struct plan *plan, struct reader *reader)
 }
 
 /* Aborts the staged release that is in progress for the prefix, if there is one. As in `changeagent
- * rollback`, the release stays open if the token or the gateway may not abort it. On any other
- * failure, sets an error reply and returns false. */
+ * rollback`, a lack of permission is not an error: if the token or the gateway may not abort the
+ * release, the release stays in progress and the rollback proceeds. On any other failure, sets an
+ * error reply and returns false. */
 static bool abort_release(struct plan *plan)
 {
     struct span selection = SPAN_TEXT(plan->differences.prefix);

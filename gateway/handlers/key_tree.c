@@ -5,7 +5,8 @@
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
 
-/* The highest Unicode character. It serves as an upper bound, because scans accept only UTF-8. */
+/* The highest Unicode character, U+10FFFF. It is appended to a folder's name to seek past the
+ * folder's keys. The byte 0xff cannot be used for this, because scans accept only valid UTF-8. */
 #define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
 
 enum { ROWS_MAX = 10000, REPLY_BYTES = 1 << 20 };
@@ -18,11 +19,11 @@ struct listing {
     struct bytes folder;   /* the most recently listed folder */
     struct bytes last;     /* the last key or folder of this page */
     struct bytes folders_text, keys_text;
-    struct json_out folders, keys; /* the items of the two arrays */
+    struct json_out folders, keys; /* JSON writers for `folders_text` and `keys_text` */
     /* `room` is the number of entries that still fit on the page. `rows` is the row limit of the
      * next scan. */
     uint32_t room, rows;
-    uint64_t examined;         /* keys that were read for this page */
+    uint64_t examined;         /* the number of keys read for this page */
     uint64_t examined_to_last; /* the value of `examined` when `last` was listed */
     bool at_end, is_full;
 };
@@ -36,7 +37,9 @@ static void listing_close(struct listing *listing)
     bytes_close(&listing->keys_text);
 }
 
-/* Returns the folder of this level that contains the key, with its slash, or an empty span. */
+/* Returns the folder directly below the listed prefix that contains `key`. For the prefix "a/" and
+ * the key "a/b/c", the result is "a/b/". Returns an empty span if the key is in no such folder, or
+ * if the request is a search. */
 static struct span folder_of(const struct listing *listing, struct span key)
 {
     size_t from = listing->prefix.size;
@@ -153,10 +156,12 @@ static enum ca_code read_page(struct listing *listing, struct ca *ca)
     return CA_OK;
 }
 
-/* Returns true if the page is complete. A full page ends at its last entry. A page also ends at the
- * deadline, unless the scan position equals the name of a folder that has not been listed yet. This
- * can happen if a deleted or unreadable key has a name such as "a/". The next request would pass
- * that name as `after`, and would wrongly skip the whole folder. */
+/* Returns true if the page is complete, because no keys remain, the page is full, or the deadline
+ * has passed.
+ *
+ * The deadline is ignored while the scan position equals the name of a folder that has not been
+ * listed yet. This can happen if a deleted or unreadable key has a name such as "a/". If the page
+ * ended there, the next request would pass "a/" as `after`, and would skip the whole folder. */
 static bool is_done(const struct listing *listing, uint64_t deadline_us)
 {
     struct span position = bytes_span(&listing->position);

@@ -14,8 +14,10 @@ http_step key_tree_start;
  * another folder that will be skipped too. */
 enum { KEY_TREE_ROWS_AFTER_SEEK = 4 };
 
-/* If the position of a scan is inside the folder, moves it past nearly all keys of that folder and
- * returns true. Returns false if `folder` is an empty string. */
+/* Lets a scan skip a folder. `position` is the key after which the scan continues. If it is inside
+ * `folder`, sets it to the folder's name followed by the highest Unicode character, and returns
+ * true. The caller must still skip any keys of the folder that sort after the new position. Returns
+ * false if the position was not changed, for example because `folder` is an empty string. */
 bool key_tree_seek_past(struct span folder, struct bytes *position);
 
 #endif

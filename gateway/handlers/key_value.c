@@ -79,8 +79,9 @@ enum http_next key_value_read_start(struct http_request *request)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Builds the condition that the key still has the version `base`. Returns false if `if-key` is
- * given but does not refer to that version. */
+/* Builds the put's condition, which requires that the key's current version is still the change id
+ * in the parameter `base`. Returns false if the parameter `if-key` is given but does not refer to
+ * the same change id. */
 static bool read_condition(const struct params *params, struct condition *condition)
 {
     uint64_t base = params->number[PARAM_BASE];
@@ -148,9 +149,10 @@ static bool reject_outdated(struct http_request *request, uint64_t current)
     return true;
 }
 
-/* Creates a key. A key that was private when it was deleted stays private. If the node rejects the
- * history query, because the node runs an older version or the gateway lacks permission, the write
- * proceeds without that check. */
+/* Creates a key. If the key existed before and was private when it was deleted, the new value is
+ * marked as private too. Finding this out requires a query of the key's history. A node may reject
+ * the query, because the node runs an older version or the gateway lacks permission. The key is
+ * then treated as if it had not been private. */
 static bool create(struct http_request *request, struct reader *reader, struct ca *ca)
 {
     bool was_private = false;
@@ -160,8 +162,9 @@ static bool create(struct http_request *request, struct reader *reader, struct c
 }
 
 /* Creates, replaces or deletes the key. When a request with an Idempotency-Key is repeated, its
- * first attempt may already have replaced the version `base`. That version is then read from the
- * history, so that the put is encoded as before and the log recognizes the duplicate. */
+ * first attempt may already have replaced the version `base`. In that case, the replaced version is
+ * read from the key's history. The put is therefore identical to the first attempt's put, and the
+ * cluster recognizes it as a duplicate. */
 static bool edit(struct http_request *request, struct reader *reader)
 {
     const char *key = params_string(&request->params, PARAM_KEY);

@@ -1,6 +1,7 @@
 /* key_value.h - GET, PUT and DELETE of /value: reads and writes a key for an editor.
  *
- * A write names the version that it replaces, and takes its metadata from that version. */
+ * A write passes the change id of the version that it replaces in the parameter `base`. The new
+ * value inherits the metadata of that version, such as its tags and content type. */
 #ifndef GATEWAY_HANDLERS_KEY_VALUE_H
 #define GATEWAY_HANDLERS_KEY_VALUE_H
 

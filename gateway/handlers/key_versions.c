@@ -40,7 +40,8 @@ static enum ca_code read_prefix(struct ca *ca, const struct params *params, stru
     if (code != CA_OK)
         return code == CA_TRUNCATED ? CA_OK : code;
     ca_page_info(*page, info);
-    /* If the scan made no backward progress, all earlier matches have been trimmed. */
+    /* The list also ends if the `prev` cursor has not moved back, because all earlier matching
+     * changes have then been trimmed from the log. */
     info->at_end = info->at_start || cursor_parse(SPAN_TEXT(info->prev), &prev) != ERR_NONE ||
                    prev.id <= info->first_id || prev.id > info->scanned_to;
     info->next_before = info->at_end ? 0 : prev.id;

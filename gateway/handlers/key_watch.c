@@ -10,28 +10,33 @@
 
 enum { SYNCED_MS = 5000, STALE_PAUSE_MS = 1000 };
 
-/* The event id that is sent after a reset. When the client reconnects with it, the cursor in the
- * URL is ignored. */
+/* A placeholder event id, which is sent with a `reset` event if the request URL contains a cursor.
+ * If the client reconnects with this id as its Last-Event-ID, the outdated cursor in the URL is
+ * ignored. */
 #define NO_CURSOR "-"
 
 struct key_watch {
-    /* If a node's last reply did not bring the watch up to date, the watch's position is in
-     * `step.resume`, and the cursor in `stream.consumer.position` is empty. */
+    /* The watch's position is normally in `stream.consumer.position`. While the watch needs more
+     * pages from a node to catch up, the position is in `step.resume` instead, and the cursor in
+     * `stream.consumer.position` is empty. */
     struct event_stream stream;
     struct watch_step step;
-    /* The id of the last `synced` event, or of a change that was sent from the ring (the shared
-     * buffer of recent changes) after that event. A later `synced` event must not have a lower
-     * id. */
+    /* The lowest change id that the next `synced` event may report. It is updated with each
+     * `synced` event, and with each change that is sent from the ring (the gateway's shared buffer
+     * of recent changes). */
     uint64_t sent_id;
-    uint64_t synced_ms; /* when the next synced event is due; 0: as soon as possible */
+    uint64_t synced_ms; /* when the next `synced` event is due, or 0 if it is due immediately */
     bool has_cursor;    /* the client would send a cursor if it reconnected */
-    /* True if the node that last confirmed the position was stale (it had no leader), whether or
-     * not the client was told. */
+    /* True if the node that last confirmed the watch's position marked its reply as stale, because
+     * the node had no leader or was catching up. This may be set even though no `synced` event has
+     * reported the staleness to the client. */
     bool was_stale;
     /* True if changes from the ring were sent since the last `synced` event. */
     bool has_ring_changes;
     char synced_cursor[CURSOR_TEXT_MAX]; /* the cursor of the last synced event */
-    bool retries; /* pause before asking a node again, as after a failure or a stale reply */
+    /* True if the watch must pause before its next request to a node, for example after a failed
+     * request or a stale reply. */
+    bool retries;
 };
 
 static struct key_watch *watch_of(const struct http_request *request)
@@ -103,8 +108,9 @@ static bool take_change(void *owner, const struct ring_item *item)
 /* Adds the matching changes from the ring to the stream. Also adds a `synced` event if one is due
  * and a node has confirmed a position between `sent_id` and the watch's position.
  *
- * The ring is not used while the node is stale. A stale node withholds some changes from watches,
- * but the ring contains every change that the node applies. */
+ * The ring is not used while `was_stale` is set. A node that is catching up withholds outdated
+ * changes from watches. The ring still receives those changes, so reading the ring would pass them
+ * on to the client. */
 static enum ring_state read_ring(struct http_request *request)
 {
     struct key_watch *watch = watch_of(request);
@@ -136,8 +142,9 @@ static void add_changes(struct http_request *request, const struct ca_page *page
     }
 }
 
-/* Asks the node what follows the last `synced` event, as if the watch had not read from the ring
- * since then. Returns true if the node is stale and delivers changes anyway. */
+/* Returns true if the node is stale but is not withholding changes from watches. To find out, this
+ * requests the changes after the last `synced` event again, although the watch has already sent
+ * some of them from the ring, and checks whether the node delivers anything. */
 static bool delivers_stale_changes(const struct key_watch *watch, struct ca *ca)
 {
     struct watch_step probe = {.prefix = watch->step.prefix, .limit = 1};
@@ -208,8 +215,8 @@ static void continue_watch(struct http_request *request, struct reader *reader)
 }
 
 /* Asks a node to confirm the position of an idle watch. One reply serves all idle watches, so only
- * one watch asks at a time. Otherwise they would occupy all threads while the nodes do not
- * reply. */
+ * one watch asks at a time. Without this limit, idle watches would occupy all reader threads
+ * whenever the nodes are unresponsive. */
 static void confirm(struct http_request *request, struct reader *reader)
 {
     bool *confirms = &request->gateway->confirms;
@@ -279,8 +286,9 @@ static bool begin(struct http_request *request, struct reader *reader)
 }
 
 /* Reads the start position from Last-Event-ID or `cursor`. Sets an error reply and returns false if
- * it is malformed. Unless the token may read everything, the hash in the cursor is ignored, because
- * the reply would let the client verify a guessed hash. */
+ * the position is malformed. The log hash in the cursor is ignored unless the token may read
+ * everything. Otherwise a client could guess changes that it may not read, compute their hash, and
+ * learn from the reply whether it guessed right. */
 static bool read_start(struct http_request *request, struct ring_position *start)
 {
     const char *last = http_request_header(request, "Last-Event-ID");

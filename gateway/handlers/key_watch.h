@@ -5,9 +5,9 @@
  * caught up, it takes further changes from the gateway's shared buffer of recent changes
  * (change_ring.h).
  *
- * A `synced` event tells the client that it has all changes up to a given id. A node must first
- * confirm that this id is the end of a put. Watches share these confirmations through the same
- * buffer, so most watches need not query a node. */
+ * A `synced` event tells the client that it has all changes up to a given id. Before the event is
+ * sent, a node must confirm that this id does not lie in the middle of a put with several changes.
+ * The shared buffer also caches these confirmations, so most watches need not query a node. */
 #ifndef GATEWAY_HANDLERS_KEY_WATCH_H
 #define GATEWAY_HANDLERS_KEY_WATCH_H
 

@@ -4,8 +4,9 @@
 
 #include "gateway/http/http_request.h"
 
-/* GET / returns relative links. A request for the gateway's path prefix without a trailing slash,
- * or for /diagnostics, returns absolute URLs, which clients of the earlier Go program expect. */
+/* GET / returns relative links. GET /diagnostics returns absolute URLs, because clients of the
+ * earlier Go implementation of changeagent expect them. If the gateway is served under a path
+ * prefix, GET /PREFIX without a trailing slash also returns absolute URLs. */
 http_step links_root_start, links_diagnostics_start;
 
 #endif

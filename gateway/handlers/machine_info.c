@@ -18,8 +18,9 @@ static bool read_states(const struct params *params, uint32_t *states)
            machine_state_parse_set(params->text[PARAM_STATE], states);
 }
 
-/* Hides member names, and releases that the token may not read, from a token with limited
- * permissions. The other routes hide them from such a token too. */
+/* Removes from `list` what a token with limited permissions must not see: the names of cluster
+ * members, and any release whose keys the token may not read. The other routes hide the same
+ * information. */
 static void hide_from_limited_token(struct machine_list *list, const struct rights *rights)
 {
     for (uint32_t i = 0; i < list->presence.gap_count; i++) {

@@ -13,12 +13,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The maximum number of prefixes with their own machine metrics, not counting "(other)". */
+/* Machine metrics are reported separately for at most this many watched prefixes. The remaining
+ * prefixes are summed under the label "(other)". */
 enum { PREFIXES_MAX = 50 };
 
 static const struct metric_labels no_labels;
 
-/* Returns the value of a counter, or NAN if the node lacks it, as older versions may. */
+/* Returns the value of a counter, or NAN if the node does not report the counter. Nodes that run an
+ * older version may lack some counters. */
 static double counter(const struct ca_status *state, const char *process, const char *name)
 {
     uint64_t value;
@@ -55,7 +57,8 @@ static uint32_t count_conflicts(const struct node_watch *watch, const struct ca_
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
-/* What the values of metrics.def are computed from. Each kind of metric uses its own fields. */
+/* The inputs to the value expressions in metrics.def. Each kind of metric uses only some of the
+ * fields. */
 struct source {
     struct metric_labels labels;
     const struct node_watch *watch;
@@ -293,8 +296,9 @@ static bool is_duplicate(const struct watched_node *node, const struct source *o
     return false;
 }
 
-/* Appends to `nodes` each node that was queried and whose `replied` flag equals the argument
- * `replied`. Returns the new count. */
+/* Appends nodes that the gateway has queried to `nodes`, which already has `count` entries. The
+ * argument `replied` selects either the nodes that replied or the nodes that did not. Returns the
+ * new count. */
 static uint32_t list_nodes(const struct node_watch *watch, bool replied, struct source *nodes,
                            uint32_t count)
 {
@@ -308,8 +312,8 @@ static uint32_t list_nodes(const struct node_watch *watch, bool replied, struct 
     return count;
 }
 
-/* Adds the metrics of each node. A node that does not reply has only `up`, which is the first
- * metric. */
+/* Adds the metrics of each node. For a node that does not reply, only the metric `up` is added. It
+ * is the first entry of node_metrics. */
 static void add_nodes(const struct metrics_text *text, const struct node_watch *watch)
 {
     struct source nodes[WATCH_NODES_MAX];
@@ -344,8 +348,9 @@ static int compare_sizes(const void *one, const void *other)
     return a->total != b->total ? (a->total < b->total ? 1 : -1) : strcmp(a->prefix, b->prefix);
 }
 
-/* Fills `groups` with the largest machine groups, followed by one entry that sums up any remaining
- * groups. Returns the number of entries. */
+/* Fills `groups` with up to PREFIXES_MAX of the largest groups, where a group is the set of
+ * machines that watch one prefix. Any remaining groups are summed into a final entry named
+ * "(other)". Returns the number of entries. */
 static uint32_t choose_groups(const struct machine_list *list, struct machine_group *groups)
 {
     static const char other_name[] = "(other)";
@@ -433,7 +438,8 @@ static bool read_summary(struct http_request *request, struct reader *reader)
     finish(request, summary, machines);
     machine_cache_release(machines);
     if (!summary->is_complete)
-        reader_reset(reader); /* the handle may refer to a log that has been replaced */
+        /* Close the cluster handle, because it may refer to a log that has been replaced. */
+        reader_reset(reader);
     return true;
 }
 

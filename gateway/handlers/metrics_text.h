@@ -1,6 +1,6 @@
 /* metrics_text.h - writes metrics as OpenMetrics or in the text format 0.0.4 of Prometheus.
  *
- * Which metrics exist is in metrics.def. */
+ * The metrics themselves are defined in metrics.def. */
 #ifndef GATEWAY_HANDLERS_METRICS_TEXT_H
 #define GATEWAY_HANDLERS_METRICS_TEXT_H
 
@@ -21,7 +21,7 @@ struct metrics_text {
 
 enum { METRIC_LABELS_MAX = 4 };
 
-/* The values are borrowed, and may contain any character. */
+/* The labels of a sample. Label values are borrowed, and may contain any character. */
 struct metric_labels {
     struct {
         const char *name;
@@ -34,7 +34,8 @@ struct metric_labels {
 struct metric_labels metric_labels_with(struct metric_labels labels, const char *name,
                                         struct span value);
 
-/* Begins a metric. All its samples must follow before the next one begins. */
+/* Writes the TYPE and HELP lines of a metric. Add all samples of this metric before beginning the
+ * next metric. */
 void metrics_text_begin(const struct metrics_text *text, const struct metric *metric);
 
 /* Adds a sample, unless `value` is NAN. `suffix` is appended to the name, as in "_bucket". */

@@ -13,8 +13,9 @@ struct examination {
 
 /* ---- findings -------------------------------------------------------------------------------- */
 
-/* Sets the log hash of each node whose last change id equals that of the reference node (see
- * doctor_reference), so that the checks can verify that these hashes agree. */
+/* Copies the nodes' log hashes into `nodes[i].hash`, so that the checks can verify that the logs
+ * agree. Hashes are comparable only at the same change id, so a node's hash is copied only if its
+ * last change id equals that of the reference node (see doctor_reference). */
 static void set_hashes(struct doctor_node *nodes, uint32_t count)
 {
     uint32_t reference = doctor_reference(nodes, count);
@@ -48,7 +49,8 @@ static void examine(const struct node_watch *watch, struct doctor_facts facts,
 }
 
 /* Adds a warning that the machine states cannot be read, so that the fleet does not appear healthy.
- * The warning is omitted if there is already a DOCTOR_BAD finding, which explains more. */
+ * The warning is omitted if a severe (DOCTOR_BAD) finding already exists, because that finding is
+ * more informative. */
 static void judge_unread_machines(struct doctor_findings *findings)
 {
     if (findings->worst != DOCTOR_BAD)

@@ -1,4 +1,6 @@
-/* page_files.h - serves the compiled-in files of the console, and the links of GET /. */
+/* page_files.h - serves the files of the web console, which are compiled into the program. GET /
+ * returns the console's page to a client that prefers HTML, and a JSON object of links
+ * otherwise. */
 #ifndef GATEWAY_HANDLERS_PAGE_FILES_H
 #define GATEWAY_HANDLERS_PAGE_FILES_H
 

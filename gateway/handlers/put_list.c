@@ -21,8 +21,9 @@ enum {
     RETRY_MS = 1000,
 };
 
-/* Writes `previousId`: the change id at which the keys can be read as they were just before the
- * time `ts`. Such a read can be possible even if the preceding put has been trimmed. */
+/* Writes the field `previousId` for a put with the timestamp `ts` whose preceding put was not
+ * found, possibly because the log was trimmed. The state of the keys just before `ts` may still be
+ * readable. If so, `previousId` is the change id of that state. Otherwise the field is omitted. */
 static enum ca_code write_point_before(struct json_out *json, const struct put_history *history,
                                        uint64_t ts)
 {
@@ -37,7 +38,8 @@ static enum ca_code write_point_before(struct json_out *json, const struct put_h
 }
 
 /* Writes the fields of `put`, and then overwrites `*put` with the preceding put. The preceding put
- * determines `previousId`, where a diff starts. */
+ * is needed for the field `previousId`, the change id that a client compares against to see what
+ * `put` changed. */
 static enum ca_code write_put(struct json_out *json, struct put_history *history,
                               struct put_summary *put, struct version_names *names)
 {
@@ -69,8 +71,9 @@ static bool read_puts(struct http_request *request, struct reader *reader)
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "puts", '[');
-    /* A publish that spans several puts is listed as one item. Puts that other clients made in the
-     * middle of it must be on the same page, even if that exceeds the page limit. */
+    /* A publish that spans several puts is listed as one item. Any puts that other clients made
+     * during the publish must be on the same page as the publish, even if the page then exceeds its
+     * limit. */
     for (uint32_t room = params_limit(params); put.count > 0 && (room > 0 || put.last_id > next);) {
         next = next == 0 ? put.first_id : min_u64(next, put.first_id);
         json_out_begin(&json, NULL, '{');
@@ -87,12 +90,12 @@ static bool read_puts(struct http_request *request, struct reader *reader)
     return true;
 }
 
-/* ---- the latest puts that watchers follow ---------------------------------------------------- */
+/* ---- rollouts: the latest puts to watched prefixes ------------------------------------------- */
 
 struct latest {
     struct followed_put {
-        const char *prefix; /* borrowed from the consumers */
-        uint64_t last_id;   /* 0: the slot is unused */
+        const char *prefix; /* borrowed from the list of consumers */
+        uint64_t last_id;   /* the id of the put's last change, or 0 if the slot is unused */
     } at[ROLLOUTS_MAX];     /* newest first */
     bool is_complete;
 };
@@ -126,9 +129,10 @@ struct watched_prefix {
     uint64_t watchers, position; /* the number of watchers, and their highest position */
 };
 
-/* Orders prefixes by number of watchers, and then by position, both descending. The search may run
- * out of time, so a prefix that a whole fleet watches must precede the prefixes of single machines.
- * A high position suggests a recent put. */
+/* Sorts prefixes into the order in which find_latest searches them for puts. The search may run out
+ * of time, so prefixes with more watchers come first: a prefix that a whole fleet watches matters
+ * more than the prefix of a single machine. Ties go to the higher watcher position, because a high
+ * position suggests a recent put. */
 static int compare_watched(const void *left, const void *right)
 {
     const struct watched_prefix *one = left, *other = right;
@@ -170,8 +174,8 @@ static enum ca_code find_latest(struct latest *latest, struct ca *ca,
     return code;
 }
 
-/* Writes how many machines are silent, unhealthy and so on. As in `changeagent rollout`, these
- * conditions do not affect the result of the rollout. */
+/* Writes the object `conditions`, which has the number of machines in each of the states listed
+ * below. As in `changeagent rollout`, these counts do not affect the result of the rollout. */
 static void write_conditions(struct json_out *json, const struct consumer_states *states,
                              struct machine_cache *cache)
 {
@@ -257,9 +261,9 @@ static void write_kept(const struct kept_rollouts *kept, const struct ca_head *h
     json_out_end_line(json, '}');
 }
 
-/* Replies with the latest rollouts, from the cache if it is valid. The head of the log is read even
- * then, so that a cached list is not shown while the cluster is down, and is not marked as complete
- * after a newer put was written. */
+/* Replies with the latest rollouts, using the cached list if it has not expired. The head of the
+ * log is read even on a cache hit, for two reasons. The request must fail while the cluster is
+ * down, and the cached list must not be marked as complete if a newer put has been written. */
 static bool read_rollouts(struct http_request *request, struct reader *reader)
 {
     struct kept_rollouts *kept = &request->gateway->rollouts;

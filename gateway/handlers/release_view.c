@@ -19,7 +19,8 @@ static const char *prefix_of(const struct http_request *request)
     return params_string(&request->params, PARAM_PREFIX);
 }
 
-/* Replies with 409. Always returns true, which the calling job returns. */
+/* Replies with 409. Always returns true, which is the value that a read job (read_job.h) returns
+ * when its reply is ready. */
 static bool conflict(struct http_request *request, const char *reason)
 {
     http_reply_error(&request->reply, HTTP_CONFLICT, ERR_PRECONDITION, "%s", reason);
@@ -74,8 +75,9 @@ static void write_members(struct json_out *json, const struct release *release)
     json_out_end(json, '}');
 }
 
-/* Returns the value of the field `revert`, which says whether a machine has reverted. Returns NULL
- * unless the release was aborted and the machine may have switched to it. */
+/* Returns the value of the JSON field `revert`, which says whether a machine has gone back to its
+ * previous version after the release was aborted. Returns NULL if the release was not aborted, or
+ * if the machine never switched to the release. */
 static const char *name_return(const struct release_plan *plan, const struct release_report *report)
 {
     static const char *const names[] = {[RELEASE_RETURN_NEEDLESS] = NULL,
@@ -128,8 +130,8 @@ static const char *const conditions[] = {
 
 struct row {
     const char *name;
-    /* NULL if the release plan lists the machine, but the machine's consumer entry has since been
-     * removed. */
+    /* The machine's latest report. NULL if the release plan lists the machine, but the machine is
+     * no longer registered as a consumer. */
     const struct release_report *report;
     uint32_t condition, stage;
 };
@@ -249,9 +251,9 @@ static bool read_status(struct http_request *request, struct reader *reader)
     return true;
 }
 
-/* ---- the record ------------------------------------------------------------------------------ */
+/* ---- releases recorded in the log ------------------------------------------------------------ */
 
-/* Writes the fields of a release record. As with other changes, the writer's name is shown only to
+/* Writes the fields of a release record. As in the other routes, the writer's name is shown only to
  * a token that may read everything. */
 static void write_record(struct json_out *json, const struct http_request *request,
                          const struct release_record *record)
@@ -453,8 +455,8 @@ void release_view_write_progress(struct json_out *json, const struct unfinished 
         return;
     json_out_number(json, "stage", publish->stage);
     json_out_number(json, "stageCount", publish->stage_count);
-    /* `passed` is false while an approval is pending, so that a script that promotes passed
-     * releases does not skip the approval. */
+    /* `passed` is false while an approval is pending. Otherwise, a script that promotes a release
+     * as soon as `passed` is true would bypass the approval. */
     json_out_flag(json, "passed", publish->has_passed && !publish->awaits_approval);
     json_out_flag(json, "awaitsApproval", publish->awaits_approval);
 }

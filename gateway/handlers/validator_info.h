@@ -1,4 +1,5 @@
-/* validator_info.h - GET /validators: the validators, with what the leader knows about them. */
+/* validator_info.h - GET /validators: lists the validators, with the state and the request counters
+ * that the leader reports for each validator. */
 #ifndef GATEWAY_HANDLERS_VALIDATOR_INFO_H
 #define GATEWAY_HANDLERS_VALIDATOR_INFO_H
 

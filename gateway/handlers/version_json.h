@@ -1,6 +1,7 @@
 /* version_json.h - writes versions of keys, and differences between them, as JSON.
  *
- * A version is a change without its data, but with its size, writer and message. */
+ * A version describes one change of a key. It has the change's metadata, including the data size,
+ * the writer and the message, but not the data itself. */
 #ifndef GATEWAY_HANDLERS_VERSION_JSON_H
 #define GATEWAY_HANDLERS_VERSION_JSON_H
 
@@ -17,7 +18,8 @@ struct version_names {
     const struct rights *rights;
 };
 
-/* Writes the fields of a version into the current JSON object. `names` may be NULL. */
+/* Writes the fields of a version into the current JSON object. If `names` is NULL, the writer's
+ * name is omitted. */
 void version_json_fields(struct json_out *json, const struct ca_row *row,
                          struct version_names *names);
 

@@ -1,4 +1,4 @@
-/* client_id.h - the number by which the gateway tells its clients apart. */
+/* client_id.h - derives a numeric client id from a token, a certificate or a source address. */
 #ifndef GATEWAY_HTTP_CLIENT_ID_H
 #define GATEWAY_HTTP_CLIENT_ID_H
 
@@ -11,7 +11,8 @@ uint64_t client_id_of_token(const struct rights *rights);
 /* The connection must have a valid client certificate. */
 uint64_t client_id_of_certificate(struct MHD_Connection *connection);
 
-/* All IPv6 addresses of one /64 network are one client, because a host can choose among them. */
+/* Returns the id for the connection's source address. All IPv6 addresses in the same /64 network
+ * get the same id, because a single host can use any address in its network. */
 uint64_t client_id_of_address(struct MHD_Connection *connection);
 
 #endif

@@ -36,7 +36,8 @@ static uint64_t unit_ns(struct span name)
     return 0;
 }
 
-/* Takes a number and its unit, and adds them to `total_ns`. */
+/* Consumes one component of a duration, such as "1.5h", from `rest`, and adds its length to
+ * `*total_ns`. Returns false if the component is malformed or the total overflows. */
 static bool take_part(struct span *rest, uint64_t *total_ns)
 {
     struct span fraction = take_run(rest, true);

@@ -12,9 +12,9 @@ enum { CONSUL_WAIT_DEFAULT_MS = 5 * 60000, CONSUL_WAIT_MAX_MS = 10 * 60000 };
 
 /* A zeroed struct is empty. Each span points into `texts` and is followed by a NUL. */
 struct consul_params {
-    /* The rest of the path: a key without leading slashes, a session's ID or a node's name. It is
-     * UTF-8 without NUL, and has at most 1024 bytes. A key is empty only for `recurse` and `keys`.
-     */
+    /* The part of the path after the route's fixed prefix: a key without leading slashes, a session
+     * ID or a node name. It is UTF-8 without NUL, and has at most 1024 bytes. A key may be empty
+     * only if the request has the parameter `recurse` or `keys`. */
     struct span key;
     struct span separator, datacenter; /* empty if not given */
     struct span acquire, release;      /* a session's ID, which is not validated */
@@ -23,31 +23,34 @@ struct consul_params {
     uint64_t flags, cas;
     bool raw, recurse, keys, stale, pretty;
     bool has_cas, has_acquire, has_release; /* at most one of these flags is set */
-    /* If the path has an empty, `.` or `..` segment, this is the normalized, percent-encoded path
-     * to which the client is redirected, and no parameter has been read. Otherwise it is empty. */
+    /* The normalized, percent-encoded path to which the client must be redirected. It is set only
+     * if the request path has an empty, `.` or `..` segment. In that case, the query parameters are
+     * not parsed. */
     struct bytes clean_path;
-    /* For a transaction: the error in its read options, if any. The error is reported only if the
-     * transaction is read-only. */
+    /* For a transaction, the error message if a parameter that controls reads, such as `stale` or
+     * `wait`, is invalid. The error is reported only if the transaction is read-only. */
     struct bytes read_error;
     struct bytes texts;
 };
 
-/* Reads path and query, which are still encoded, and rejects conflicting parameters and a missing
- * key. Returns ERR_BAD_REQUEST with the reason in `wrong`. */
+/* Parses `path` and `query`, which are still percent-encoded. Returns ERR_BAD_REQUEST, with the
+ * error message in `wrong`, if a value is invalid, parameters conflict, or the key is missing. */
 MUST_USE enum err consul_params_read(struct consul_params *params, const struct route *route,
                                      struct span path, struct span query,
                                      char wrong[PARAMS_WRONG_MAX]);
 
 void consul_params_close(struct consul_params *params);
 
-/* Appends the decoded parameter `token`, if there is one. */
+/* Appends the decoded value of the query parameter "token" to `token`, if the parameter is
+ * given. */
 void consul_params_token(struct span query, struct bytes *token);
 
-/* Removes the leading slashes of a key or prefix. Returns NULL, or the reason why it is invalid. */
+/* Removes the leading slashes of a key or prefix. Returns NULL if the result is valid, and an error
+ * message otherwise. */
 const char *consul_key_normalize(struct span *key);
 
 /* Parses a duration in Go's syntax, such as 1m30s, 0.001s, -5s or 0. Returns false if it is
- * malformed or does not fit. */
+ * malformed or does not fit into `*ns`. */
 bool consul_duration_parse(struct span text, int64_t *ns);
 
 #endif

@@ -1,9 +1,9 @@
 /* http_clients.h - PURE: tracks the open connections and the resource usage of each client.
  *
- * A client is a token, a client certificate or a source address; client_id.h gives it a number. A
- * client is tracked for as long as it has a connection. A connection is busy while it has an
- * admitted request, and idle otherwise, even if it is sending headers. Limits are applied in
- * admission.h. */
+ * A client is identified by its token, its certificate or its source address (client_id.h). A
+ * client is tracked for as long as it has a connection. The limits are enforced in admission.h,
+ * which admits or rejects each request. A connection is busy while it serves an admitted request.
+ * At all other times it counts as idle, even while the client is sending request headers. */
 #ifndef GATEWAY_HTTP_HTTP_CLIENTS_H
 #define GATEWAY_HTTP_HTTP_CLIENTS_H
 
@@ -22,7 +22,8 @@ struct http_connection {
 
 struct http_client {
     uint64_t id;
-    uint64_t used[HTTP_LIMIT_COUNT]; /* how much of each limit its admitted requests use */
+    /* For each limit, the amount that the client's admitted requests currently use. */
+    uint64_t used[HTTP_LIMIT_COUNT];
     uint32_t connections, idle;
     struct http_connection *oldest, *newest; /* the ends of the list of idle connections */
     struct hash_link link;
@@ -34,11 +35,11 @@ struct http_clients {
     uint32_t connections, busy;
 };
 
-/* Gives a new or idle connection to the client with this id. */
+/* Assigns a new or idle connection to the client with this id. */
 void http_clients_assign(struct http_clients *clients, struct http_connection *connection,
                          uint64_t id);
 
-/* Does nothing if the connection belongs to no client. */
+/* Removes a connection from its client. Does nothing if the connection belongs to no client. */
 void http_clients_remove(struct http_clients *clients, struct http_connection *connection);
 
 void http_clients_set_busy(struct http_clients *clients, struct http_connection *connection,

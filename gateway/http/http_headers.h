@@ -12,8 +12,8 @@ struct http_headers {
 };
 
 /* Adds one header line, without the whitespace around its value. If a list-valued header such as
- * Accept is repeated, its values are joined with commas. Returns NULL, or the reason why the
- * request must be rejected. */
+ * Accept is repeated, its values are joined with commas. Returns NULL on success, or the reason why
+ * the request must be rejected. */
 const char *http_headers_add(struct http_headers *headers, const char *name, const char *value);
 
 /* Returns a borrowed value, or NULL if the header is absent. The name must be in the table of
@@ -22,9 +22,9 @@ const char *http_headers_get(const struct http_headers *headers, const char *nam
 
 void http_headers_close(struct http_headers *headers);
 
-/* Returns true if the Accept header, which may be NULL, explicitly lists the media type `type` with
- * at least the weight of the default type `usual`. Wildcards are ignored, so they select the
- * default type. */
+/* Returns true if the client prefers the media type `type` to the default type `usual`. The Accept
+ * header must list `type` explicitly, with a weight (q value) that is positive and at least as high
+ * as the weight of `usual`. Wildcards are ignored. Returns false if `accept` is NULL. */
 bool http_headers_prefer(const char *accept, const char *type, const char *usual);
 
 /* Returns true if a Content-Type, which may be NULL, is application/json. Requiring this type

@@ -18,7 +18,8 @@ struct http_limits {
     uint64_t at[HTTP_LIMIT_COUNT]; /* 0 if the limit is not set */
 };
 
-/* Sets the limit that a word such as streams=100 names. Returns false if the word is invalid. */
+/* Parses a setting of the form NAME=VALUE, such as streams=100, and stores the value in `limits`.
+ * Returns false if the name or the value is invalid. */
 bool http_limits_parse(struct http_limits *limits, struct span word);
 
 /* Writes the message for a client that has reached a limit. `token` is the name of its token, or

@@ -26,10 +26,11 @@ static void report_hangups(struct http_loop *loop)
     }
 }
 
-/* Returns true if a request should be resumed in a later pass, because its token has used up its
- * share of this pass and another token is active. libmicrohttpd serves all resumed requests before
- * it looks for new ones, so thousands of long polls of one token that end together would otherwise
- * delay the other tokens. */
+/* Returns true if a request should be resumed in a later pass of the event loop. This is the case
+ * if RESUMED_PER_PASS requests with the same token were already resumed in this pass, and another
+ * token is active. libmicrohttpd serves all resumed requests before it looks for new requests.
+ * Without this limit, thousands of one token's long polls could end at the same time and delay the
+ * requests of all other tokens. */
 static bool must_defer(struct http_loop *loop, struct rights *rights, uint64_t now_ms)
 {
     if (rights == NULL)
@@ -68,8 +69,8 @@ static void resume_all(struct http_loop *loop)
     }
 }
 
-/* Restarts the timeouts of the idle connections that are due. libmicrohttpd restarts a timeout when
- * it is set to 0 and then to a nonzero value. */
+/* Restarts the timeout of each idle connection that is due for a restart (keep_alive.h). Setting a
+ * timeout to 0 and then to a nonzero value makes libmicrohttpd restart the timer. */
 static void restart_timeouts(struct http_loop *loop)
 {
     struct MHD_Connection *connection;

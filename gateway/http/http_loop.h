@@ -1,8 +1,9 @@
 /* http_loop.h - the thread that runs libmicrohttpd.
  *
- * The library's own thread is not used, for two reasons. After a full batch of 128 epoll events it
- * waits for more before it serves any, and it does not watch the socket of a suspended request, so
- * it does not notice that the client has gone. */
+ * The library's own thread is not used, for two reasons. First, when that thread receives a full
+ * batch of 128 epoll events, it waits for further events before it handles the batch. Second, it
+ * does not watch the socket of a suspended request, so it does not notice when the client
+ * disconnects. */
 #ifndef GATEWAY_HTTP_HTTP_LOOP_H
 #define GATEWAY_HTTP_HTTP_LOOP_H
 
@@ -19,14 +20,14 @@ struct http_loop {
     struct worker worker;
     struct lingering lingering;
     struct keep_alive keep_alive;
-    struct queue resumed;         /* requests that other threads have given back */
+    struct queue resumed;         /* requests passed to http_loop_resume */
     struct http_request *delayed; /* requests suspended until their due_us, the earliest first */
     /* Requests that are postponed to a later pass of the loop, because too many requests with the
      * same token became ready at the same time. */
     struct http_request *deferred, *last_deferred;
     struct cpu_activity activity; /* tracks which tokens recently had requests resumed */
     uint64_t passes;
-    int hangups; /* epoll descriptor with the sockets of the watched requests */
+    int hangups; /* epoll descriptor for the sockets registered with http_loop_watch */
     bool stops;  /* accessed atomically */
 };
 
@@ -34,7 +35,8 @@ struct http_loop {
  * ERR_SYSTEM if a descriptor or the thread cannot be created. */
 MUST_USE enum err http_loop_open(struct http_loop *loop, struct MHD_Daemon *daemon);
 
-/* Ends the thread, but not the daemon. No request may be suspended. */
+/* Stops the thread, but not the libmicrohttpd daemon. Call this only when no request is
+ * suspended. */
 void http_loop_close(struct http_loop *loop);
 
 /* Resumes a suspended request. Any thread may call this. */
@@ -49,7 +51,8 @@ void http_loop_delay(struct http_loop *loop, struct http_request *request, uint6
 void http_loop_watch(struct http_loop *loop, struct http_request *request);
 void http_loop_unwatch(struct http_loop *loop, struct http_request *request);
 
-/* Discards what the client still sends after its connection is closed; see lingering.h. */
+/* Keeps the request's socket open after libmicrohttpd has closed the connection, and discards any
+ * further input from the client. See lingering.h for the reason. */
 void http_loop_linger(struct http_loop *loop, struct http_request *request);
 
 #endif

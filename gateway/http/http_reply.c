@@ -105,7 +105,7 @@ static const struct {
     {ERR_UNKNOWN_VERB, HTTP_NOT_IMPLEMENTED},
 };
 
-/* Errors are compared by name, because newer servers may use different numbers. */
+/* Errors are compared by name, because newer servers may assign different numeric codes to them. */
 enum http_status http_status_of(const struct ca_error *error)
 {
     if (error->code == CA_OPEN && strcmp(error->name, err_name(ERR_QUOTA)) != 0)

@@ -1,6 +1,8 @@
 /* http_reply.h - PURE: the reply to a request: status, headers, body.
  *
- * Every error is {"error":"sentence with advice","code":"E_…","outcome":"none, open or final"}. */
+ * The body of an error reply is a JSON object. Its field "error" is a message with advice, and
+ * "code" is a name such as E_DENIED. Its field "outcome" is "none", "open" or "final", as in enum
+ * err_outcome; "open" means that a write may or may not have taken effect. */
 #ifndef GATEWAY_HTTP_HTTP_REPLY_H
 #define GATEWAY_HTTP_HTTP_REPLY_H
 
@@ -55,24 +57,26 @@ struct http_shared_body {
 struct http_reply {
     unsigned status; /* 0 means 200 */
     struct bytes body;
-    struct http_shared_body *shared; /* if not NULL, it is sent instead of `body`, which is empty */
+    /* If not NULL, this shared body is sent, and `body` is empty. */
+    struct http_shared_body *shared;
     char type[CHANGE_CTYPE_MAX + 1]; /* the content type; empty means application/json */
-    char etag[32], allow[64];        /* header values; an empty header is omitted */
+    char etag[32], allow[64];        /* the ETag and Allow headers; omitted if empty */
     char cursor[CURSOR_TEXT_MAX];    /* the cursor of the key that was read, or empty */
     struct bytes location;           /* the NUL-terminated Location header, or empty */
-    /* The body is a file of the console, which may load the gateway's scripts and styles. */
+    /* True if the body is a file of the web console. The reply then gets a Content-Security-Policy
+     * that permits loading the gateway's scripts and styles. */
     bool is_page;
-    bool is_stale;        /* the data came from a node that knew it may lag */
-    uint32_t retry_after; /* in seconds; 0 omits the header */
-    struct bytes reason;  /* the error message; empty for other replies */
+    bool is_stale;        /* the node that supplied the data marked it as possibly outdated */
+    uint32_t retry_after; /* the Retry-After header in seconds; omitted if 0 */
+    struct bytes reason;  /* the error message; empty if the reply is not an error */
     bool is_open;         /* the error concerns a write whose outcome is unknown */
     struct consul_headers consul;
 };
 
 void http_reply_close(struct http_reply *reply);
 
-/* Replaces `to` by a copy of `from`. With `shares`, both replies refer to the same body, which must
- * not change. */
+/* Replaces `to` with a copy of `from`. If `shares` is true, the body is not copied: both replies
+ * refer to the same body, which must not be modified afterwards. */
 void http_reply_copy(struct http_reply *to, struct http_reply *from, bool shares);
 
 /* Drops a reference to a struct http_shared_body, which may be NULL. */

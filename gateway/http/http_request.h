@@ -1,8 +1,9 @@
 /* http_request.h - one request, from its first line to the end of its reply.
  *
- * A request belongs to the thread of libmicrohttpd, which calls its `step`. A step that needs the
- * cluster hands the request to another thread and returns HTTP_WAITS: from then on it belongs to
- * that thread, until http_request_resume gives it back for the next step. */
+ * A request is handled in steps. It is normally owned by the thread of libmicrohttpd, which calls
+ * the function in `request->step`. A step that needs the cluster hands the request to another
+ * thread and returns HTTP_WAITS. The other thread then owns the request until it calls
+ * http_request_resume, after which the next step runs. */
 #ifndef GATEWAY_HTTP_HTTP_REQUEST_H
 #define GATEWAY_HTTP_HTTP_REQUEST_H
 
@@ -38,18 +39,25 @@ struct http_request {
     struct span path, query;
     struct http_headers headers;
     bool began, refused, is_head, is_http_1_0;
-    bool skips_body; /* the reply is sent without reading the body, and ends the connection */
-    bool closes;     /* the connection ends after the reply */
-    bool has_body;   /* the body has been received completely */
-    bool has_reply;  /* the reply is ready, but sending it was delayed */
-    bool is_large_write, is_write_counted; /* see token_cpu_begin_write */
-    uint64_t due_us;                       /* when a delayed reply is to be sent */
-    struct http_connection *socket;        /* used only by the thread of libmicrohttpd */
-    /* The id of the client. admission.h sets this field and the next three. */
+    /* True if the reply is sent without reading the request body. The connection is then closed. */
+    bool skips_body;
+    bool closes;    /* the connection ends after the reply */
+    bool has_body;  /* the body has been received completely */
+    bool has_reply; /* the reply is ready, but sending it was delayed */
+    /* `is_large_write` marks a large write that is subject to throttling. `is_write_counted` is
+     * true if the write was charged to the token's CPU budget in advance
+     * (token_cpu_begin_write). */
+    bool is_large_write, is_write_counted;
+    uint64_t due_us;                /* when a delayed reply is to be sent */
+    struct http_connection *socket; /* used only by the thread of libmicrohttpd */
+    /* The id of the client (client_id.h). The admission checks (admission.h) set `client`,
+     * `limits`, `used` and `over_limit`. */
     uint64_t client;
     struct http_limits limits;
     uint64_t used[HTTP_LIMIT_COUNT];
-    struct bytes over_limit; /* why a stream cannot begin, or empty if it can */
+    /* The error message if an event stream cannot begin because a limit is reached, or else
+     * empty. */
+    struct bytes over_limit;
     const struct route *route;
     struct params params;
     bool is_consul; /* the path is under /v1/ */

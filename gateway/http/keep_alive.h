@@ -1,10 +1,13 @@
 /* keep_alive.h - PURE: decides when to restart the timeout of an idle connection.
  *
- * libmicrohttpd uses the same timeout for stalled requests and for idle connections, and each pass
- * of its loop scans all connections that have a custom timeout. To avoid that cost, an idle
- * connection keeps the short default timeout, which is restarted several times so that it finally
- * expires KEEP_ALIVE_MS after the last reply. HTTP clients drop idle connections sooner than that,
- * so they do not send a write on a connection that the gateway is closing. */
+ * libmicrohttpd uses the same timeout for stalled requests and for idle connections, but idle
+ * connections should stay open longer. Giving them a custom timeout would be slow, because each
+ * pass of the library's loop scans all connections with a custom timeout. Instead, an idle
+ * connection keeps the short default timeout, and the gateway restarts the timeout several times.
+ * The connection finally expires KEEP_ALIVE_MS after its last reply.
+ *
+ * KEEP_ALIVE_MS is longer than the idle timeout of HTTP clients. The client therefore closes the
+ * connection first, and does not send a write just as the gateway is closing the connection. */
 #ifndef GATEWAY_HTTP_KEEP_ALIVE_H
 #define GATEWAY_HTTP_KEEP_ALIVE_H
 

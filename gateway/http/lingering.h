@@ -23,7 +23,8 @@ struct lingering {
     uint32_t count;
 };
 
-/* Keeps a duplicate of the socket. If there is no room, the oldest one is closed. */
+/* Duplicates `fd` to keep its socket open. If LINGERING_MAX sockets are already being kept, closes
+ * the oldest socket first. */
 void lingering_add(struct lingering *lingering, int fd);
 
 /* Fills in one entry of `fds` for each socket, and returns the number of entries. */

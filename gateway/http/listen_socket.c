@@ -10,8 +10,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* Limits the unsent data that the kernel buffers for a socket. The server sees progress on a reply
- * only when it can write more, so with megabytes buffered, a slow reader would look idle. */
+/* Limits the unsent data that the kernel buffers for a socket. The gateway notices that a client is
+ * reading only when the socket becomes writable again. With megabytes buffered, that would take so
+ * long that a slow client would appear idle. */
 enum { UNSENT_BYTES_MAX = 128 << 10 };
 
 static enum err find(const char *listen, struct address *address)

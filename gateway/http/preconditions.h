@@ -1,8 +1,8 @@
 /* preconditions.h - PURE: If-Match and If-None-Match (RFC 9110, section 13).
  *
  * An entity tag is the id of a change in quotes; id 0 stands for a key that does not exist. A weak
- * tag counts like a strong one, because proxies weaken the tags of replies that they compress, and
- * the id still names exactly one change. */
+ * tag such as W/"17" is treated like the strong tag "17". Proxies make the tag weak when they
+ * compress a reply, but the id still identifies exactly one change. */
 #ifndef GATEWAY_HTTP_PRECONDITIONS_H
 #define GATEWAY_HTTP_PRECONDITIONS_H
 
@@ -23,8 +23,8 @@ bool preconditions_list_has(const char *list, uint64_t id);
 /* Returns true if both conditions hold for a key whose newest change has this id. */
 bool preconditions_hold(const struct preconditions *conditions, uint64_t id);
 
-/* Returns how many ids satisfy the conditions: 0, 1, or 2 for more than one. If the result is not
- * 0, `*id` is set to such an id. */
+/* Counts the change ids that satisfy the conditions, and returns 0, 1 or 2, where 2 means two or
+ * more. Unless the result is 0, sets `*id` to one of the satisfying ids. */
 unsigned preconditions_solve(const struct preconditions *conditions, uint64_t *id);
 
 #endif

@@ -106,7 +106,7 @@ bool params_decode(struct span encoded, bool in_query, struct bytes *out, struct
 }
 
 /* Percent-decodes and validates a string. params_read has reserved enough memory in params->texts,
- * so earlier results stay valid. */
+ * so the buffer is not reallocated and previously decoded strings stay valid. */
 static enum err decode(struct params *params, struct span in, bool in_query, const char *name,
                        struct span *text, char *wrong)
 {
@@ -216,7 +216,8 @@ enum err params_read(struct params *params, const struct route *route, struct sp
                      struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX])
 {
     /* Reserve room for all decoded strings, so that they never move. Twice the input size is
-     * enough: each name=value pair gains two NULs, but loses its separator. */
+     * enough: decoding never lengthens a string, and each name=value pair gains two NUL terminators
+     * but loses its `&` separator. */
     bytes_reserve(&params->texts, 2 * (path.size + query.size) + 8);
     TRY(take_path(params, route, path, wrong));
     while (query.size > 0) {

@@ -39,7 +39,9 @@ struct route {
     enum route_right right;
     uint64_t params; /* a bit for each parameter that the route accepts */
     const char *sentence;
-    bool is_consul; /* a Consul route uses `takes` instead of `params`, and has no `sentence` */
+    /* True for a route of the Consul API. For these routes, the field `takes` says which parameters
+     * are accepted, and the fields `params` and `sentence` are unused. */
+    bool is_consul;
     enum consul_takes takes;
 };
 
@@ -100,7 +102,7 @@ static inline const char *params_string(const struct params *params, enum param_
     return (const char *)params->text[name].data;
 }
 
-/* Returns `limit`, or its default. */
+/* Returns the parameter `limit`, or the default of 100 if the parameter is absent or 0. */
 static inline uint32_t params_limit(const struct params *params)
 {
     return params->number[PARAM_LIMIT] > 0 ? (uint32_t)params->number[PARAM_LIMIT] : 100;
