@@ -16,10 +16,9 @@
 
 struct source_servers {
     struct service_base *base;
-    void (*on_change)(void *owner,
-                      /* Called when the hints may have changed. With `asks`, the owner should also
-                       * ask consensus for its state. */
-                      bool asks);
+    /* Called when the hints may have changed. If `asks` is true, the owner should also ask the
+     * consensus process for the state of this server. */
+    void (*on_change)(void *owner, bool asks);
     void *owner;
     struct credentials credentials;
     struct authorities authorities;
@@ -28,15 +27,17 @@ struct source_servers {
     struct zmtp_socket socket;
     struct conn conns[CONTACTS_MAX];
     struct introduction introduction;
-    uint32_t listed; /* the number of contacts from the options, which come first */
+    /* The number of addresses from the options. They are the first entries of `introduction.at`. */
+    uint32_t listed;
     enum introduction_phase phase;
     struct join join;
-    uint32_t contact; /* index of the contact through which this server joins */
+    /* The index in `introduction.at` of the peer through which this server joins the cluster. */
+    uint32_t contact;
     struct join_requests requests;
     uint64_t look_end_ms, hello_due_ms;
     uint32_t timer;
-    /* One second has passed since the first hellos, so a decision no longer waits for all
-     * replies. */
+    /* Set one second after the first hellos were sent. Once it is set, the server decides whether
+     * to bootstrap or join without waiting for every address to reply. */
     bool decides;
     bool is_unsettled; /* there is no leader, or a member cannot be reached */
     bool sleeps;
@@ -44,7 +45,7 @@ struct source_servers {
 };
 
 /* Both functions return ERR_CONFIG if an address is invalid, and explain why on stderr.
- * source_servers_open also does so if the credentials are invalid. */
+ * source_servers_open fails in the same way if the credentials are invalid. */
 MUST_USE enum err source_servers_check(const struct service_base *base);
 MUST_USE enum err source_servers_open(struct source_servers *source, struct service_base *base,
                                       void (*on_change)(void *owner, bool asks), void *owner);
@@ -53,14 +54,16 @@ void source_servers_close(struct source_servers *source);
 /* Records the state of this server, as reported by consensus. */
 void source_servers_set_self(struct source_servers *source, const struct message_hinted *hinted);
 
-/* Replaces the addresses that other sources have found. The addresses from the options are kept. */
+/* Replaces the addresses that other discovery sources have found. The addresses from the options
+ * are kept. */
 void source_servers_set_found(struct source_servers *source, const char *const *endpoints,
                               uint32_t count);
 
 enum { SOURCE_SERVERS_HINTS_MAX = 2 * CONTACTS_MAX };
 
-/* Copies the servers that have replied, and returns their number. Further hints are in
- * join.members. */
+/* Fills `hints` with hints for the servers that have replied, and returns the number of hints. The
+ * cluster members that this server learned of while joining are listed separately, in
+ * `source->join.members`. */
 uint32_t source_servers_list_hints(const struct source_servers *source,
                                    struct found_server hints[SOURCE_SERVERS_HINTS_MAX]);
 
