@@ -4,8 +4,9 @@
     changeagent enroll ... --evidence 'python3 host_hmac.py evidence /etc/changeagent/host.secret'
 
 When you create the machine web1, generate a secret, for example with `openssl rand -hex 32`. Store it as
-/etc/changeagent/host.secret on the machine, and as /etc/changeagent/hosts/web1 for the signer. Keep both files private,
-and out of the image. Delete the signer's file when you revoke or retire the machine.
+/etc/changeagent/host.secret on the machine, and as /etc/changeagent/hosts/web1 on the signer (the host that runs
+`authority serve`). Keep both files private, and out of the machine image. Delete the signer's file when you revoke or
+retire the machine.
 
 The evidence is an HMAC of the host name and the public key, so someone who reads it in the log cannot use it for
 another key.
@@ -31,7 +32,7 @@ def evidence(secret_file: Path, host: str) -> str:
 
 
 def check(directory: Path, host: str) -> None:
-    if not re.fullmatch(r"[A-Za-z0-9_-]+", host):  # the machine chooses it, and it becomes part of a path
+    if not re.fullmatch(r"[A-Za-z0-9_-]+", host):  # the name is untrusted, and becomes part of a path
         sys.exit("the host name is not valid")
     if not hmac.compare_digest(sys.stdin.buffer.read().strip(), evidence(directory / host, host).encode()):
         sys.exit(f"the evidence does not match the secret of {host}")

@@ -25,7 +25,7 @@ def commit(cursor: str) -> str:
 def reload(client: changeagent.Client) -> str:
     cursor = client.head().cursor  # read before the scan, so that no change made during the scan is missed
     db.execute("delete from lamps")
-    for change in client.scan():  # the newest change of each key, even if it was trimmed
+    for change in client.scan():  # the newest change of each key, even if trimmed from the log
         if "lamps" in change.tags:
             apply(change)
     return commit(cursor)
