@@ -41,7 +41,8 @@ static bool has_history_of(const struct doctor_node *node, const struct doctor_n
 
 /* Returns true if `node` is a better choice than `best` for force-new-cluster, because its log is
  * newer. With equal logs, a voter is preferred to a replica. Returns false if the nodes have
- * different histories, because their terms cannot be compared. */
+ * different history ids (a restore or force-new-cluster starts a new history), because terms from
+ * different histories cannot be compared. */
 static bool is_better_survivor(const struct doctor_node *node, const struct doctor_node *best)
 {
     if (best == NULL)
@@ -89,8 +90,8 @@ static const struct doctor_node *find_left_behind(const struct doctor_facts *fac
     return best;
 }
 
-/* Returns true if the node shares the history of a retired node, but does not know of the
- * retirement. */
+/* Returns true if `node` is not retired, although another node with the same history id is retired
+ * (see doctor_is_retired). */
 static bool has_missed_retirement(const struct doctor_facts *facts, const struct doctor_node *node)
 {
     for (uint32_t i = 0; i < facts->count; i++)
@@ -171,7 +172,8 @@ static void append_history(const struct doctor_facts *facts, uint32_t index, cha
                  status_counter(&first->status, "api", "fork_id"));
 }
 
-/* Returns a node that leads or follows in another history of the cluster, or NULL. */
+/* Returns a node that knows a leader, and has the same cluster id as `retired` but a different
+ * history id. Returns NULL if there is no such node. */
 static const struct doctor_node *find_successor(const struct doctor_facts *facts,
                                                 const struct doctor_node *retired)
 {

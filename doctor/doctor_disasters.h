@@ -1,16 +1,16 @@
-/* doctor_disasters.h - PURE: the rules of doctor for a cluster that has lost its majority, a site
- * or all its data. */
+/* doctor_disasters.h - PURE: the checks of `changeagent doctor` for a cluster that has lost its
+ * majority, a site or all its data. */
 #ifndef DOCTOR_DOCTOR_DISASTERS_H
 #define DOCTOR_DOCTOR_DISASTERS_H
 
 #include "doctor/doctor_rules.h"
 
-/* Returns true for a node that is retired, because force-new-cluster has continued the cluster at
- * another site. */
+/* Returns true if the node is retired, which means that force-new-cluster was run at another site
+ * and the cluster now continues there. */
 bool doctor_is_retired(const struct doctor_node *node);
 
-/* Returns true for a node that has no data, and cannot get any because no node with data knows a
- * leader. */
+/* Returns true if the node has no data and is waiting to join a cluster, but cannot join because
+ * none of the nodes that have data knows a leader. */
 bool doctor_is_stranded(const struct doctor_facts *facts, const struct doctor_node *node);
 
 /* Writes the advice `first` to `remedy`, followed by a fallback: how to recover the cluster from

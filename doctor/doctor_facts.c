@@ -10,7 +10,8 @@ void doctor_ask_status(struct ca *ca, struct doctor_node *node)
         node->error = *ca_last_error(ca);
 }
 
-/* The hash of a change covers all earlier changes, so one hash is enough to compare two logs. */
+/* Reads the hash of change `id` from the node. The hash of a change covers all earlier changes, so
+ * one hash is enough to compare two logs. */
 void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node)
 {
     struct ca_page *page = NULL;
@@ -23,7 +24,8 @@ void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node)
     ca_page_close(page);
 }
 
-/* Detects an older node by sending a request that older releases do not know. */
+/* Detects whether the node runs an older release, by sending a request type that older releases do
+ * not support. */
 void doctor_ask_version(struct ca *ca, struct doctor_node *node)
 {
     struct ca_consumers consumers = {0};

@@ -7,14 +7,16 @@
 
 #include "doctor/doctor_rules.h"
 
-/* The tables of a cluster, to which struct doctor_facts points. Zeroed is empty. */
+/* Owns the cluster tables that struct doctor_facts points to. A zeroed struct is empty. */
 struct doctor_tables {
     /* If the caller has already read the consumers, it sets this field, and doctor_ask_tables then
-     * skips reading the consumers and the machines. Borrowed only during that call. */
+     * skips reading the consumers and the machines. The page only has to stay valid until
+     * doctor_ask_tables returns. */
     const struct ca_consumer_page *known_consumers;
     struct ca_members members;
     struct ca_holders holders;
-    struct machine_list machines; /* includes all consumers; the caller may set its `handles` */
+    /* The client machines, and the list of all consumers. The caller may set `machines.handles`. */
+    struct machine_list machines;
     struct ca_settings settings;
     struct ca_validators validators;
     struct ca_checkpoints checkpoints;

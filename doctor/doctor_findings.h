@@ -23,8 +23,10 @@ struct doctor_finding {
     char subject[160]; /* a node, or "cluster" */
     char text[600];
     char headline[160];             /* a shorter text for the summary line, or empty */
-    char remedy[DOCTOR_REMEDY_MAX]; /* empty with DOCTOR_OK */
-    bool is_outage; /* every machine of a prefix is unhealthy, although the cluster may be fine */
+    char remedy[DOCTOR_REMEDY_MAX]; /* empty if `level` is DOCTOR_OK */
+    /* True if all client machines that watch one key prefix are unhealthy. The cluster itself may
+     * be healthy. */
+    bool is_outage;
     /* The finding duplicates another one, and is meant only for machine-readable output. */
     bool is_repetition;
 };

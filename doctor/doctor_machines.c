@@ -6,8 +6,9 @@
 
 enum {
     TEXT_SIZE = 512,
-    /* If the findings do not all fit, this many prefixes per state get their own finding, and the
-     * other prefixes share one. */
+    /* Normally there is one finding for each key prefix and machine state. If the list of findings
+     * has no room for that many, only this many prefixes per state get their own finding, and the
+     * remaining prefixes are combined into one finding. */
     PREFIXES_MAX = 10,
 };
 
@@ -84,13 +85,13 @@ static void add_finding(const struct machine_group *group, const char *subject,
             group->total > 1 && group->counts[MACHINE_UNHEALTHY] == group->total;
 }
 
-/* How a prefix is still to be reported: not at all, in its own finding, or in the finding that
- * combines the remaining prefixes. */
+/* The finding that remains to be added for a prefix: none (DUE_NONE), a finding of its own
+ * (DUE_OWN), or the combined finding for the remaining prefixes (DUE_SHARED). */
 enum { DUE_NONE, DUE_OWN, DUE_SHARED };
 
 /* Marks the PREFIXES_MAX prefixes with the most machines in `state` as DUE_OWN. Marks the other
  * prefixes with machines in that state as DUE_SHARED, adds their machine counts to `rest`, and
- * returns the number of those prefixes. */
+ * returns the number of DUE_SHARED prefixes. */
 static uint32_t choose_prefixes(const struct machine_list *list, enum machine_state state,
                                 uint8_t *findings_due, struct machine_group *rest)
 {
@@ -127,8 +128,9 @@ static bool fits_all(const struct machine_list *list, const struct doctor_findin
     return count <= DOCTOR_FINDINGS_MAX;
 }
 
-/* Adds the findings for one state, whose first machine is `begin`. Returns the first machine in a
- * later state. */
+/* Adds the findings for all machines that have the same state as `begin`. The list is sorted by
+ * state, and `begin` must be the first machine in its state. Returns the first machine in the next
+ * state, or the end of the list. */
 static const struct machine *judge_state(const struct machine_list *list,
                                          const struct machine *begin, bool fits,
                                          struct doctor_findings *findings)

@@ -123,8 +123,8 @@ static void judge_lost_data(const struct doctor_facts *facts, struct doctor_find
     }
 }
 
-/* Returns true if the reference node knows a leader, and reports a nonzero value for the given
- * counter. */
+/* Returns true if the reference node (see doctor_reference) knows a leader, and reports a nonzero
+ * value for the given counter. */
 static bool has_counter(const struct doctor_facts *facts, const char *process, const char *name)
 {
     uint32_t at = doctor_reference(facts->nodes, facts->count);
@@ -214,7 +214,8 @@ static void judge_validator(const struct ca_status *leader, const struct ca_vali
             "the last request to this validator failed: %s", reason);
 }
 
-/* Uses the counters of the leader, which calls the validators and so knows which of them fail. */
+/* Reports validators that are down or failing. The leader sends the validation requests, so the
+ * check uses the leader's counters. */
 static void judge_validators(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     for (uint32_t i = 0; facts->validators != NULL && i < facts->validators->count; i++)
@@ -225,7 +226,7 @@ static void judge_validators(const struct doctor_facts *facts, struct doctor_fin
         }
 }
 
-/* ---- what holds the log ---------------------------------------------------------------------- */
+/* ---- log retention --------------------------------------------------------------------------- */
 
 uint64_t doctor_setting(const struct ca_settings *settings, const char *name)
 {
@@ -248,8 +249,8 @@ static void judge_holders(const struct doctor_facts *facts, struct doctor_findin
     }
 }
 
-/* Reports consumers whose unread changes were trimmed. Watchers are skipped, because they recover
- * from a trim by themselves. */
+/* Reports consumers whose unread changes were trimmed. Consumers that watch a key prefix are
+ * skipped, because they recover from a trim by themselves. */
 static void judge_consumers(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     const struct ca_consumer_page *consumers = facts->consumers;
@@ -281,8 +282,9 @@ static void judge_rejected_consumers(const struct doctor_facts *facts,
                             "%u cannot report; %s: %s", count, first->name, first->failure);
 }
 
-/* Warns if the newest checkpoint of a scope is unusable. The list has the newest checkpoint of each
- * scope first; older ones need not be usable. */
+/* Warns if the newest checkpoint of a scope (the set of changes that a checkpoint covers) is
+ * unusable. Older checkpoints need not be usable. The list is grouped by scope, newest first, so
+ * only the first entry of each group is checked. */
 static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     for (uint32_t i = 0; facts->checkpoints != NULL && i < facts->checkpoints->count; i++) {
@@ -297,8 +299,9 @@ static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_fi
     }
 }
 
-/* Checks that the size of the log is limited. The hourly reports of consumers are not changes, so
- * retention.min_records never removes them. */
+/* Checks that the size of the log is limited. Consumers add hourly progress reports to the log.
+ * retention.min_records counts only changes, so that setting alone does not limit the space that
+ * these reports use. */
 static void judge_retention(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
     enum { FEW_NAMES = 10000, REPORT_BYTES = 344 };
@@ -346,7 +349,8 @@ static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor
     judge_checkpoints(facts, findings);
     judge_retention(facts, findings);
     judge_feature_level(facts, findings);
-    doctor_judge_machines(facts->machines, findings); /* last: it may add many findings */
+    /* This check runs last, because it may fill the list of findings. */
+    doctor_judge_machines(facts->machines, findings);
 }
 
 /* ---- the nodes ------------------------------------------------------------------------------- */
@@ -413,9 +417,10 @@ static const char *silence_remedy(const struct doctor_node *node)
     return causes[i].remedy;
 }
 
-/* Returns true if an unreachable endpoint that matches no member may belong to a server that was
- * dropped by a restore or failover. The cluster keeps no record of such servers, so this is assumed
- * only if every current member is found at another endpoint. */
+/* Called for an unreachable endpoint that matches no member. Returns true if the endpoint may
+ * belong to a server that a restore or failover dropped from the cluster. The cluster keeps no
+ * record of dropped servers, so the function requires that every current member is accounted for by
+ * another endpoint. */
 static bool may_be_former_member(const struct doctor_facts *facts)
 {
     if (facts->members == NULL || !has_counter(facts, "api", "parent_history"))
@@ -559,8 +564,9 @@ static bool is_behind_log_time(const struct doctor_node *node)
     return status_counter(&node->status, "consensus", "log_ahead_ms") > CLOCK_MS;
 }
 
-/* Reports a clock that is behind the time of the log. If all clocks are behind, they were once set
- * too far ahead; that resolves itself, so it is only a warning. */
+/* Reports a node whose clock is behind the timestamps in the log. If the clocks of all nodes are
+ * behind, the timestamps were written while clocks were set too far ahead. This case is only a
+ * warning, because the clocks eventually catch up with the log. */
 static void judge_clock(const struct doctor_facts *facts, const struct doctor_node *node,
                         struct doctor_findings *findings)
 {
@@ -635,8 +641,9 @@ static void judge_refusals(const struct doctor_node *node, struct doctor_finding
                 (int)counters.name.size, (const char *)counters.name.data);
 }
 
-/* Warns if the free space is close to the limit. Below the limit, the node itself reports that it
- * is waiting for space. */
+/* Warns if the free disk space is close to the threshold at which the node rejects writes. Below
+ * the threshold no warning is needed here, because the node itself reports that it is waiting for
+ * space. */
 static void judge_free_space(const struct doctor_facts *facts, const struct doctor_node *node,
                              struct doctor_findings *findings)
 {
@@ -757,7 +764,7 @@ static void judge_pair(const struct doctor_node *other, const struct doctor_node
     } else if (strcmp(a->cluster, b->cluster) != 0) {
         add(findings, FINDING_ENDPOINT_FOREIGN, DOCTOR_BAD, node, "correct --endpoints",
             "belongs to another cluster, not to that of %.120s", other->endpoint);
-    } else if (strcmp(a->history, b->history) == 0 && /* otherwise see doctor_judge_histories */
+    } else if (strcmp(a->history, b->history) == 0 && /* see also doctor_judge_histories */
                other->hash[0] != '\0' && node->hash[0] != '\0' &&
                strcmp(other->hash, node->hash) != 0) {
         add(findings, FINDING_DATA_DIFFERS, DOCTOR_BAD, node,
@@ -784,7 +791,8 @@ static void judge_together(const struct doctor_facts *facts, struct doctor_findi
     doctor_judge_histories(facts, facts->nodes[reference].status.cluster, findings);
     doctor_judge_empty(facts, &facts->nodes[reference], findings);
     doctor_judge_expiry(&facts->nodes[reference], findings);
-    /* A replica or a removed node cannot tell whether the voters have a leader. */
+    /* Do not report a missing leader if only cut-off replicas, retired nodes or removed nodes have
+     * replied. These nodes cannot tell whether the voters have a leader. */
     if (facts->nodes[reference].status.leader[0] == '\0' && has_voter)
         doctor_judge_no_leader(facts, findings);
 }

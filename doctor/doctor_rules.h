@@ -18,13 +18,12 @@ enum { DOCTOR_SILENT_MS = 5000 };
 /* What is known about the node at one endpoint. */
 struct doctor_node {
     const char *endpoint;
-    enum ca_code
-        /* The result of the status request. Unless it is CA_OK, only `error` and perhaps
-         * `status.name` are known. */
-        code;
+    /* The result of the status request. Unless it is CA_OK, only `error` and perhaps
+     * `status.name` are known. */
+    enum ca_code code;
     struct ca_error error;
     struct ca_status status;
-    char hash[68]; /* hash of the change `common_id`, in hex; empty if unknown */
+    char hash[68]; /* hex hash of the change doctor_facts.common_id; empty if unknown */
     bool is_older; /* the node runs an older version of changeagent */
 };
 
@@ -36,19 +35,19 @@ struct doctor_facts {
     const struct ca_members *members;
     const struct ca_holders *holders;
     const struct ca_consumer_page *consumers;
-    const struct machine_list *machines; /* read without the versions of the machines */
+    /* The client machines. Their `version` fields are not filled in. */
+    const struct machine_list *machines;
     const struct ca_settings *settings;
     const struct ca_validators *validators;
     const struct ca_checkpoints *checkpoints;
     const struct unfinished_list *unfinished;
     const struct doctor_sessions *sessions;
-    uint64_t
-        /* a member is down if the leader has not heard from it for this long; 0 means 5 s */
-        silent_ms;
-    bool
-        /* The caller contacts all members itself, so no member is reported as missing from the
-         * endpoints. */
-        finds_endpoints;
+    /* A member is down if the leader has not heard from it for this long. If 0, DOCTOR_SILENT_MS is
+     * used. */
+    uint64_t silent_ms;
+    /* Set if the caller discovers and contacts all members itself. It suppresses the warning that a
+     * member is missing from --endpoints. */
+    bool finds_endpoints;
 };
 
 /* Returns the value of a setting, or 0. `settings` may be NULL. */

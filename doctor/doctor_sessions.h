@@ -18,15 +18,16 @@ struct doctor_session {
     uint32_t key_count, not_named;
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is an empty list. */
 struct doctor_sessions {
     struct doctor_session at[DOCTOR_SESSIONS_MAX];
     uint32_t count;
     bool has_more;
 };
 
-/* Fills an empty list. Returns the errors of ca_scan, such as E_DENIED for a client that may not
- * read sessions. */
+/* Finds the sessions that hold a lock and have no TTL, and stores them in `sessions`, which must be
+ * empty. Returns the errors of ca_scan, such as E_DENIED for a client that may not read
+ * sessions. */
 enum ca_code doctor_sessions_read(struct doctor_sessions *sessions, struct ca *ca);
 
 /* Adds a warning for each session. `sessions` may be NULL. */

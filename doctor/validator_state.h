@@ -1,6 +1,6 @@
 /* validator_state.h - what the status of the leader says about a validator.
  *
- * In each function, `leader` is NULL if that status is not known. */
+ * In each function, `leader` is NULL if the leader's status is not known. */
 #ifndef DOCTOR_VALIDATOR_STATE_H
 #define DOCTOR_VALIDATOR_STATE_H
 
