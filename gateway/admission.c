@@ -18,8 +18,9 @@ static void set_limits(struct http_request *request)
 }
 
 /* Rejects a request, and returns false. A browser's EventSource does not reconnect after any status
- * but 200, so a stream gets `over_limit` instead of an error status. The exception is a stream over
- * the limit of its token, because an EventSource cannot send a token. */
+ * but 200, so an event stream gets no error status. The message is stored in `request->over_limit`
+ * instead, and is later sent inside the stream. A stream that exceeds a limit of its token does get
+ * an error status: an EventSource cannot send a token, so the client is not an EventSource. */
 static bool reject(struct http_request *request, enum http_status status, const char *sentence)
 {
     if (event_stream_is_wanted(request) && (request->rights == NULL || status == HTTP_UNAVAILABLE))
@@ -47,9 +48,10 @@ static bool take(struct http_request *request, enum http_limit limit, uint64_t a
     return reject(request, HTTP_TOO_MANY_REQUESTS, sentence);
 }
 
-/* Counts a connection. A client that is known only by its address may be a proxy for all clients.
- * So unless a limit per client is set, such a client is told that the gateway is full when it
- * reaches `connections`. */
+/* Counts the request's connection against the limits. `is_address` is true if the client is
+ * identified only by its IP address, in which case it may be a proxy for all clients. When such a
+ * client reaches the option `connections` and no per-client limit is configured, the error
+ * therefore says that the gateway is full, not that the client is over its limit. */
 static bool take_connection(struct http_request *request, bool is_address)
 {
     const struct gateway *gateway = request->gateway;

@@ -1,7 +1,8 @@
 /* admission.h - counts requests against the limits of their client and the capacity of the gateway.
  *
  * Only the thread of libmicrohttpd calls these functions. The limits on read threads and on writes
- * in flight make a request wait instead; see read_pool.h and put_thread.h. */
+ * in flight are enforced elsewhere, and delay a request instead of rejecting it; see read_pool.h
+ * and put_thread.h. */
 #ifndef GATEWAY_ADMISSION_H
 #define GATEWAY_ADMISSION_H
 
@@ -21,7 +22,8 @@ bool admission_begin(struct http_request *request, bool has_certificate);
  * far. Returns false, and sets an error reply, if the limit was reached. */
 bool admission_count_body(struct http_request *request, uint64_t size);
 
-/* Releases what the request has used. May also be called for a request that was not admitted. */
+/* Stops counting the request against its client's limits. May also be called for a request that was
+ * not admitted. */
 void admission_end(struct http_request *request);
 
 #endif

@@ -14,8 +14,8 @@ static bool stops(const struct change_follower *follower)
     return __atomic_load_n(&follower->stops, __ATOMIC_RELAXED);
 }
 
-/* Formats the cursor of a position, with a hash of zeros if the hash is unknown. The client library
- * provides no cursor in that case. */
+/* Formats the cursor for change `id`. If the hash of the change is unknown, zeros are used. The
+ * cursor is built here because the client library provides no cursor without a hash. */
 static void print_cursor(const struct change_follower *follower, uint64_t id, struct ca_bytes hash,
                          char text[CURSOR_TEXT_MAX])
 {
@@ -126,8 +126,9 @@ static int run(void *self)
     return 0;
 }
 
-/* Warns when the client library is waiting or its node is stale. Event streams stay open in the
- * meantime, and look as if the log were idle. */
+/* The log callback of the client library. Logs a warning if the library is waiting, or is reading
+ * from a stale node. Event streams do not show these problems: they stay open, and look as if the
+ * log were idle. */
 static void log_waits(void *owner, const char *line)
 {
     if (string_starts_with(line, "waits: ") || string_starts_with(line, "stale "))

@@ -14,7 +14,7 @@ struct change_follower {
     struct worker worker;
     struct ring *ring;
     struct cluster_handle handle;
-    struct cursor start; /* the position at which it last began to follow */
+    struct cursor start; /* the log position at which the latest subscription began */
     bool stops;          /* atomic */
 };
 

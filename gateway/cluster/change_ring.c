@@ -86,8 +86,9 @@ static bool is_behind(const struct ring *ring, const struct ring_consumer *consu
     return !is_usable || consumer->position.id < ring->base;
 }
 
-/* Removes the consumer from `waiters`, and advances it to the head. No change up to the head has
- * matched, or the consumer would have been removed earlier. */
+/* Removes the consumer from `waiters`, and advances its position to the head. This skips no
+ * matching change, because a matching change would already have removed the consumer from
+ * `waiters`. */
 static void remove_waiter(struct ring *ring, struct ring_consumer *consumer)
 {
     if (consumer->waiter.link.owner == NULL)
@@ -230,8 +231,9 @@ static void wake_if_matching(void *context, void *owner)
         wake(arrival->ring, consumer);
 }
 
-/* Moves the waiting consumers that do not select by key to the head, or wakes them. `item` is the
- * change at the head, or NULL. */
+/* Called after the head has moved. Handles each waiting consumer that is not `by_key`: wakes it if
+ * `item` matches or the ring cannot serve it, and otherwise advances its position to the head.
+ * `item` is the change at the head, or NULL. */
 static void announce_head(struct ring *ring, const struct ring_item *item)
 {
     for (struct ring_consumer *at = ring->consumers[false]; at != NULL; at = at->next) {

@@ -1,12 +1,14 @@
 /* change_ring.h - a ring buffer of the newest changes, encoded once for all consumers that follow
  * the log.
  *
- * One thread adds the changes (change_follower.h). Consumers are event streams and long polls: each
- * has a position, and no queue. A consumer that the ring cannot serve reads from the cluster. Ids
- * have gaps if the gateway's credentials do not permit it to read every change. A consumer that
- * watches a key or prefix asks the cluster for the changes in such a gap, because the gateway may
- * still be permitted to read them by key. While such a consumer waits, changes to other keys cause
- * no work for it. */
+ * One thread, the follower (change_follower.h), adds the changes. Consumers are event streams and
+ * long polls. Each consumer keeps only its log position, not a queue of changes. If the ring cannot
+ * serve a consumer, the consumer reads directly from the cluster.
+ *
+ * The change ids in the ring have gaps if the gateway's credentials do not permit it to read every
+ * change. A consumer that watches a key or prefix asks the cluster for the changes in such a gap,
+ * because the gateway may still be permitted to read them by key. While such a consumer waits,
+ * changes to other keys cause no work for it. */
 #ifndef GATEWAY_CLUSTER_CHANGE_RING_H
 #define GATEWAY_CLUSTER_CHANGE_RING_H
 
@@ -57,15 +59,17 @@ struct ring_consumer {
      * cluster. */
     uint64_t permissions;
     uint64_t since_time;  /* changes with an earlier timestamp are skipped */
-    struct filter filter; /* points to the lists of the request */
+    struct filter filter; /* its lists are borrowed from the HTTP request */
     bool by_key;          /* changes must also match waiter.filter; set before ring_join */
     struct key_waiter waiter;
-    bool (*ignores)(struct span key); /* may be NULL; changes of these keys do not match */
-    const struct rights *rights;      /* NULL if the gateway uses no tokens */
-    bool only_own_keys;               /* changes match only if `rights` cover their keys */
-    bool needs_leader;                /* see ring_wake_without_leader */
-    uint64_t due_ms;                  /* the latest time at which a waiting consumer is woken */
-    bool waits, ended;                /* `ended` is set by ring_end or ring_interrupt */
+    /* Optional. A change is skipped if this function returns true for its key. */
+    bool (*ignores)(struct span key);
+    const struct rights *rights; /* NULL if the gateway uses no tokens */
+    /* If true, a change matches only if `rights` permits reading its key. */
+    bool only_own_keys;
+    bool needs_leader; /* see ring_wake_without_leader */
+    uint64_t due_ms;   /* the latest time at which a waiting consumer is woken */
+    bool waits, ended; /* `ended` is set by ring_end or ring_interrupt */
     /* Called with the lock of the ring held, so it must not call any ring function. */
     void (*wake)(void *owner);
     /* Called when the consumer begins to wait, also with the lock held. May be NULL. */
@@ -82,10 +86,11 @@ struct ring {
     uint64_t capacity, first, count;
     uint64_t base;             /* the ring has all readable changes after this id, up to `head` */
     struct ring_position head; /* the newest position that the ring covers */
-    uint64_t permissions;      /* identifies the credentials that read the changes */
+    uint64_t permissions;      /* version of the credentials used to fill the ring */
     size_t bytes;
-    bool live;                          /* true while the follower is adding changes */
-    uint64_t hidden_id;                 /* the newest change missing from the ring, or 0 */
+    bool live; /* true while the follower is adding changes */
+    /* The id of the newest change that the follower was not permitted to read, or 0. */
+    uint64_t hidden_id;
     struct ring_confirmation confirmed; /* unset if its `received_ms` is 0 */
     struct ring_consumer *consumers[2]; /* indexed by `by_key` */
     /* The `by_key` consumers that wait at the head. The position of such a consumer is updated only
@@ -102,16 +107,18 @@ void ring_close(struct ring *ring);
 /* Waits up to wait_ms until there is a consumer. */
 bool ring_wait_consumers(struct ring *ring, uint32_t wait_ms);
 
-/* Empties the ring and starts after this position. `permissions` identifies the credentials with
- * which the changes are read: the ring only serves consumers that have read with the same
- * credentials. */
+/* Empties the ring and prepares it for the changes after `base`. `permissions` identifies the
+ * credentials with which the changes are read: the ring only serves consumers that have read with
+ * the same credentials. */
 void ring_begin(struct ring *ring, const struct ring_position *base, uint64_t permissions);
 void ring_add(struct ring *ring, const struct ring_item *item);
 
-/* Notes that there is no further readable change up to this position. */
+/* Moves the head to `position` without adding a change. Used when the follower may read none of the
+ * changes up to that position. */
 void ring_advance(struct ring *ring, const struct ring_position *position);
 
-/* Until the next ring_begin, all consumers read from the cluster. */
+/* Stops serving changes from the ring. Until the next ring_begin, all consumers read from the
+ * cluster. */
 void ring_stop(struct ring *ring);
 
 /* ---- for consumers --------------------------------------------------------------------------- */
@@ -135,11 +142,12 @@ enum ring_state ring_read(struct ring *ring, struct ring_consumer *consumer,
                           bool (*take)(void *owner, const struct ring_item *item), void *owner);
 
 /* Begins to wait for a matching change. Returns false, without waiting, if the consumer has changes
- * to read, is behind, or has ended. */
+ * to read, cannot be served by the ring (RING_BEHIND), or has ended. */
 bool ring_wait(struct ring *ring, struct ring_consumer *consumer, uint64_t due_ms);
 
-/* Pauses a consumer that is behind but found nothing in the cluster, until it is worth reading from
- * the cluster again. Returns false if the ring can serve it by now. */
+/* Called when a consumer in the state RING_BEHIND has found no new change in the cluster. Begins a
+ * wait of about RING_PAUSE_MS before the consumer's next read. Returns false, without waiting, if
+ * the ring can now serve the consumer or the consumer has ended. */
 bool ring_pause(struct ring *ring, struct ring_consumer *consumer, uint64_t now_ms);
 
 /* Begins to wait until `due_ms` at the latest, even if there are changes to read. Returns false if
@@ -153,12 +161,14 @@ bool ring_has_ended(struct ring *ring, const struct ring_consumer *consumer);
 void ring_confirm(struct ring *ring, const struct ring_consumer *consumer,
                   const struct ring_confirmation *confirmed);
 
-/* Finds a confirmation between `min_id` and the consumer's position that is not older than
- * RING_CONFIRMED_MS. Returns false if there is none. */
+/* Copies the cached confirmation to `*confirmed`. Returns true if the consumer may use it: the
+ * confirmation is younger than RING_CONFIRMED_MS, its position is between `min_id` and the
+ * consumer's position, and the ring can serve the consumer. */
 bool ring_find_confirmed(struct ring *ring, const struct ring_consumer *consumer, uint64_t min_id,
                          uint64_t now_ms, struct ring_confirmation *confirmed);
 
-/* Wakes the consumer if it waits. With `ends`, it never waits again. */
+/* Wakes the consumer if it is waiting. If `ends` is true, also marks the consumer as ended, so that
+ * it never waits again. */
 void ring_interrupt(struct ring *ring, struct ring_consumer *consumer, bool ends);
 
 /* Returns the position of a consumer that is not waiting. The ring may have advanced the position
@@ -171,8 +181,8 @@ void ring_tick(struct ring *ring, uint64_t now_ms);
 /* Wakes the waiting consumers that have `needs_leader` set. */
 void ring_wake_without_leader(struct ring *ring);
 
-/* Ends the consumers whose permissions are no longer in `tokens`, or all consumers if `tokens` is
- * NULL. */
+/* Ends the consumers whose access token is missing from `tokens`, or has different permissions
+ * there. Ends all consumers if `tokens` is NULL. */
 void ring_end(struct ring *ring, const struct tokens *tokens);
 
 uint64_t ring_consumers(struct ring *ring);

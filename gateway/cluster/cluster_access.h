@@ -1,6 +1,5 @@
-/* cluster_access.h - how the threads of the gateway reach the cluster. Each has a handle of its
- * own.
- */
+/* cluster_access.h - how the threads of the gateway reach the cluster. Each thread has its own
+ * client handle. */
 #ifndef GATEWAY_CLUSTER_CLUSTER_ACCESS_H
 #define GATEWAY_CLUSTER_CLUSTER_ACCESS_H
 
@@ -16,7 +15,7 @@ struct cluster_access {
 };
 
 /* Writes a message of the client library to the gateway's log. A handle uses this function unless
- * its options name another. */
+ * its options name another log callback. */
 void cluster_access_log(void *owner, const char *line);
 
 /* Opens a client handle with the options `base` and the gateway's credentials. It connects to the
@@ -26,7 +25,7 @@ enum ca_code cluster_access_open(const struct cluster_access *access, const stru
                                  int only, const char *endpoint, struct ca **ca);
 
 /* Reads the credentials file, and returns when its certificate expires, in seconds since 1970.
- * Returns 0 if none is used or it cannot be read. */
+ * Returns 0 if the gateway uses no credentials file, or the file cannot be read. */
 uint64_t cluster_access_until_s(const struct cluster_access *access);
 
 /* Converts a row of the client library to a change, whose spans are borrowed from the row. */

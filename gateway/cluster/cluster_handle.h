@@ -17,14 +17,16 @@ struct cluster_handle {
     int only;
     const char *endpoint; /* NULL, or an endpoint to use instead of the configured ones */
 
-    struct ca *ca;    /* NULL: not open */
+    struct ca *ca;    /* NULL while the handle is closed */
     uint64_t version; /* version of the credentials file that `ca` has read; 0 without a file */
     uint64_t tried;   /* the version that was last tried, even if opening failed */
 };
 
 /* Returns the handle, borrowed until the next call, or NULL if none can be opened. If a changed
- * credentials file cannot be used, the old handle stays. The handle forgets the position it has
- * seen, because the log may have been restored since its last read. */
+ * credentials file cannot be used, the old handle is kept.
+ *
+ * A read normally waits until its node has all changes that the handle has seen. This function
+ * makes the handle forget those changes, because a restore may have removed them from the log. */
 struct ca *cluster_handle_get(struct cluster_handle *handle);
 
 /* True if the credentials file has changed since cluster_handle_get. */

@@ -6,7 +6,7 @@
 #include "delivery/release/unfinished.h"
 
 enum {
-    SUMMARY_GROUPS_MAX = 50, /* not counting the group of all other consumers */
+    SUMMARY_GROUPS_MAX = 50, /* any further groups are merged into one extra group */
     SUMMARY_SCOPES_MAX = 64,
 };
 
@@ -17,7 +17,8 @@ struct consumer_group {
     uint64_t lag_changes, silent_ns; /* maxima over the consumers that are behind */
 };
 
-/* The newest checkpoint of a scope. */
+/* Describes the newest checkpoint of one scope. A scope is the set of changes that a checkpoint
+ * covers, such as all changes with one tag. */
 struct scope_summary {
     char name[72];
     uint64_t age_ns, lag_changes, bytes;
@@ -41,8 +42,8 @@ struct cluster_summary {
  * cached for 10 s, and a failed read for 1 s. A NULL `ca` counts as a failed read. */
 void cluster_summary_refresh(struct cluster_summary *summary, struct ca *ca);
 
-/* Returns true if `code` is CA_OK, or if reading a table failed only because the nodes are too old
- * for it or the gateway lacks permission. */
+/* Returns true if `code` is CA_OK, or if reading a table failed only because the nodes run a
+ * release without that table or the gateway lacks permission. */
 bool cluster_summary_is_acceptable(const struct ca *ca, enum ca_code code);
 
 /* Adds a page of consumers to the groups. `now_ns` is the current time by the log's clock

@@ -17,9 +17,9 @@ static bool is_limited(const struct http_request *request, uint64_t now_us)
                                   now_us / 1000);
 }
 
-/* Returns true if the reply rejects the request as the client's fault. The other errors are
- * failures of the cluster, or ordinary results, such as an absent key or a condition that does not
- * hold. */
+/* Returns true if the reply rejects the request as the client's fault. Returns false for failures
+ * of the cluster, and for error statuses that report an ordinary result, such as an absent key or
+ * an unmet condition. */
 static bool is_rejection(const struct http_request *request)
 {
     unsigned status = request->reply.status;

@@ -23,8 +23,9 @@ uint64_t cpu_limit_end(struct http_request *request);
  * Returns 0 if the request's token is not being limited. */
 uint64_t cpu_limit_of_reads(const struct http_request *request);
 
-/* Charges the CPU time of a limited read to its token. Returns how many microseconds the reader
- * thread must pause. */
+/* Charges the CPU time of a read to the token `rights`. Called for reads for which
+ * cpu_limit_of_reads returned a limit. Returns how many microseconds the reader thread must
+ * pause. */
 uint64_t cpu_limit_count_read(struct gateway *gateway, struct rights *rights, uint64_t percent,
                               uint64_t cost_us, bool has_backlog);
 

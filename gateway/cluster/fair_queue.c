@@ -26,7 +26,8 @@ static struct fair_lane *lane_of(const struct fair_queue *queue, uint64_t client
     return hash_table_find(&queue->lanes, SPAN(&client, sizeof client));
 }
 
-/* Puts the lane last in line if its next item may start. */
+/* Appends a lane (the sub-queue of one client) to the list of ready lanes, if the lane's limits
+ * allow its next item to start. */
 static void line_up(struct fair_queue *queue, struct fair_lane *lane)
 {
     if (lane->is_ready || lane->first == NULL || lane->running >= lane->first->item.running_max ||

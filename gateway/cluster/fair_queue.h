@@ -1,7 +1,7 @@
 /* fair_queue.h - PURE: a queue of work for a shared resource, with one sub-queue (lane) per client.
  *
- * The lanes take turns, and each has a limit on the work that it has running. Within a lane, items
- * start in the order in which they were added. The caller does any locking. */
+ * The lanes are served round-robin, and each lane may have only a limited amount of work running.
+ * Within a lane, items start in the order in which they were added. The caller does any locking. */
 #ifndef GATEWAY_CLUSTER_FAIR_QUEUE_H
 #define GATEWAY_CLUSTER_FAIR_QUEUE_H
 
@@ -10,7 +10,8 @@
 struct fair_item {
     uint64_t client;
     uint64_t bytes;
-    /* The item waits while its lane has this many items, or this many bytes, running. */
+    /* The item cannot start while its lane has at least `running_max` items or `bytes_max` bytes
+     * running. */
     uint64_t running_max, bytes_max;
     void *owner;
 };
@@ -19,7 +20,7 @@ struct fair_lane;
 struct fair_charge;
 
 /* A zeroed queue is empty. It holds no memory while it has no waiting or running items and no
- * charges. */
+ * charges (see fair_queue_charge). */
 struct fair_queue {
     struct hash_table lanes;        /* by client */
     struct fair_lane *first, *last; /* the lanes whose next item may start */

@@ -23,13 +23,13 @@ struct gateway_counters {
     uint64_t connections, events, bytes_received;
 };
 
-/* The last reply to GET /rollouts. */
+/* The cached result of the last GET /rollouts. */
 struct kept_rollouts {
     struct bytes puts;             /* a JSON array */
-    bool is_complete;              /* all prefixes were examined */
-    uint64_t head_id;              /* the head of the log before the read */
+    bool is_complete;              /* false if some key prefixes were not examined */
+    uint64_t head_id;              /* id of the newest change when the read began */
     uint64_t began_ms, expires_ms; /* `expires_ms` is 0 if the list is not cached */
-    uint64_t retry_ms;             /* until then, requests fail with `error` */
+    uint64_t retry_ms;             /* before this time, requests fail with `error` */
     struct ca_error error;
 };
 
@@ -61,18 +61,18 @@ struct gateway {
     const char *scheme, *prefix; /* parts of the gateway's URLs; the prefix may be empty */
     const char *consul_datacenter, *consul_node;
     uint64_t connections;        /* the option `connections`; see admission_capacity */
-    struct http_limits limits;   /* limits per client, unless its token sets its own */
+    struct http_limits limits;   /* default per-client limits; a token may override them */
     struct http_clients clients; /* only for the thread of libmicrohttpd */
     bool stops;                  /* atomic */
-    /* Atomic. Set while an idle key watch is asking a node to confirm its position; see
-     * key_watch.c. */
+    /* Atomic. Set while an idle key watch is asking a node to confirm the watch's log position, so
+     * that only one watch asks at a time; see key_watch.c. */
     bool confirms;
     /* Atomic. Set once a node has shown that it supports searching for the newest change of a key
      * or prefix; see consul/consul_query.c. */
     bool nodes_search;
-    bool checks_host;     /* only loopback names are accepted in Host */
-    bool is_behind_proxy; /* the option `plain` */
-    bool asks_for_token;  /* routes that require a permission require a token */
+    bool checks_host;     /* only loopback names are accepted in the Host header */
+    bool is_behind_proxy; /* set by the option `plain`; all requests count as proxied */
+    bool asks_for_token;  /* a token file is configured, so non-public routes need a token */
 };
 
 static inline void gateway_count(uint64_t *counter, uint64_t more)

@@ -1,6 +1,7 @@
-/* key_turns.h - lets the writers of a key take turns, so that they do not conflict with each other.
+/* key_turns.h - queues the writers of each key, so that they do not conflict with each other. Only
+ * the first writer in a queue may proceed; that writer "has the turn".
  *
- * A writer that waits holds no thread. Any thread may call these functions. */
+ * A waiting writer does not block a thread. Any thread may call these functions. */
 #ifndef GATEWAY_CLUSTER_KEY_TURNS_H
 #define GATEWAY_CLUSTER_KEY_TURNS_H
 
@@ -8,7 +9,8 @@
 
 #include <pthread.h>
 
-/* Set the first two members, and zero the rest. */
+/* One writer's entry in the queue for a key. The caller sets `key` and `owner`, and zeroes the
+ * rest. */
 struct key_turn {
     struct span key; /* borrowed until key_turns_leave */
     void *owner;
@@ -27,7 +29,7 @@ void key_turns_open(struct key_turns *turns);
  * key_turns_leave returns its `owner` when its turn comes. */
 bool key_turns_enter(struct key_turns *turns, struct key_turn *turn);
 
-/* Returns the owner of the writer that waits right after this one, or NULL. */
+/* Returns the owner of the writer that is queued directly after `turn`, or NULL. */
 void *key_turns_after(struct key_turns *turns, const struct key_turn *turn);
 
 /* Ends a turn. Returns the owner of the writer whose turn is next, or NULL. */

@@ -16,7 +16,8 @@ void key_waiters_remove(struct key_waiters *waiters, struct key_waiter *waiter)
     waiters->with_size[waiter->filter.text.size]--;
 }
 
-/* The checksum of a longer prefix continues that of a shorter one, so a key is read only once. */
+/* Looks up the prefixes of `key` by their CRC. The CRC is computed incrementally from one prefix to
+ * the next, so each byte of the key is hashed only once. */
 void key_waiters_find(struct key_waiters *waiters, struct span key,
                       void (*visit)(void *context, void *owner), void *context)
 {

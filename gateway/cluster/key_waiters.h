@@ -15,7 +15,7 @@ struct key_waiter {
     void *owner;
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is an empty set. */
 struct key_waiters {
     struct hash_table table;
     uint32_t with_size[CHANGE_KEY_MAX + 1]; /* the number of waiters by length of filter text */
@@ -25,7 +25,7 @@ void key_waiters_add(struct key_waiters *waiters, struct key_waiter *waiter);
 void key_waiters_remove(struct key_waiters *waiters, struct key_waiter *waiter);
 
 /* Calls `visit` once for each waiter that matches the key. `visit` may remove that waiter. An empty
- * key matches none. */
+ * key matches no waiter. */
 void key_waiters_find(struct key_waiters *waiters, struct span key,
                       void (*visit)(void *context, void *owner), void *context);
 

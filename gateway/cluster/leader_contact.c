@@ -13,8 +13,9 @@ static uint64_t asked_ms(const struct leader_contact *contact)
     return __atomic_load_n(&contact->asked_ms, __ATOMIC_RELAXED);
 }
 
-/* A rejection of the gateway's credentials does not count as lost contact. Requests must report it
- * as a denial, and the thread of change_follower.h ends the requests that are waiting. */
+/* Returns true if the read succeeded, or if a node rejected the gateway's credentials. A rejection
+ * does not count as lost contact, because HTTP requests must report it as a permission error. After
+ * a rejection, the follower thread (change_follower.h) ends the waiting requests. */
 static bool is_reached(struct ca *ca, enum ca_code code)
 {
     return code == CA_OK ||
@@ -31,7 +32,7 @@ static void check(struct leader_contact *contact)
     if (is_reached(ca, code))
         __atomic_store_n(&contact->asked_ms, 0, __ATOMIC_RELAXED);
     if (code != CA_OK && code != CA_TIMEOUT && code != CA_NO_LEADER)
-        cluster_handle_close(&contact->handle); /* the log may have been replaced */
+        cluster_handle_close(&contact->handle); /* reopen, in case the log was restored */
 }
 
 static int run(void *self)

@@ -6,7 +6,9 @@
 enum {
     AGE_MAX_MS = 15000,
     REFRESH_MS = 5000,
-    QUICK_REFRESH_MS = 1000, /* refresh interval for a small list that a request has used */
+    /* The refresh interval if the list is small and has been requested since the last read
+     * began. */
+    QUICK_REFRESH_MS = 1000,
     SMALL_LIST = 1000,
     REST_MS = 120000,
     FIRST_READ_MS = 2000,
@@ -35,7 +37,7 @@ static struct machine_snapshot *read_snapshot(struct cluster_handle *handle)
     if (cluster_summary_is_acceptable(ca, code))
         return snapshot;
     release(snapshot);
-    cluster_handle_close(handle); /* the log may have been replaced */
+    cluster_handle_close(handle); /* reopen later, in case the log was restored */
     return NULL;
 }
 
@@ -50,8 +52,8 @@ static bool is_resting(const struct machine_cache *cache)
     return cache->wanted_ms == 0 || clock_now_ms() > cache->wanted_ms + REST_MS;
 }
 
-/* Returns when the next read is due. After a slow read, the next one begins early enough to finish
- * before the current list is too old. */
+/* Returns when the next read is due. After a slow read, the next read begins early enough to finish
+ * before the cached list is older than AGE_MAX_MS. */
 static uint64_t due_ms(const struct machine_cache *cache)
 {
     bool is_small =

@@ -23,7 +23,7 @@ struct machine_cache {
     struct cluster_handle handle;    /* used only by the cache's thread */
     struct machine_snapshot *newest; /* NULL before the first read and after a failed read */
     uint64_t began_ms, ended_ms;     /* start and end of the last read; 0 before the first */
-    uint64_t wanted_ms;              /* when a request last needed the list; 0: never */
+    uint64_t wanted_ms;              /* when a request last needed the list, or 0 if never */
     uint64_t woken_ms;               /* when a request last woke the idle thread */
     bool stops;
 };
@@ -32,10 +32,10 @@ MUST_USE enum err machine_cache_open(struct machine_cache *cache,
                                      const struct cluster_access *access);
 void machine_cache_close(struct machine_cache *cache);
 
-/* Returns the list of machines, without their versions, or NULL if there is no list from the last
- * 15 s. It is borrowed until machine_cache_release. The list is empty if the nodes run a release
- * that cannot provide it, or the gateway may not read it. Waits only if the thread was idle, and
- * for at most 2 s. */
+/* Returns the list of machines, or NULL if no list from the last 15 s is cached. The machines'
+ * `version` fields are not filled in. The list is borrowed until machine_cache_release. The list is
+ * empty if the nodes run a release that cannot provide it, or the gateway may not read it. Waits
+ * only if the thread was idle, and for at most 2 s. */
 const struct machine_list *machine_cache_acquire(struct machine_cache *cache);
 
 /* `list` may be NULL. */

@@ -5,8 +5,8 @@
 
 #include <stdio.h>
 
-/* Truncates long data. The web page shows only the beginning, and the rest would be sent to every
- * viewer every second. */
+/* Truncates the data of a change to at most WATCH_DATA_BYTES. The web page shows only the
+ * beginning, so there is no point in sending the rest to every viewer every second. */
 static void cut_data(struct change *change)
 {
     size_t size = WATCH_DATA_BYTES;

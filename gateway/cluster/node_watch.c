@@ -17,16 +17,19 @@ enum {
 struct watch_probe {
     struct node_watch *watch;
     struct worker worker;
-    int slot;                        /* index of its configured endpoint; -1 for a member */
+    /* The index of the configured endpoint that the probe polls, or -1 for a probe that polls an
+     * address from the member list. */
+    int slot;
     char endpoint[ADDRESS_TEXT_MAX]; /* empty if the probe is unused */
-    char id[40], name[72];           /* identify its member, or the node that replied last */
-    bool is_busy;                    /* its thread is asking */
-    bool is_new;                     /* its endpoint has not been asked yet */
-    bool has_worked;                 /* its endpoint has replied at some time */
-    bool
-        /* The members of this node's cluster advertise encrypted ports, but the gateway has no key
-         * pair. */
-        needs_key;
+    /* The node id and name from the last reply. Before the first reply, `id` is the id of the
+     * member that the probe was assigned to, if any. */
+    char id[40], name[72];
+    bool is_busy;    /* the probe is querying its endpoint */
+    bool is_new;     /* the first query of the endpoint has not finished */
+    bool has_worked; /* the endpoint has replied at least once */
+    /* The members of this node's cluster advertise encrypted ports, but the gateway has no key
+     * pair. */
+    bool needs_key;
     uint64_t asked_ms;
     struct node_reply reply; /* the last reply */
 };
@@ -47,8 +50,8 @@ static bool lacks_key_for(const struct client_config *config, const struct ca_st
            status_counter(state, "api", "certificate_until_s") > 0;
 }
 
-/* Stores a reply, or an error if it came from the wrong node. The address of a member can lead to
- * another node, for example if it is a loopback address. */
+/* Stores a reply in the probe. If the reply came from the wrong node, stores an error instead. The
+ * address of a member can lead to another node, for example if it is a loopback address. */
 static void keep_reply(struct watch_probe *probe, struct node_reply *reply)
 {
     if (reply->replied && probe->slot < 0 && strcmp(reply->state.node, probe->id) != 0) {
@@ -131,8 +134,9 @@ static bool is_due(const struct watch_probe *probe, bool only_new, uint64_t now_
     return probe->slot >= 0 || probe->has_worked || now_ms >= probe->asked_ms + RETRY_MS;
 }
 
-/* Returns true if the round must wait for more replies. A node that is known to be down does not
- * hold up each round for its whole timeout, provided that a configured endpoint has replied. */
+/* Returns true if the round must wait for more replies. Once a configured endpoint has replied, the
+ * round waits only about GRACE_MS for nodes that are known to be down. Otherwise those nodes would
+ * delay every round by the full timeout. */
 static bool must_wait(const struct node_watch *watch, uint64_t begin_ms)
 {
     bool has_reply = false, has_configured = false, in_grace = clock_now_ms() < begin_ms + GRACE_MS;

@@ -25,14 +25,14 @@ struct watched_node {
     char id[40];   /* the last known node id, or empty */
     const struct ca_member *member; /* NULL if the node is not known to be a member */
     bool is_configured;
-    /* False for a member that is not configured and that the gateway has never reached. That is not
-     * reported as a fault. */
+    /* False for a member that is not a configured endpoint and has never replied to the gateway.
+     * The missing reply of such a member is not reported as a fault. */
     bool was_asked;
     bool replied;           /* the node replied in the last round */
     bool is_up;             /* the node replied, or the leader hears from it */
     struct ca_error error;  /* valid if the node was asked and did not reply */
     struct ca_status state; /* zeroed unless the node replied */
-    struct bytes counters;  /* owns state.processes */
+    struct bytes counters;  /* the buffer that `state.processes` points to */
     struct bytes changes;   /* the latest changes, as comma-separated JSON objects */
 };
 
@@ -46,7 +46,7 @@ struct node_watch {
     uint64_t finished_ms;      /* when the last round ended */
 
     pthread_mutex_t lock;
-    pthread_cond_t has_work;  /* wakes the probes */
+    pthread_cond_t has_work;  /* wakes the probes, the threads that each poll one node */
     pthread_cond_t has_reply; /* wakes the thread that runs the rounds, on a reply or request */
     const struct cluster_access *access;
     struct worker worker;

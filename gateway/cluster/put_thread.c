@@ -17,14 +17,16 @@ enum { PUT_TIMEOUT_MS = 10000, WAIT_MAX_MS = 200, QUEUE_BYTES = 64 << 20 };
  * probably be unknown. */
 enum { PUT_TIME_MIN_MS = 1000 };
 
-/* For each of its clients, such as this gateway, a node limits the rate of puts that reach the log
- * but change nothing, with sizes rounded up to KiB. To limit that rate per HTTP client, such a put
- * counts toward the client's bytes in flight for another second. */
+/* A node rate-limits puts that reach the log but change nothing, and rounds their sizes up to whole
+ * KiB for this purpose. The node's limit applies to the gateway as a whole. To limit each HTTP
+ * client separately, the gateway keeps counting such a put toward the HTTP client's bytes in flight
+ * for one second after the put has finished. */
 enum { FAILED_UNIT_BYTES = 1024, FAILED_CHARGE_MS = 1000 };
 
-/* Returns true if the put reached the log but changed nothing. A duplicate of an earlier write
- * returns the original result, so it is recognized by a timestamp that is not later than its own
- * creation time (`born`). The rejection of a write with a txid also reaches the log. */
+/* Returns true if the put reached the log but changed nothing. This applies to a conflict, a reused
+ * txid, a rejected put that has a txid, and a duplicate of an earlier write. A duplicate returns
+ * the result of the original write, so it is recognized by a result timestamp that is not later
+ * than the duplicate's creation time (`born`). */
 static bool has_changed_nothing(const struct put *put)
 {
     const struct ca_result *result = &put->result;
@@ -58,8 +60,9 @@ static enum ca_code start(struct ca *ca, struct put *put, uint64_t *number)
     return code == CA_OK ? ca_put_body(ca, &write, body, put, number) : code;
 }
 
-/* Returns NULL if the cluster lets deletions inherit tags. The feature level never falls, so it is
- * read only until it is high enough. */
+/* Checks that the cluster's feature level is high enough for a deletion to inherit the tags of the
+ * deleted key. Returns NULL if so, and otherwise the error. The feature level never falls, so a
+ * successful check is cached. */
 static const struct ca_error *check_inheritance(struct put_thread *thread, struct ca *ca)
 {
     static const struct ca_error denied = {

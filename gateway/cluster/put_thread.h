@@ -12,7 +12,8 @@
 #include "gateway/cluster/fair_queue.h"
 #include "gateway/cluster/key_turns.h"
 
-/* A put. The put thread owns it from put_thread_submit until that thread calls `done`. */
+/* A write to send to the cluster. The put thread owns the struct from put_thread_submit until that
+ * thread calls `done`. */
 struct put {
     struct bytes body; /* the encoded changes */
     bool is_named;     /* the put has a txid */
@@ -20,11 +21,14 @@ struct put {
      * key. */
     bool needs_inheritance;
     uint8_t txid[16];
-    uint64_t expected;     /* for a conditional put, the change id that it expects */
-    uint32_t tries;        /* the number of earlier attempts, which expected other ids */
-    struct fair_item turn; /* the caller sets the client and its limits */
+    uint64_t expected; /* for a conditional put, the change id that it expects */
+    uint32_t tries;    /* how often the put was retried with a new `expected` */
+    /* The put's entry in the fair queue. The caller sets `client`, `running_max` and
+     * `bytes_max`. */
+    struct fair_item turn;
     uint64_t deadline_ms;
-    /* The put was not sent, because its client had too much in flight for too long. */
+    /* Set if the put was not sent, because it waited too long for its client to drop below the
+     * limits on puts and bytes in flight. */
     bool missed_turn;
     uint64_t retry_after_ms; /* set if the put failed because of a quota */
     struct ca_result result;
@@ -36,7 +40,8 @@ struct put_thread {
     struct worker worker;
     struct queue queue;
     struct fair_queue turns;
-    struct key_turns key_turns; /* for writers that read a key before they submit their put */
+    /* Serializes, per key, the writers that read the key before they submit their put. */
+    struct key_turns key_turns;
     /* Queues each client's Consul writes, so that their keys can be read in one batch. */
     struct key_turns guess_turns;
     const struct cluster_access *access;
@@ -49,8 +54,9 @@ MUST_USE enum err put_thread_open(struct put_thread *thread, const struct cluste
 void put_thread_close(struct put_thread *thread);
 void put_thread_submit(struct put_thread *thread, struct put *put);
 
-/* Returns the current time to use for relative times (see time_present_ns). The put thread knows
- * the cluster's time, because it is always connected. Any thread may call this function. */
+/* Returns the current time against which relative times such as "-2h" are resolved (see
+ * time_present_ns). The put thread knows the cluster's time, because it is always connected. Any
+ * thread may call this function. */
 uint64_t put_thread_present_ns(const struct put_thread *thread);
 
 #endif

@@ -22,14 +22,14 @@ struct read_batches {
     struct hash_table open;
 };
 
-/* Adds a member to the batch with this name, which is borrowed until the batch closes. Returns true
- * if the member is the first, and must start the read. Otherwise the first member takes ownership
- * of the new member. */
+/* Adds a member to the batch called `name`. The name is borrowed until the batch closes. Returns
+ * true if the member is the first, and must start the read. Otherwise the first member takes
+ * ownership of the new member. */
 bool read_batch_join(struct read_batches *batches, struct read_batch_member *member,
                      struct span name);
 
-/* Closes a batch to new members. Afterwards the caller may follow `next`, and later reads form
- * another batch. */
+/* Closes a batch to new members. Afterwards the caller may iterate over the members through `next`.
+ * Later reads with the same name form a new batch. */
 void read_batch_close(struct read_batches *batches, struct read_batch_member *first);
 
 #endif

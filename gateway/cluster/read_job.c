@@ -38,6 +38,8 @@ bool read_job_fail(struct http_request *request, struct reader *reader, const st
     const struct ca_error *error = ca != NULL ? ca_last_error(ca) : &no_memory;
     http_request_fail(request, error, false);
     if (strcmp(error->name, err_name(ERR_HISTORY)) == 0)
-        reader_reset(reader); /* the log was replaced, and the handle knows only the old one */
+        /* The log was replaced, as by a restore. Close the client handle, because it still expects
+         * the old log. */
+        reader_reset(reader);
     return true;
 }

@@ -12,7 +12,7 @@ enum http_next read_job_submit(struct http_request *request, http_job *job);
  * not ask for a linearizable read. */
 enum http_next read_job_submit_linearizable(struct http_request *request, http_job *job);
 
-/* Like read_job_submit, for a job that has a pool of its own. */
+/* Like read_job_submit, but queues the job in the given pool. */
 enum http_next read_job_submit_to(struct http_request *request, struct read_pool *pool,
                                   http_job *job);
 
@@ -21,7 +21,7 @@ enum http_next read_job_submit_to(struct http_request *request, struct read_pool
 uint64_t read_job_deadline_us(const struct reader *reader);
 
 /* Replies with the last error of `ca`, or with an out-of-memory error if `ca` is NULL. Always
- * returns true, so that a job can return the result. */
+ * returns true, so that a job can end with `return read_job_fail(...)`. */
 bool read_job_fail(struct http_request *request, struct reader *reader, const struct ca *ca);
 
 #endif

@@ -66,7 +66,7 @@ static bool has_backlog(struct read_pool *pool, uint64_t client)
 static void run_counted_job(struct reader *reader, struct http_request *request)
 {
     struct gateway *gateway = request->gateway;
-    struct rights *rights = rights_acquire(request->rights); /* the job may end the request */
+    struct rights *rights = rights_acquire(request->rights); /* must outlive the request */
     uint64_t percent = request->limits.at[HTTP_LIMIT_CPU_PERCENT], began_us = clock_thread_us();
     uint64_t client = request->client;
     reader->node_cpu_us = 0;

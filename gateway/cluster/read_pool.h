@@ -1,9 +1,9 @@
 /* read_pool.h - threads that read from the cluster on behalf of HTTP requests, each with a handle
  * of its own.
  *
- * Linearizable reads have a pool of their own: they take longer, and without a majority they hold
- * their threads for seconds, while other reads continue. Clients take turns, and none gets more
- * threads than its limit. */
+ * Linearizable reads take longer, and block their threads for seconds if the cluster has no
+ * majority. They therefore have a separate pool, so that other reads can continue. Clients are
+ * served round-robin, and no client gets more threads than its limit. */
 #ifndef GATEWAY_CLUSTER_READ_POOL_H
 #define GATEWAY_CLUSTER_READ_POOL_H
 
@@ -27,18 +27,18 @@ struct read_pool {
     pthread_cond_t has_work;
     struct fair_queue queue;
     bool stops;
-    uint32_t factor; /* multiplies the number of threads and each client's limit on them */
+    uint32_t factor; /* multiplier for the pool size and for the per-client thread limit */
     struct reader *readers;
     uint32_t count; /* the number of readers */
 };
 
-/* A pool for linearizable reads starts twice as many threads. */
+/* Starts `threads` reader threads, or twice as many if `linearizable` is true. */
 MUST_USE enum err read_pool_open(struct read_pool *pool, const struct cluster_access *access,
                                  uint32_t threads, bool linearizable);
 void read_pool_close(struct read_pool *pool);
 
-/* Takes a request that is suspended. A thread calls `job`; if that returns true, the request is
- * resumed with its next step. */
+/* Queues a suspended request. A reader thread later calls `job`, and resumes the request if `job`
+ * returns true. */
 void read_pool_submit(struct read_pool *pool, struct http_request *request, http_job *job);
 
 /* Returns the reader's client handle, which is borrowed, or NULL if no memory or socket is

@@ -34,7 +34,7 @@ static void read_tables(struct table_cache *cache, const struct ca_consumer_page
                       ? (uint32_t)min_u64(2ULL * *timeout_ms, TIMEOUT_MAX_MS)
                       : TIMEOUT_MS;
     if (facts.settings == NULL)
-        cluster_handle_close(&cache->handle); /* the log may have been replaced */
+        cluster_handle_close(&cache->handle); /* reopen later, in case the log was restored */
     cache->due_ms = clock_now_ms() + FRESH_MS;
 }
 

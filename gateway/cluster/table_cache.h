@@ -23,10 +23,11 @@ struct table_cache {
 void table_cache_open(struct table_cache *cache, const struct cluster_access *access);
 void table_cache_close(struct table_cache *cache);
 
-/* Locks the cache, and returns facts whose `nodes` are not set. The tables are borrowed until
- * table_cache_unlock. With `refresh`, old tables are read again, which blocks. If that fails, the
- * old ones are kept for 15 s. The list of consumers in the result is taken from `machines`, which
- * may be NULL. */
+/* Locks the cache, and returns the cached tables as a struct doctor_facts whose `nodes` field is
+ * not set. The tables are borrowed until table_cache_unlock. If `refresh` is true and a read is
+ * due, the function blocks while it reads the tables again. If the read fails, the previous tables
+ * are returned until they are 15 s old. The list of consumers in the result is taken from
+ * `machines`, which may be NULL. */
 struct doctor_facts table_cache_lock(struct table_cache *cache, const struct machine_list *machines,
                                      bool refresh);
 void table_cache_unlock(struct table_cache *cache);

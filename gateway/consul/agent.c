@@ -106,8 +106,8 @@ static bool has_checks(struct span object)
            (list.size > 0 && (list.data[0] != '[' || json_next_item(&list, &item)));
 }
 
-/* Clients register a node so that a session may name it. The gateway accepts any node name in a
- * session, so nothing is stored. */
+/* Handles /v1/catalog/register. Consul clients register a node so that they can create sessions for
+ * that node. The gateway accepts any node name in a session, so nothing is stored. */
 enum http_next consul_register_start(struct http_request *request)
 {
     SCOPED(bytes) node = {0};

@@ -9,9 +9,9 @@
 enum {
     TIMEOUT_MS = 2000,
     POLL_MS = 10,
-    /* A cleanup is delayed by a random time between GRACE_MS and twice that, so that usually only
-     * one gateway performs it, and it does not compete with a request that is destroying the
-     * session. */
+    /* A cleanup is delayed by a random time between GRACE_MS and 2 * GRACE_MS. As a result, usually
+     * only one gateway performs the cleanup. The delay also avoids conflicts with a request that is
+     * still destroying the session. */
     GRACE_MS = 100,
     RETRY_MS = 1000,
     RETRY_MAX_MS = 8000,
@@ -20,7 +20,7 @@ enum {
     IN_FLIGHT_MAX = 256,
     FAILED_IN_FLIGHT_MAX = 8,
     /* The next session is the most overdue among the first CHOICES_MAX in a queue. The random
-     * delays make each gateway choose another order, so that gateways share the work instead of
+     * delays make each gateway choose a different order, so that gateways share the work instead of
      * repeating it. */
     CHOICES_MAX = 1024,
 };
@@ -33,11 +33,15 @@ struct cleanup {
     char id[CONSUL_ID_SIZE];
     uint64_t due_ms;
     uint32_t failures;
-    /* These two fields and `has_more` mirror those of the session's last plan; see plan.h. */
+    /* `part_max` limits the number of keys released per put (0 means no limit). `part_count` is the
+     * number of keys in the last attempt, and `has_more` is true if that attempt did not cover all
+     * keys. See struct plan in plan.h. */
     uint32_t part_max, part_count;
     bool has_more;
-    bool goes_singly; /* after a failure, each of its keys is tried once in a put of its own */
-    char after[CONSUL_NAME_MAX], last[CONSUL_NAME_MAX]; /* as in session_plan_clean_one */
+    /* Set after a failure. Each of the session's keys is then tried once, in a separate put. */
+    bool goes_singly;
+    /* The iteration position while `goes_singly` is set; see session_plan_clean_one. */
+    char after[CONSUL_NAME_MAX], last[CONSUL_NAME_MAX];
 };
 
 static bool is_error(const struct ca_error *error, enum err err)
@@ -62,7 +66,7 @@ static void enqueue(struct cleanup_pool *pool, struct hash_table *queue, struct 
 }
 
 /* Takes a session that is due from the queue. If there is none, returns NULL and lowers *due_ms to
- * the time at which one will be due. */
+ * the time at which the next session will be due. */
 static struct cleanup *dequeue(struct hash_table *queue, uint64_t *due_ms)
 {
     struct cleanup *best = hash_table_oldest(queue), *other = best;
@@ -87,8 +91,9 @@ static void drop(struct cleanup_pool *pool, struct cleanup *cleanup)
     bytes_free(cleanup);
 }
 
-/* Counts a failure and schedules a retry. Failures are logged at doubling intervals. ERR_DENIED is
- * not logged at first, because another gateway may have permission to write the keys. */
+/* Counts a failure and schedules a retry. Only failures number 1, 2, 4, 8 and so on are logged.
+ * ERR_DENIED is not logged before the fourth failure, because another gateway may have permission
+ * to write the keys. */
 static void note_failure(struct cleanup_pool *pool, struct cleanup *cleanup,
                          const struct ca_error *error)
 {
@@ -101,7 +106,7 @@ static void note_failure(struct cleanup_pool *pool, struct cleanup *cleanup,
 }
 
 /* Requeues a session after an attempt. A fully cleaned session is requeued too, but is normally
- * removed long before it is due again. */
+ * removed by cleanup_pool_remove long before it is due again. */
 static void schedule_again(struct cleanup_pool *pool, struct cleanup *cleanup,
                            const struct ca_error *error)
 {
@@ -203,8 +208,9 @@ static bool may_begin(const struct cleanup_thread *thread)
                                       !cluster_handle_is_outdated(&thread->handle));
 }
 
-/* Finds the next session, or NULL, and waits for one if the thread has nothing else to do. Returns
- * false when the thread should exit. */
+/* Sets *cleanup to the next session to clean, or to NULL if none can be started now. If there is no
+ * such session and no put is in flight, sleeps until there may be work. Returns false when the
+ * thread should exit. */
 static bool take(struct cleanup_thread *thread, struct cleanup **cleanup)
 {
     struct cleanup_pool *pool = thread->pool;

@@ -1,10 +1,10 @@
 /* cleanup_pool.h - the threads that release the keys that are still locked by expired or destroyed
  * Consul sessions.
  *
- * A thread reads the keys of one session at a time, but does not wait for its put, so a validator
- * that hangs delays only the puts that it must validate. Sessions whose cleanup has failed before
- * have a lower priority, and a lower limit on puts in flight. The functions may be called from any
- * thread. */
+ * A thread reads the keys of one session, sends a put that releases them, and continues with the
+ * next session without waiting for the result. A validator that hangs therefore delays only the
+ * puts that it must validate. Sessions whose cleanup has failed before have a lower priority, and a
+ * lower limit on puts in flight. The functions may be called from any thread. */
 #ifndef GATEWAY_CONSUL_CLEANUP_POOL_H
 #define GATEWAY_CONSUL_CLEANUP_POOL_H
 

@@ -13,18 +13,24 @@ enum { ATTEMPTS_MAX = 3, SHARED_BYTES_MIN = 1024 };
 struct query {
     struct http_request *request;
     struct consul_query source;
-    struct bytes keys, name; /* the text of source.keys, and the name of its batch */
+    /* `keys` owns the text of `source.keys`. `name` identifies the query's batch; see
+     * name_batch. */
+    struct bytes keys, name;
     struct query_rule rule;
     enum query_step step;
     struct ca_point at; /* the log position of the read that preceded the last wait */
-    uint64_t asked_ms;  /* when the first read since the last success was requested; 0: none */
+    /* When the current read was first requested. Retries do not change this time. It is 0 while the
+     * query waits for a change after a successful read. */
+    uint64_t asked_ms;
     struct read_batch_member member;
-    struct ring_consumer consumer; /* added to the ring only for a blocking query (?index) */
-    bool is_linearizable;          /* whether the next read is linearizable */
-    bool has_hung_up;              /* atomic */
+    /* Waits for changes in the ring of recent changes (change_ring.h). Used only by a blocking
+     * query (?index). */
+    struct ring_consumer consumer;
+    bool is_linearizable; /* whether the next read is linearizable */
+    bool has_hung_up;     /* atomic */
 };
 
-/* What one read has found for a batch. */
+/* The result of one read, shared by a batch of identical queries. */
 struct result {
     struct newest_change newest;
     struct http_reply reply; /* empty if no query in the batch is going to reply */
@@ -74,7 +80,8 @@ static bool has_ended(struct query *query)
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 /* Builds the name under which identical reads are batched. A new request shares a batch only with
- * requests of the same client, so that it does not wait for another client's turn. */
+ * requests of the same client, so that it does not wait in another client's queue for a reader
+ * thread. */
 static void name_batch(struct query *query)
 {
     const struct http_request *request = query->request;
@@ -96,8 +103,8 @@ static void name_batch(struct query *query)
 static http_job serve_batch;
 
 /* Queues a read for the query, which then belongs to another thread. If contact with the leader is
- * lost, a linearizable read fails immediately instead. Each queued read would block a thread for
- * seconds, and a client that holds a Consul lock must learn of the failure promptly. */
+ * lost, a linearizable read fails immediately instead. If it were queued, it would block a thread
+ * for seconds, and a client that holds a Consul lock must learn of the failure promptly. */
 static void ask(struct query *query, bool is_linearizable)
 {
     struct gateway *gateway = query->request->gateway;
@@ -124,8 +131,8 @@ static void on_wake(void *owner)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Lists the hidden prefixes to exclude from a search. Exclusions slow the search down, so only
- * those that overlap `prefix` are listed. */
+/* Lists the prefixes of internal keys (see consul_key_is_hidden) to exclude from a search.
+ * Exclusions slow the search down, so only those that overlap `prefix` are listed. */
 static void list_hidden(const struct consul_query *source, struct span prefix, struct texts *except)
 {
     const struct span roots[] = {SPAN_TEXT(CONSUL_ROOT), SPAN_TEXT(RELEASE_ROOT)};
@@ -154,9 +161,10 @@ static enum ca_code search_nothing(struct ca *ca, struct newest_change *newest)
     return code;
 }
 
-/* Searches each part of the prefix that the token may read. The searches end at different points in
- * the log. The result is valid at the earliest of these points, which all searches have covered, or
- * at the newest change found, if that is later. */
+/* Finds the newest change among the keys that the token may read, with one search per readable
+ * sub-prefix. Each search may end at a different log position. `newest->at` is set to the earliest
+ * of these positions, because every search has covered the log that far. If the newest change found
+ * is later, the position of that change is used instead. */
 static enum ca_code search_own_keys(const struct query *query, struct ca *ca,
                                     struct newest_change *newest)
 {
@@ -214,8 +222,8 @@ static bool may_read_current(const struct query *first)
            __atomic_load_n(&first->request->gateway->nodes_search, __ATOMIC_RELAXED);
 }
 
-/* Makes one read for a batch, and sets the next step of each query in it. The state is read only if
- * at least one query is going to reply. */
+/* Makes one read for a batch, and sets the next step of each query in it. The data for the reply is
+ * read only if at least one query is going to reply. */
 static enum ca_code read_once(struct query *first, struct ca *ca, struct result *result)
 {
     enum ca_code code = CA_NOT_FOUND;
@@ -240,8 +248,9 @@ static enum ca_code read_once(struct query *first, struct ca *ca, struct result 
     return needs_state ? read_state(first, ca, result) : CA_OK;
 }
 
-/* Reads for a batch, with retries, because a trim or a restore between two requests to the node can
- * make the log position from the first request unreadable. */
+/* Performs the read for a batch. A read first finds a log position, and then fetches the data at
+ * that position. A trim or a restore between the two steps can make the position unreadable, in
+ * which case the read is retried. */
 static void read_batch(struct query *first, struct reader *reader, struct result *result)
 {
     struct http_request *request = first->request;
@@ -269,8 +278,8 @@ static bool take_none(void *owner, const struct ring_item *item)
     return false;
 }
 
-/* Waits for a matching change after a read. If the ring already has one that the read missed, the
- * node is lagging, so the query reads again, linearizably. */
+/* Waits for a matching change after a read. If the ring already has a matching change that the read
+ * missed, the node is lagging, so the query reads again, linearizably. */
 static void wait_after(struct query *query, const struct result *result)
 {
     struct ring *ring = &query->request->gateway->ring;
@@ -334,7 +343,8 @@ static bool reject_old_token(struct query *query)
     return true;
 }
 
-/* Sends the result to one query. With `pretty` the body is rewritten, so it cannot be shared. */
+/* Sends the result to one query. A query with ?pretty gets its own copy of the body, because the
+ * body is indented later. */
 static void reply(struct query *query, struct result *result)
 {
     struct http_request *request = query->request;
@@ -350,8 +360,9 @@ static void reply(struct query *query, struct result *result)
     http_request_resume(request);
 }
 
-/* Serves all queries of a batch. has_ended is called only to wait for the lock of the ring: the
- * ring holds it while it wakes the queries for a change, so all of them can join this batch. */
+/* Serves all queries of a batch. has_ended is called only because it takes the ring's lock. The
+ * ring holds that lock while it wakes the queries that match a change. Waiting for the lock
+ * therefore lets all those queries join this batch before the batch closes. */
 static bool serve_batch(struct http_request *request, struct reader *reader)
 {
     struct query *first = request->state;
@@ -379,8 +390,8 @@ static bool serve_batch(struct http_request *request, struct reader *reader)
 
 /* ---- the request ----------------------------------------------------------------------------- */
 
-/* The client has gone, or has only closed its sending side. Replying with the current state is
- * correct in both cases. */
+/* Ends the wait when the client has disconnected, or has only closed its sending side. Replying
+ * with the current state is correct in both cases. */
 static void on_hangup(struct http_request *request)
 {
     struct query *query = request->state;

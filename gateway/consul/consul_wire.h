@@ -39,7 +39,8 @@ void consul_wire_index(struct http_request *request, uint64_t index, bool knows_
  * the reply. */
 bool consul_wire_begin(struct http_request *request);
 
-/* Translates an error, or indents JSON for `pretty`. Called once, just before the reply is sent. */
+/* Converts an error reply to Consul's format, or indents a JSON reply if the request has ?pretty.
+ * Called once, just before the reply is sent. */
 void consul_wire_finish(struct http_request *request);
 
 #endif

@@ -1,4 +1,4 @@
-/* key_parts.h - PURE: the parts of a prefix that a token may read. */
+/* key_parts.h - PURE: finds the sub-prefixes of a key prefix that an access token may read. */
 #ifndef GATEWAY_CONSUL_KEY_PARTS_H
 #define GATEWAY_CONSUL_KEY_PARTS_H
 

@@ -75,7 +75,8 @@ static struct span readable_prefix(const struct rights *rights, struct span pref
     return bytes_span(memory);
 }
 
-/* A write keeps the metadata of the old version, so the token must be able to read that version. */
+/* Checks that the token may write the key. A write keeps the metadata of the key's previous
+ * version, so the token must also be able to read that version. */
 static enum err allow_edit(struct plan *plan, const struct plan_key *key)
 {
     struct change change;
@@ -89,7 +90,8 @@ static enum err allow_edit(struct plan *plan, const struct plan_key *key)
 
 /* ---- sessions -------------------------------------------------------------------------------- */
 
-/* Returns false if the text is not an ID. IDs are stored in lowercase. */
+/* Copies a session ID to `id` in lowercase, the form in which IDs are stored. Returns false if
+ * `text` is not a valid session ID. */
 static bool normalize_id(struct span text, char id[CONSUL_ID_SIZE + 1])
 {
     if (!consul_id_is_valid(text))
@@ -154,8 +156,8 @@ static enum err add_result(struct plan *plan, struct plan_key *key, bool has_dat
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
-/* Returns true if the key has this modify index. A key that this plan has written never matches,
- * because no client can know its new index. */
+/* Returns true if the key has this modify index. A key that the current transaction has already
+ * written never matches, because no client can know its new index. */
 static bool has_index(const struct plan_key *key, uint64_t index)
 {
     return key->exists && !key->is_written && consul_index_of(key->id) == index;
@@ -223,7 +225,8 @@ static enum err write_key(struct plan *plan, const struct kv_op *op, struct plan
 }
 
 /* Deletes a key. If it is locked, also deletes the `held` key that records the lock (layout.h). If
- * the gateway may not read the `held` key, that key is left to be deleted when its session ends. */
+ * the gateway may not read the `held` key, the `held` key is kept, and is deleted when the session
+ * ends. */
 static enum err remove_key(struct plan *plan, struct plan_key *key)
 {
     const char *holder;

@@ -1,7 +1,7 @@
 /* kv_ops.h - PURE: Consul's operations on keys, evaluated in a plan (plan.h), which collects their
  * reads and writes into one conditional put.
  *
- * PUT and DELETE are one operation each, and a transaction is a list of them. */
+ * PUT and DELETE are one operation each, and a transaction is a list of operations. */
 #ifndef GATEWAY_CONSUL_KV_OPS_H
 #define GATEWAY_CONSUL_KV_OPS_H
 
@@ -28,7 +28,7 @@ enum kv_verb {
 /* The spans are borrowed, and must outlive the plan. */
 struct kv_op {
     enum kv_verb verb;
-    struct span verb_name; /* for the error of KV_UNKNOWN */
+    struct span verb_name; /* quoted in the error message if `verb` is KV_UNKNOWN */
     struct span key, value, session;
     uint64_t flags, index;
 };
@@ -41,7 +41,7 @@ struct kv_result {
     bool is_written;
 };
 
-/* Zeroed is empty. */
+/* A zeroed struct is an empty list. */
 struct kv_results {
     struct kv_result *at;
     size_t count, capacity;
@@ -61,15 +61,15 @@ static inline bool kv_verb_writes(enum kv_verb verb)
     return verb <= KV_DELETE_TREE;
 }
 
-/* Checks that the token permits the operation, as far as that does not depend on the state of any
- * key. Returns ERR_DENIED with the reason in `wrong`. */
+/* Performs the permission checks for an operation that can be made without reading any key. Returns
+ * ERR_DENIED with the reason in `wrong`. */
 MUST_USE enum err kv_op_allow(const struct kv_op *op, const struct rights *rights,
                               char wrong[PLAN_WRONG_MAX]);
 
 /* The next two functions take an operation that kv_op_allow accepted. They return ERR_PRECONDITION
  * where Consul would reply `false`, and ERR_ABORTED where Consul would report an error. In both
- * cases the plan gets no new changes, and Consul's message is in plan->wrong. Any other error ends
- * the plan. */
+ * cases the plan gets no new changes, and Consul's message is in plan->wrong. After any other
+ * error, the plan must be abandoned. */
 
 /* Checks that the key is not empty and, for KV_LOCK, that no lock delay is in effect. In a
  * transaction, these checks run before any operation is applied. */
@@ -80,9 +80,9 @@ MUST_USE enum err kv_op_check(struct plan *plan, const struct kv_op *op);
 MUST_USE enum err kv_op_apply(struct plan *plan, const struct kv_op *op,
                               struct kv_results *results);
 
-/* Deletes as many keys under the prefix as fit into the put, beginning after `after`. If more are
- * left, it sets plan->has_more, and *last to the last deleted key, which is borrowed from the plan.
- */
+/* Deletes as many keys under the prefix as fit into the put, beginning after `after`. Sets
+ * plan->has_more if keys remain. Sets *last to the name of the last deleted key; the name is
+ * borrowed from the plan. */
 MUST_USE enum err kv_delete_part(struct plan *plan, struct span prefix, struct span after,
                                  struct span *last);
 

@@ -17,8 +17,9 @@ static struct span key_of(const struct ca_row *row)
     return SPAN(row->key.data, row->key.size);
 }
 
-/* Writes an entry, with its session only if the lock is still held. A gateway that may not read
- * `_consul/` cannot check the lock, so it keeps the session rather than report the key as free. */
+/* Writes a key as a Consul entry in JSON. The Session field is omitted if the session no longer
+ * holds the lock. A gateway that may not read `_consul/` cannot check the lock, so it includes the
+ * field rather than report the key as unlocked. */
 static enum ca_code write_entry(struct json_out *json, const struct ca_row *row, struct ca *ca,
                                 struct ca_point *at)
 {
@@ -72,7 +73,7 @@ static enum ca_code read_key(struct http_request *request, struct ca *ca, struct
 
 /* Reads a key without first searching for its newest change: an existing key carries its own index,
  * so one read is enough. Returns CA_NOT_FOUND if the key is absent, or has a lock that must be
- * checked. */
+ * checked. The caller then falls back to the search. */
 static enum ca_code read_current_key(struct http_request *request, struct ca *ca,
                                      uint64_t *newest_id)
 {
@@ -96,9 +97,9 @@ struct listing {
     struct ca_point *at;
     struct json_out json;
     struct bytes prefix;   /* followed by a NUL */
-    struct bytes position; /* all keys up to this one are done */
-    /* Keys under this prefix are skipped, because it is hidden or is a folder that is already
-     * listed. */
+    struct bytes position; /* the next scan starts after this key */
+    /* Keys under this prefix are skipped. The prefix either contains internal keys, or is a folder
+     * (see folder_of) that is already in the reply. */
     struct bytes skipped;
     uint32_t rows; /* the row limit of the next scan */
     bool at_end, has_items;
@@ -179,8 +180,8 @@ static bool is_empty_404(const struct consul_params *params)
     return !params->keys || params->key.size > 0;
 }
 
-/* Lists the keys of one readable part of the prefix. Does nothing for a part that lies within a
- * folder that is already listed. */
+/* Lists the keys under `part`, a sub-prefix of the requested prefix that the token may read. Does
+ * nothing if `part` lies within a folder that is already in the reply. */
 static enum ca_code read_part(struct listing *listing, struct span part)
 {
     enum ca_code code = CA_OK;

@@ -10,7 +10,7 @@ struct kv_write {
     struct kv_op op;
     bool has_succeeded;
     struct bytes after; /* for KV_DELETE_TREE: the keys up to this one are already deleted */
-    struct span last;   /* the last key that the current plan deletes */
+    struct span last;   /* the last key that the current put deletes */
 };
 
 static enum kv_verb verb_of(const struct http_request *request)

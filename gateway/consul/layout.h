@@ -1,7 +1,7 @@
 /* layout.h - PURE: how Consul's entries and sessions are stored in keys and headers.
  *
  *   _consul/session/ID   the settings of a session
- *   _consul/alive/ID     exists while the session lives
+ *   _consul/alive/ID     exists until the session expires or is destroyed
  *   _consul/held/ID/H    the name of a key locked by the session; H is a hash of that name
  *   _consul/delay/H      exists during the lock delay of the key with hash H */
 #ifndef GATEWAY_CONSUL_LAYOUT_H
@@ -18,7 +18,7 @@
 
 /* The headers that store Consul's fields. Numbers are decimal, and an absent header stands for
  * 0. */
-#define CONSUL_CREATED_HEADER "consul-created" /* a change id, not an index */
+#define CONSUL_CREATED_HEADER "consul-created" /* a change id, not a Consul index */
 #define CONSUL_FLAGS_HEADER   "flags"
 #define CONSUL_LOCKS_HEADER   "consul-locks"
 #define CONSUL_SESSION_HEADER "consul-session"
@@ -31,7 +31,8 @@ static inline uint64_t consul_index_of(uint64_t id)
     return id + 1;
 }
 
-/* True for the keys that /v1/ neither shows nor writes: those of sessions and of releases. */
+/* Returns true for the internal keys that store sessions and releases. The Consul API (/v1/) does
+ * not let clients read or write these keys. */
 bool consul_key_is_hidden(struct span key);
 
 /* True for a UUID in its usual form, in upper or lower case. */
@@ -52,8 +53,9 @@ struct consul_entry {
     uint64_t flags, lock_index, create_index, modify_index;
 };
 
-/* Converts the newest change of a key to an entry. A malformed header counts as absent. The caller
- * clears `session` unless its consul_held_key exists. */
+/* Converts the newest change of a key to an entry. A malformed header counts as absent. The session
+ * in the header may no longer hold the lock, so the caller must clear `session` if the key named by
+ * consul_held_key does not exist. */
 struct consul_entry consul_entry_of_row(const struct ca_row *row);
 
 /* Writes an entry as an object. An empty value is null, and an empty session is omitted. */

@@ -127,7 +127,7 @@ struct listing {
     struct plan *plan;
     struct plan_list *list;
     uint32_t row_count;
-    struct span last; /* the key of the last row that was taken */
+    struct span last; /* the key of the last row that take_listed_row accepted */
 };
 
 static bool is_listed(const struct plan_list *list, struct span name)
@@ -181,7 +181,8 @@ static int compare_keys(const void *one, const void *other)
                         (*(struct plan_key *const *)other)->name);
 }
 
-/* Fills in `list->keys`. The plan's own writes and deletions override the rows of the source. */
+/* Fills in `list->keys`. The plan's own writes and deletions override the rows read from
+ * `plan->source`. */
 static void collect_keys(const struct listing *listing)
 {
     struct plan_list *list = listing->list;
@@ -241,7 +242,8 @@ static bool is_field(struct span name)
            span_is(name, CONSUL_LOCKS_HEADER) || span_is(name, CONSUL_SESSION_HEADER);
 }
 
-/* Appends the old headers, with Consul's fields replaced. */
+/* Appends the key's new headers to `out`. They are a copy of `old`, except that the headers that
+ * store Consul's fields are taken from `key->value`. */
 static void merge_headers(const struct plan_key *key, struct span old, struct bytes *out)
 {
     const struct plan_value *own = &key->value;
@@ -354,8 +356,8 @@ static struct span held_name(const char *session, const struct plan_key *key,
     return SPAN_TEXT(consul_held_key(SPAN_TEXT(session), key->name, name));
 }
 
-/* The `held` key, which records the lock, is read without a condition, because it changes only in
- * the same put as the locked key. */
+/* The put needs no condition on the `held` key (the record of the lock; see layout.h), because any
+ * put that changes the `held` key also changes the locked key. */
 enum err plan_holder(struct plan *plan, struct plan_key *key, const char **session)
 {
     char name[CONSUL_NAME_MAX];

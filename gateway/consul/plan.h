@@ -1,4 +1,4 @@
-/* plan.h - PURE: builds one conditional put from the keys that it depends on.
+/* plan.h - PURE: collects reads and writes of keys into one conditional put.
  *
  * A plan is an optimistic transaction. It reads keys through a struct plan_source, and its reads
  * see its own earlier writes. It yields one change for each key that it wrote, and a condition for
@@ -42,7 +42,8 @@ struct plan_key {
     uint32_t position; /* index of the key's change in the put */
 };
 
-/* Returns false to end a walk. The row is borrowed during the call. */
+/* Called for each row that a plan_source reads. Returns false to stop the iteration. The row is
+ * borrowed during the call. */
 typedef bool plan_visit(void *visitor, const struct ca_row *row);
 
 /* The callbacks through which a plan reads keys. Their errors are passed on unchanged. Keys and
@@ -55,23 +56,24 @@ struct plan_source {
      * such that the visited keys reflect at least all changes up to that id. */
     enum err (*walk)(void *owner, struct span prefix, struct span after, plan_visit *visit,
                      void *visitor, uint64_t *id);
-    /* Finds out whether an absent key was private when it was deleted. */
+    /* Finds out whether an absent key was marked as private (private_mark.h) when it was
+     * deleted. */
     enum err (*was_private)(void *owner, struct span key, bool *is_private);
     void *owner;
 };
 
-/* Set the first two members, and zero the rest. */
+/* The caller sets `source` and `rights`, and zeroes the rest. */
 struct plan {
     const struct plan_source *source;
     const struct rights *rights; /* identifies the writer; NULL if there is no token */
     /* Set by the code that builds the plan if work remains for another plan after this put. */
     bool has_more;
-    /* If a key is written several times, the put has a change for each write, not only for the
-     * last. */
+    /* If true, the put has a change for every write to a key, not only for the last write. */
     bool keeps_versions;
     /* For an operation that can be split over several plans: the code that builds the plan handles
      * at most plan_part_max() keys, and stores their number in `part_count`. If the put is too
-     * large, the code that runs the plan (the runner) lowers `part_max`. 0 means no limit. */
+     * large, the code that runs the plan (the runner) lowers `part_max` and builds the plan again.
+     * A `part_max` of 0 means no limit. */
     uint32_t part_count, part_max;
     uint32_t change_count;
     uint64_t history;  /* the history id for the put's conditions, or 0; set by the runner */
@@ -97,8 +99,8 @@ static inline uint32_t plan_part_max(const struct plan *plan, uint32_t wanted)
 MUST_USE enum err plan_fail(struct plan *plan, enum err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Finds a key, which may be absent, and makes the put depend on it. Returns an error of the source,
- * or ERR_LIMIT if the keys read exceed PLAN_BYTES_MAX. */
+/* Reads a key, which may be absent, and makes the put conditional on the key not having changed.
+ * Returns an error of the source, or ERR_LIMIT if the keys read exceed PLAN_BYTES_MAX. */
 MUST_USE enum err plan_read(struct plan *plan, struct span name, struct plan_key **key);
 
 /* Like plan_read, but adds no condition. Use it for a key that never changes or that another
@@ -109,8 +111,8 @@ MUST_USE enum err plan_peek(struct plan *plan, struct span name, struct plan_key
 struct plan_list {
     struct span prefix, after;
     uint32_t limit;    /* the maximum number of keys to read; 0 means all */
-    bool omits_data;   /* do not keep the values, as for keys that will be deleted */
-    bool is_unguarded; /* the put does not depend on the list */
+    bool omits_data;   /* discard the values, e.g. because the keys will be deleted */
+    bool is_unguarded; /* add no condition on the prefix or keys to the put */
 
     struct plan_key **keys; /* the keys that exist, in order */
     uint32_t count;
@@ -125,19 +127,21 @@ void plan_list_close(struct plan_list *list);
  * plan_read. */
 MUST_USE enum err plan_list(struct plan *plan, struct plan_list *list);
 
-/* Returns a key that the plan replaces or deletes without reading it. */
+/* Returns the plan's entry for a key that the caller will overwrite or delete. The key is not read,
+ * and no condition is added. A key that the plan has not seen before is treated as absent. */
 struct plan_key *plan_assume_absent(struct plan *plan, struct span name);
 
 /* Gives a key a value, whose data must outlive the plan. Tags and other metadata are kept. */
 void plan_write(struct plan *plan, struct plan_key *key, const struct plan_value *value);
 void plan_remove(struct plan *plan, struct plan_key *key);
 
-/* Looks up whether an absent key was private when it was deleted, so that it stays private. Call
- * this before the first plan_write of a key that clients can see. Returns an error of the
- * source. */
+/* Looks up whether an absent key was private when it was deleted, so that it is private again when
+ * the plan recreates it. Call this before the first plan_write of a key that clients can see.
+ * Returns an error of the source. */
 MUST_USE enum err plan_recall_mark(struct plan *plan, struct plan_key *key);
 
-/* Fills in the change that was read, without its data. For an absent key, only the name is set. */
+/* Sets `*change` to the name and metadata that the key had when it was read, without the data. For
+ * an absent key, only the name is set. */
 void plan_old_change(const struct plan_key *key, struct change *change);
 
 /* Drops all changes. Only plan_close may follow. */
@@ -146,9 +150,10 @@ void plan_discard(struct plan *plan);
 /* ---- locks ----------------------------------------------------------------------------------- */
 
 /* Sets *session to the session that holds the lock on a key, or to "". The string is borrowed from
- * the key, and changes with it. A session header whose `held` key does not exist is removed from
- * the value. If the gateway may not read the `held` key, the header is trusted, and
- * `has_unchecked_lock` is set. */
+ * the key, and changes with it. A lock is valid only while its `held` key exists (layout.h). If the
+ * key's header names a session but the `held` key is missing, `key->value.session` is cleared. If
+ * the gateway may not read the `held` key, the header is trusted, and `has_unchecked_lock` is
+ * set. */
 MUST_USE enum err plan_holder(struct plan *plan, struct plan_key *key, const char **session);
 
 /* These functions write and delete the `held` key that records a session's lock on `key`. They do
@@ -162,7 +167,8 @@ void plan_remove_held(struct plan *plan, const char *session, const struct plan_
  * changes or conditions. */
 MUST_USE enum err plan_encode(struct plan *plan, struct bytes *body);
 
-/* Returns the id of the change that the plan wrote for a key. Needs `first_id`. */
+/* Returns the id of the change that the plan wrote for a key. `plan->first_id` must already be
+ * set. */
 uint64_t plan_written_id(const struct plan *plan, const struct plan_key *key);
 
 #endif

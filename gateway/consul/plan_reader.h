@@ -11,11 +11,13 @@ struct plan_reader {
     struct plan_source source;
     struct ca *ca;
     bool is_linearizable;
-    bool has_failed; /* the error is in ca_last_error */
+    bool has_failed; /* a read has failed; ca_last_error returns the error */
     bool has_point;
     struct ca_point point;
     uint32_t read_count;
-    uint64_t history; /* the history seen by the first read; 0 if unknown */
+    /* The cluster's history id, which changes with a restore, as seen by the first read. 0 if
+     * unknown. */
+    uint64_t history;
 };
 
 /* The reader borrows the handle. plan_reader_close leaves the handle's reads linearizable if
@@ -23,8 +25,9 @@ struct plan_reader {
 void plan_reader_open(struct plan_reader *reader, struct ca *ca, bool is_linearizable);
 void plan_reader_close(struct plan_reader *reader);
 
-/* Pins later reads to the current state, so that they do not see newer writes. Like the functions
- * of the source, it returns ERR_UNREACHABLE and sets `has_failed` after any error of the handle. */
+/* Pins later reads to the current state, so that they do not see newer writes. If the request to
+ * the cluster fails, sets `has_failed` and returns ERR_UNREACHABLE, as the callbacks in `source`
+ * do. */
 MUST_USE enum err plan_reader_fix_point(struct plan_reader *reader);
 
 /* Returns the history id to include in the conditions of the plan's put, or 0 if the cluster does

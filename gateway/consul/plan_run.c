@@ -85,16 +85,18 @@ struct plan_run {
     struct plan_job job;
     struct http_request *request;
     struct plan plan;
-    /* The run's position in the queue of writers of its key; `turn.key` is empty if it does not
-     * queue. */
+    /* A run is the execution of one job for one request. This is the run's entry in the queue of
+     * writers of its key. `turn.key` is empty if the run does not queue. */
     struct key_turn turn;
     struct put put;
     uint64_t deadline_ms;
-    /* The runs that share this run's put. They directly follow it in the queue for its key. */
+    /* Other runs whose writes are included in this run's put. They directly follow this run in the
+     * queue of writers of the key. */
     struct plan_run *sharers[SHARERS_MAX];
     uint32_t sharer_count;
     bool may_guess;
-    /* The run's position in the queue of the client's runs that wait to read their keys. */
+    /* The run's entry in a per-client queue. guess_all reads the keys of the queued runs in
+     * batches. */
     struct key_turn guess_turn;
     uint64_t guess_name[2]; /* the key of `guess_turn` */
 };
@@ -168,7 +170,7 @@ static void finish(struct plan_run *run, const struct plan *plan)
 }
 
 /* Finishes and frees a run and its sharers. Resumes the requests of the sharers, but not the run's
- * own request. Always returns true, so that a job can return the result. */
+ * own request. Always returns true, so that an http_job can finish with `return end(...)`. */
 static bool end(struct plan_run *run, bool has_succeeded)
 {
     const struct plan *plan = has_succeeded ? &run->plan : NULL;
@@ -225,8 +227,8 @@ static void stop_sharing(struct plan_run *run)
         run->sharers[i]->job.may_share = false;
 }
 
-/* Runs in the put thread. A large reply is built in a reader thread, so that it does not block the
- * put thread. */
+/* Handles the result of a put, in the put thread. A large reply is built in a reader thread, so
+ * that it does not block the put thread. */
 static void on_put_done(struct put *put)
 {
     struct plan_run *run = put->owner;
@@ -295,7 +297,7 @@ static bool attempt(struct http_request *request, struct reader *reader)
     }
     find_sharers(run);
     if (!cpu_limit_check_write(request) || !build_for_request(run, reader)) {
-        run->sharer_count = 0; /* the sharers get turns of their own */
+        run->sharer_count = 0; /* the sharers stay queued, and run later */
         return end(run, false);
     }
     if (run->plan.change_count == 0)
@@ -304,8 +306,8 @@ static bool attempt(struct http_request *request, struct reader *reader)
     return false;
 }
 
-/* Builds the plan from the prefetched key in `probe`, and sends its put. If that yields no put,
- * queues a normal attempt, which reads from the cluster. */
+/* Builds the plan from the prefetched key in `probe`, and sends its put. If the plan fails or has
+ * no changes, queues a normal attempt, which reads from the cluster. */
 static void guess(struct plan_run *run, struct key_probe *probe)
 {
     const struct plan_source source = plan_guess_source(probe);
@@ -321,12 +323,13 @@ static void fail_guess(struct plan_run *run, const struct ca_error *error)
 {
     struct http_request *request = run->request;
     http_request_fail(request, error, false);
-    run->sharer_count = 0; /* the sharers get turns of their own */
+    run->sharer_count = 0; /* the sharers stay queued, and run later */
     end(run, false);
     http_request_resume(request);
 }
 
-/* Collects `first` and the runs queued after it, with a probe for each. Returns their number. */
+/* Collects `first` and the runs queued after it, and prepares a key_probe for reading the key of
+ * each run. Returns the number of runs. */
 static uint32_t collect_guesses(struct plan_run *first, struct plan_run *runs[GUESSES_MAX],
                                 struct key_probe probes[GUESSES_MAX])
 {
@@ -343,9 +346,9 @@ static uint32_t collect_guesses(struct plan_run *first, struct plan_run *runs[GU
     return count;
 }
 
-/* Reads the keys of several runs in one batch. The plain writes that a client sends while one read
- * is in flight share the next read. Their puts then reach the nodes together too, which costs much
- * less than one at a time. */
+/* Prefetches the keys of several runs in one batch, and calls guess for each run. Simple writes
+ * (`may_share`) that a client sends while one batch is being read form the next batch. The puts of
+ * a batch also reach the nodes together, which is much cheaper than sending them one at a time. */
 static bool guess_all(struct http_request *request, struct reader *reader)
 {
     struct key_turns *turns = &request->gateway->puts.guess_turns;

@@ -11,19 +11,20 @@
 #include "gateway/http/http_request.h"
 
 /* Fills an empty plan. It may be called several times, so it must not keep results of an earlier
- * call. An error ends the run and sends nothing. An error that is reported with plan_fail
- * determines the HTTP status: 400 for ERR_BAD_REQUEST, 403 for ERR_DENIED, 404 for ERR_NOT_FOUND,
- * 413 for ERR_LIMIT, and 500 otherwise. */
+ * call. If it returns an error, the job fails and the plan's put is not sent. An error that is
+ * reported with plan_fail determines the HTTP status: 400 for ERR_BAD_REQUEST, 403 for ERR_DENIED,
+ * 404 for ERR_NOT_FOUND, 413 for ERR_LIMIT, and 500 otherwise. */
 typedef enum err plan_build(struct plan *plan, void *owner);
 
-/* Describes a job. Its callbacks may run in any thread, but never concurrently. */
+/* A job is an operation that is carried out by one plan, or by several plans in sequence. Its
+ * callbacks may run in any thread, but never concurrently. */
 struct plan_job {
     plan_build *build;
     /* Optional. Called after a plan with `has_more` has taken effect, before the next plan is
      * built. */
     void (*advance)(const struct plan *plan, void *owner);
     /* Called once, at the end: writes the reply and frees the owner. `plan` is the last plan, which
-     * has taken effect. `plan` is NULL after a failure, for which the reply is already written. */
+     * has taken effect. After a failure, `plan` is NULL and the error reply is already written. */
     void (*finish)(struct http_request *request, const struct plan *plan, void *owner);
     void *owner;
     /* Jobs with the same key in `turn` run in order. The key is borrowed; if it is empty, the job
@@ -41,13 +42,14 @@ struct plan_job {
 /* Returns the HTTP status for an error of plan_build. The caller must handle ERR_NOT_FOUND. */
 enum http_status plan_run_status(enum err err);
 
-/* Suspends the request, and resumes it after `finish`. The job is copied. */
+/* Suspends the request, runs the job, and resumes the request after `job->finish` has returned. The
+ * job is copied. */
 enum http_next plan_run_start(struct http_request *request, const struct plan_job *job);
 
-/* Builds one plan without a request or a token, in the calling thread, and encodes its put, which
- * the caller sends. The body is empty if the plan has no changes. Uses only `build` and `owner` of
- * the job, and `part_max` of the plan. Afterwards, `ca` remains set to perform linearizable
- * reads. */
+/* Builds one plan in the calling thread, without an HTTP request or a token. Encodes the plan's put
+ * into `body`, for the caller to send. The body is empty if the plan has no changes. Uses only
+ * `build` and `owner` of the job, and `part_max` of the plan. Afterwards, `ca` remains set to
+ * perform linearizable reads. */
 void plan_run_build(struct ca *ca, const struct plan_job *job, struct plan *plan,
                     struct bytes *body, struct ca_error *error);
 

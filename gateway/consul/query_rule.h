@@ -1,10 +1,11 @@
 /* query_rule.h - PURE: decides whether a blocking query of the Consul API (/v1/) replies now or
  * keeps waiting.
  *
- * A client can send a higher index than the gateway finds. This happens if the client got its index
- * for another key, before a restore, or from a node that is further ahead. The gateway replies with
- * the lower index only after a linearizable read has confirmed it. That reply is delayed briefly,
- * so that a client that keeps sending the same index does not spin. */
+ * The index that a client sends (?index) can be higher than the current index that the gateway
+ * reads for the queried keys. This happens if the client got its index for another key, before a
+ * restore, or from a node that is further ahead. The gateway replies with the lower index only
+ * after a linearizable read has confirmed it. That reply is delayed briefly, so that a client that
+ * keeps sending the same index does not spin. */
 #ifndef GATEWAY_CONSUL_QUERY_RULE_H
 #define GATEWAY_CONSUL_QUERY_RULE_H
 
