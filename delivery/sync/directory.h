@@ -1,6 +1,8 @@
 /* directory.h - updates a synced directory to match the local copy of the keys (local_copy.h). An
  * update builds or renders a new version of the files, runs the check command, and makes that
- * version live; the service is then reloaded. sync_rules.h decides when to update or retry. */
+ * version live; the service is then reloaded. sync_rules.h decides when to update or retry. In a
+ * trial, the version of a staged release goes live provisionally, and is later kept or reverted
+ * (trial.h). An edit is a change that a user or another program has made to the synced files. */
 #ifndef DELIVERY_SYNC_DIRECTORY_H
 #define DELIVERY_SYNC_DIRECTORY_H
 
@@ -16,14 +18,14 @@ struct directory {
     struct hook render, check, reload, health;
     struct new_connection connection;
     bool allow_empty, check_at_dir, no_hard_links;
-    bool looks_for_edits;        /* audits are on */
+    bool looks_for_edits;        /* periodic audits check the files for edits */
     uint64_t keep_s;             /* how long a replaced version is kept on disk */
-    struct source_list ignored;  /* changes to these files are not edits */
+    struct source_list ignored;  /* patterns of files whose changes do not count as edits */
     struct hook_poll poll;       /* called while a command runs */
-    struct keepalive *keepalive; /* activated during disk work */
-    struct version live;         /* the live version, as of the last call */
-    /* An update has succeeded since startup, or since another program last removed or replaced the
-     * directory. */
+    struct keepalive *keepalive; /* keeps the connection alive during disk work */
+    struct version live;         /* the live version, as last read or set by this module */
+    /* True if an update has succeeded since startup, or since another program last removed or
+     * replaced the directory. */
     bool is_compared;
     struct edits edits; /* the edits in `live`, as of the last update or comparison */
     /* The wall-clock time at which all files of `live` were known to match their keys' values. */
@@ -55,25 +57,27 @@ MUST_USE enum err directory_update(struct directory *directory, struct local_cop
 MUST_USE enum err directory_prepare(struct directory *directory, struct local_copy *copy,
                                     uint64_t id, struct failure *failure);
 
-/* Switches to the prepared version, and keeps the previous one as the good version, to which a
- * revert returns. It must be followed by directory_keep or directory_revert, also after an
- * error. */
+/* Begins a trial by making the prepared version live. The previous version is recorded as the
+ * "good" version, which directory_revert restores. This call must be followed by directory_keep or
+ * directory_revert, also after an error. */
 MUST_USE enum err directory_try(struct directory *directory, struct failure *failure);
 
 /* Ends a trial by dropping the link to the good version, so that a revert is no longer possible.
  * Returns ERR_IO on failure. */
 MUST_USE enum err directory_keep(struct directory *directory, struct failure *failure);
 
-/* Switches back to the good version, if there is one. Returns ERR_IO. */
+/* Switches back to the good version, if there is one. Returns ERR_IO on failure. */
 MUST_USE enum err directory_revert(struct directory *directory, struct failure *failure);
 
-/* Returns false if another program has removed or replaced the link or the live version. */
+/* Returns false if another program has removed or replaced the live version or the symbolic link
+ * that points to it. */
 bool directory_is_intact(const struct directory *directory);
 
 /* Returns true if the live version has no files and `allow_empty` is not set. */
 bool directory_lacks_files(const struct directory *directory);
 
-/* Compares the live version with its manifest, and stores the result in `edits`. */
+/* Compares the live version with its manifest (version_manifest.h), and stores the result in
+ * `edits`. */
 void directory_find_edits(struct directory *directory);
 
 /* Before a trial, runs the check command on the live files if they were edited, because a revert
@@ -84,7 +88,8 @@ MUST_USE enum err directory_check_edits(struct directory *directory, struct fail
 /* Returns true if there is a reload command, and it has not succeeded for the live version. */
 bool directory_needs_reload(const struct directory *directory);
 
-/* Run the reload and the health command, respectively. Both return the errors of hook_run. */
+/* These functions run the reload command and the health command, respectively. Both return the
+ * errors of hook_run. */
 MUST_USE enum err directory_reload(struct directory *directory, int ignored_stops,
                                    struct failure *failure);
 MUST_USE enum err directory_check_health(struct directory *directory, struct hook_poll poll,

@@ -18,7 +18,8 @@ struct acl {
     size_t count;
 };
 
-/* Adds permissions to an entry. The kernel needs the entries in the order of their tags. */
+/* Adds permissions to the entry for `tag` and `id`. A missing entry is inserted in sorted order,
+ * because the kernel requires the entries to be ordered by tag. */
 static void grant(struct acl *acl, uint16_t tag, uint32_t id, mode_t permissions)
 {
     struct posix_acl_xattr_entry *at = acl->entries, *end = at + acl->count;
@@ -33,7 +34,8 @@ static void grant(struct acl *acl, uint16_t tag, uint32_t id, mode_t permissions
     at->e_perm |= htole16(permissions & S_IRWXO);
 }
 
-/* The kernel would clear the set-group-ID bit, and new files would get another group. */
+/* Returns true if setting an ACL would make the kernel clear the directory's set-group-ID bit. New
+ * files would then no longer inherit the directory's group. */
 static bool loses_group(const char *path)
 {
     struct stat info;
@@ -67,7 +69,9 @@ bool directory_acl_set(const char *path, bool replaces, mode_t mode, gid_t group
     struct acl acl = {.header.a_version = htole32(POSIX_ACL_XATTR_VERSION)};
     if (!replaces && !load(&acl, path))
         return false;
-    /* The mask may become wider, so each entry keeps only what the old mask has let through. */
+    /* Limit the existing entries to the group permissions of `mode`. The ACL mask that is set below
+     * also includes `granted`, and the existing entries must not gain access through the wider
+     * mask. */
     for (size_t i = 0; i < acl.count; i++)
         acl.entries[i].e_perm &=
             htole16(le16toh(acl.entries[i].e_tag) == ACL_OTHER ? 0 : (mode & S_IRWXG) >> 3);

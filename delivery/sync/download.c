@@ -13,8 +13,8 @@ enum {
      * download seldom waits for the disk. */
     UNSAVED_SHARE = 16,
     ROW_BYTES = 64, /* overhead of a row, besides its key and data */
-    /* Saving requires this many times the size of the download in free space, because the copy, its
-     * journal and the new version need room too. */
+    /* Saving requires this many times the size of the download in free space, because the local
+     * copy, its journal and the new version of the files need room too. */
     SPARE_FACTOR = 4,
 };
 

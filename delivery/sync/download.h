@@ -2,8 +2,8 @@
  *
  * The file download.db in the state directory holds the watch events that are staged (received but
  * not yet committed to the local copy), the position of the watch after these events, and the
- * cursor of the local copy that they apply to. The file is only a cache: it is removed if it cannot
- * be written or read, or if the disk is short of space. */
+ * cursor that the local copy had before these events. The file is only a cache: it is removed if it
+ * cannot be written or read, or if the disk is short of space. */
 #ifndef DELIVERY_SYNC_DOWNLOAD_H
 #define DELIVERY_SYNC_DOWNLOAD_H
 
@@ -16,7 +16,7 @@ struct download {
     uint64_t saved_rowid;
 };
 
-/* Call this for each reset and change that was staged. */
+/* Accounts for a watch event. Call this for each reset or change event after staging it. */
 void download_note(struct download *download, const struct local_copy *copy,
                    const struct ca_watch_event *event);
 
@@ -34,7 +34,8 @@ MUST_USE enum err download_save(struct download *download, struct local_copy *co
 MUST_USE bool download_load(struct download *download, struct local_copy *copy,
                             struct watch_place *place);
 
-/* Call this when the staged events have been committed, or are of no use. */
+/* Removes download.db. Call this when the staged events have been committed, or are no longer
+ * needed. */
 void download_remove(struct download *download, const struct state_dir *state);
 
 #endif

@@ -9,7 +9,9 @@
 struct edits {
     uint64_t count;
     char first[160]; /* the name of one edited file, as a line of UTF-8 */
-    bool has_own;    /* a file that `sync` wrote was edited, and `first` names such a file */
+    /* True if at least one of the edited files was written by `sync`, rather than added by someone
+     * else. In that case, `first` names a file that `sync` wrote. */
+    bool has_own;
 };
 
 #endif

@@ -8,8 +8,8 @@ struct failure {
     char text[1000]; /* one line of UTF-8; empty if nothing has failed */
 };
 
-/* Replaces the text, and returns `err`. The cluster keeps only the first 200 bytes, so put the
- * reason before any path or key in the message. */
+/* Formats a message into `failure`, replacing any earlier message, and returns `err`. The cluster
+ * keeps only the first 200 bytes, so put the reason before any path or key in the message. */
 enum err failure_set(struct failure *failure, enum err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -18,7 +18,7 @@ struct pass {
     const char *next, *live;
     struct timespec time; /* the time to give to changed entries */
     bool has_links;
-    int error; /* the last errno */
+    int error; /* errno of the most recent failure, or 0 */
 };
 
 /* ---- the last time --------------------------------------------------------------------------- */
@@ -48,8 +48,8 @@ static void set_time(struct pass *pass, const char *path, struct timespec time)
         pass->error = errno;
 }
 
-/* Stores the new time in STATE/times. On a journaling file system, syncing that file also makes the
- * times that were set earlier durable. */
+/* Stores the new time as the modification time of the file `times` in the state directory. On a
+ * journaling file system, syncing that file also makes the times that were set earlier durable. */
 static void write_last(struct pass *pass, const struct state_dir *state)
 {
     char path[PATH_MAX];
@@ -60,7 +60,8 @@ static void write_last(struct pass *pass, const struct state_dir *state)
 
 /* ---- the entries ----------------------------------------------------------------------------- */
 
-/* The entries with the same name in both trees. `live_info` is zeroed if the live tree has none. */
+/* The two entries that have the same name in the next version and in the live version. `live_info`
+ * is zeroed if the live version has no entry with that name. */
 struct pair {
     char next[FILE_PATH_MAX], live[FILE_PATH_MAX];
     struct stat next_info, live_info;
@@ -88,8 +89,9 @@ static bool is_equal_file(const struct pair *pair)
            next->st_size == live->st_size && tree_walk_equal_files(pair->next, pair->live);
 }
 
-/* Sets the time of one entry, unless it is a hard link to the live file. If the file is also
- * hard-linked into an older version, its time changes there too, but its content does not. */
+/* Sets the modification time of one entry of the next version, unless the entry is a hard link to
+ * the live file. If an older version shares the file through a hard link, the time also changes in
+ * that version, but the content is unaffected. */
 static void visit_name(struct pass *pass, const char *name)
 {
     struct pair pair;
@@ -111,8 +113,9 @@ static void visit_entry(struct pass *pass, const struct sorted_walk *walk)
     visit_name(pass, walk->name);
 }
 
-/* If a rendered symbolic link now leads to different content, makes sure that its target has a
- * newer time. Readers see the time of the target, which may be an unchanged file. */
+/* Handles a symbolic link that the render command created. If the link leads to different content
+ * than in the live version, makes sure that its new target is newer than its old target. Readers
+ * see the target's time, and the new target may be an unchanged file that has kept an old time. */
 static void visit_link(struct pass *pass, const struct sorted_walk *walk)
 {
     struct pair pair;

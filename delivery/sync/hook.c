@@ -26,7 +26,7 @@
 
 enum { GRACE_MS = 2000, CANCEL_GRACE_MS = 200 };
 
-/* Zeroed is closed. */
+/* It is safe to close a zeroed struct. */
 struct process {
     const struct hook *hook;
     const struct hook_call *call;
@@ -36,7 +36,8 @@ struct process {
     bool is_in_line;  /* the output so far does not end in a newline */
     bool is_canceled; /* the poll callback has returned false */
     struct output_summary output;
-    /* Directories whose private files the command may quote in its output. Some are NULL. */
+    /* Directories whose private files the command may quote in its output. Unused elements are
+     * NULL. */
     const char *roots[4];
     struct private_text secrets; /* loaded when the command first writes output */
 };
@@ -50,7 +51,8 @@ static void close_fd(int *fd)
 
 /* ---- in the child ---------------------------------------------------------------------------- */
 
-/* Opens /dev/null, or else an empty memfd, because a minimal root file system may lack it. */
+/* Opens /dev/null. Falls back to an empty memfd, because a minimal root file system may have no
+ * /dev/null. */
 static int open_empty_input(void)
 {
     int fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -108,8 +110,8 @@ static void process_close(struct process *process)
     private_text_close(&process->secrets);
 }
 
-/* Copies pending output to stderr, with secrets masked. One read takes all that a pipe can hold.
- * The pipe is closed when it has no writer left. */
+/* Copies pending output to stderr, with secrets masked. The buffer is large enough to empty a full
+ * pipe in one read. The pipe is closed when it has no writer left. */
 static void copy_output(struct process *process)
 {
     uint8_t buffer[KiB(64)];
@@ -146,7 +148,9 @@ static void reap_others(const struct process *process)
     }
 }
 
-/* Returns false if the process is still running at `end_ms`, or if it is interrupted. */
+/* Waits for the command to exit. Returns false if the command is still running at `end_ms`. If
+ * `can_stop` is set, also returns false when a stop signal or the poll callback interrupts the
+ * wait. */
 static bool wait_for_exit(struct process *process, uint64_t end_ms, bool can_stop)
 {
     const struct hook_poll *poll = &process->call->poll;
@@ -170,9 +174,9 @@ static void terminate(struct process *process)
     kill(-process->pid, SIGKILL);
 }
 
-/* Copies the remaining output. A service that the command has started may still have the pipe, and
- * would be killed by SIGPIPE without a reader. cat(1) reads it for as long as necessary, even after
- * `sync` has exited. */
+/* Copies the remaining output. A service that the command has started may still have the pipe open,
+ * and would be killed by SIGPIPE if the pipe had no reader. In that case a cat(1) process is
+ * started, which keeps reading the pipe even after `sync` has exited. */
 static void finish_output(struct process *process)
 {
     const char *const argv[] = {"cat", NULL};
@@ -187,8 +191,8 @@ static void finish_output(struct process *process)
 
 /* ---- the result ------------------------------------------------------------------------------ */
 
-/* Returns the summary of the output with secrets masked, because the report is stored in the
- * cluster, and `publish` prints it. */
+/* Returns the summary of the output with secrets masked. The summary becomes part of this machine's
+ * status report, which is stored in the cluster and printed by `publish`. */
 static const char *mask_output(struct process *process, struct secret_mask *mask)
 {
     secret_mask_begin(mask, output_summary_finish(&process->output));

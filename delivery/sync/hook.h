@@ -18,7 +18,7 @@ struct hook {
     uint64_t timeout_s;
     mode_t umask;
     struct ca *ca; /* client handle, kept alive while the command runs */
-    bool posts;    /* if the command is a URL: the method is POST, not GET */
+    bool posts;    /* use POST instead of GET if `command` is a URL */
 };
 
 /* A callback that lets the caller work while a command runs. `call` is called at least ten times a
@@ -31,18 +31,21 @@ struct hook_poll {
 struct hook_call {
     struct hook_poll poll;
     struct keepalive *keepalive;     /* if active, it is paused while the command runs */
-    const char *directory;           /* CHANGEAGENT_DIR */
-    const char *source;              /* CHANGEAGENT_SOURCE, or NULL */
-    uint64_t id;                     /* CHANGEAGENT_ID */
+    const char *directory;           /* the value of $CHANGEAGENT_DIR */
+    const char *source;              /* the value of $CHANGEAGENT_SOURCE, or NULL */
+    uint64_t id;                     /* the value of $CHANGEAGENT_ID */
     const struct private_view *view; /* the mount namespace to run the command in, or NULL */
-    const char *live;                /* a directory that the command must not read, or NULL */
-    /* The command is interrupted only if `sync` has received more stop signals than this. */
+    /* The path of the live files if the command is not meant to read them, or NULL. If a failed
+     * command mentions this path in its output, a hint is printed. */
+    const char *live;
+    /* The number of stop signals to ignore. A stop signal interrupts the command only once `sync`
+     * has received more than this many in total. */
     int ignored_stops;
 };
 
-/* Returns ERR_REJECTED if the command fails or times out, with a summary of its output in
- * `failure`; ERR_SYSTEM if it cannot be started; or ERR_ABORTED if it was interrupted by a stop
- * signal or by the poll callback. */
+/* Runs the command, if there is one, and waits for it. Returns ERR_REJECTED if the command fails or
+ * times out, with a summary of its output in `failure`; ERR_SYSTEM if it cannot be started; or
+ * ERR_ABORTED if it was interrupted by a stop signal or by the poll callback. */
 MUST_USE enum err hook_run(const struct hook *hook, const struct hook_call *call,
                            struct failure *failure);
 

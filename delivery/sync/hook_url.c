@@ -15,11 +15,12 @@
 enum { URL_BYTES_MAX = 2048, POLL_MS = 50, LOOKUP_POLL_MS = 2, DRAIN_MS = 100 };
 
 struct url {
-    struct span authority, target; /* the target may lack its first slash */
+    /* `target` is the path and query, without the leading slash. */
+    struct span authority, target;
     char endpoint[ADDRESS_TEXT_MAX];
 };
 
-/* Zeroed is closed. */
+/* It is safe to close a zeroed struct. */
 struct request {
     const struct hook *hook;
     const struct hook_call *call;
@@ -57,7 +58,8 @@ static void request_close(struct request *request)
 
 static enum err fail(const struct request *request, const char *reason)
 {
-    const struct span authority = request->url.authority; /* omit the path: it may have a token */
+    /* The message omits the path of the URL, because the path may contain a secret token. */
+    const struct span authority = request->url.authority;
     return failure_set(request->failure, ERR_REJECTED, "%s: %.*s: %s", request->hook->name,
                        (int)authority.size, (const char *)authority.data, reason);
 }

@@ -1,7 +1,9 @@
-/* hook_url.h - a hook that is an HTTP request instead of a command, for images without a shell.
+/* hook_url.h - a hook that is an HTTP request instead of a command, for container images without a
+ * shell.
  *
- * The static program has no libcurl, and only the status of the response matters. So there is no
- * TLS and no proxy, and redirects are not followed. */
+ * This is a minimal HTTP client, because the statically linked build has no libcurl, and only the
+ * status code of the response matters. It supports neither TLS nor proxies, and does not follow
+ * redirects. */
 #ifndef DELIVERY_SYNC_HOOK_URL_H
 #define DELIVERY_SYNC_HOOK_URL_H
 

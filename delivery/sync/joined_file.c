@@ -51,8 +51,8 @@ enum err joined_file_write(struct sqlite_file *database, struct span name,
     SCOPED(join) join = {.database = database};
     TRY(sqlite_file_prepare(database, OVERLAY_SELECT("data", "key = ?1"), &join.part));
     sha256_begin(&join.sha256);
-    /* Stop once the declared size is exceeded, or an index that repeats its parts could fill the
-     * disk. */
+    /* Stop once the declared size is exceeded. Otherwise an index that lists the same parts many
+     * times could fill the disk. */
     for (uint32_t i = 0; i < index->part_count && join.size <= index->size; i++)
         TRY(stop_signal_received() ? ERR_ABORTED : add_part(&join, name, index->parts[i], fd));
     if (join.size != index->size || !has_digest(&join.sha256, index))

@@ -1,7 +1,8 @@
 /* joined_file.h - reassembles a large file that is stored in parts, one per key. The parts are read
  * from the local copy and its overlay (overlay.h).
  *
- * Only one part is in memory at a time. The keys are described in delivery/format/split_file.h. */
+ * Only one part is in memory at a time. The keys of the parts, and the index that lists the parts,
+ * are described in delivery/format/split_file.h. */
 #ifndef DELIVERY_SYNC_JOINED_FILE_H
 #define DELIVERY_SYNC_JOINED_FILE_H
 

@@ -1,4 +1,4 @@
-/* keepalive.h - polls the client handle from a second thread while the main one works on the disk.
+/* keepalive.h - polls the client handle from a second thread while the main thread does disk I/O.
  *
  * Writing a new version of the files, or even a single fsync, can take so long that the cluster
  * would otherwise report this machine as unresponsive. Only one thread uses the handle at a
@@ -10,7 +10,7 @@
 
 #include <pthread.h>
 
-/* Zeroed is closed. */
+/* It is safe to close a zeroed struct. */
 struct keepalive {
     struct ca *ca;
     pthread_t thread;
@@ -19,12 +19,12 @@ struct keepalive {
     bool is_open, is_active;
 };
 
-/* Starts the thread, which is not active yet. Returns 0, or an errno. */
+/* Starts the thread, with polling turned off. Returns 0, or an errno. */
 int keepalive_open(struct keepalive *keepalive, struct ca *ca);
 void keepalive_close(struct keepalive *keepalive);
 
-/* Turns polling by the thread on or off. While it is on, the caller must neither use the handle or
- * its watches, nor fork. Returns the previous setting, for the caller to restore. */
+/* Turns polling by the thread on or off. While polling is on, the caller must not use the handle or
+ * its watches, and must not fork. Returns the previous setting, for the caller to restore. */
 bool keepalive_set(struct keepalive *keepalive, bool is_active);
 
 #endif

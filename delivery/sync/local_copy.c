@@ -42,8 +42,9 @@ static const char all_rows_sql[] = "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FRO
 static const char staged_rows_sql[] =
     "SELECT id, " LOCAL_COPY_DIGEST_COLUMNS " FROM changes WHERE key IN (SELECT key FROM staged)";
 
-/* OR FAIL keeps old values out of a statement journal. Without it, SQLite would copy reused pages,
- * with their old values, to that file, which stays open for as long as the database is locked. */
+/* OR FAIL keeps old values out of SQLite's statement journal. Without OR FAIL, SQLite would copy
+ * each page that it reuses to the statement journal, including any old values on the page. That
+ * journal file stays open for as long as the database is locked. */
 static const char insert_sql[] =
     "INSERT OR FAIL INTO changes SELECT " CHECKPOINT_COLUMNS " FROM staged WHERE rowid = ?";
 
@@ -212,8 +213,9 @@ static enum err apply_staged_row(struct local_copy *copy)
     return sqlite_file_execute(database, copy->insert);
 }
 
-/* Adds the stored rows of the staged keys to the checksum, or subtracts them. Because the update is
- * incremental, an edit by another program still shows as a mismatch after its row is replaced. */
+/* Adds the stored rows of the staged keys to the checksum, or subtracts them if `sign` is negative.
+ * The checksum is updated incrementally instead of being recomputed. So if another program has
+ * edited a row, the checksum still mismatches after `sync` has replaced that row. */
 static enum err update_checksum(struct local_copy *copy, int sign)
 {
     static const char sql[] = DATABASE_CHECKSUM " WHERE key IN (SELECT key FROM staged)";
@@ -258,7 +260,9 @@ static enum err apply_staged(struct local_copy *copy)
         TRY(has_row ? apply_staged_row(copy) : ERR_NONE);
     }
     TRY(update_checksum(copy, 1));
-    if (!copy->is_draft) /* a draft gets its digests when it is reopened */
+    /* A draft (a new database that is still in the temporary directory) is skipped, because its
+     * digests are computed when it is reopened at its final path. */
+    if (!copy->is_draft)
         TRY(local_copy_digest(copy, copy->has_reset ? copy->all_rows : copy->staged_rows, 1,
                               &copy->digests));
     if (copy->options.is_private && !copy->all_changed)
@@ -284,8 +288,9 @@ static enum err put_about(struct local_copy *copy, const char *text)
     return sqlite_file_execute(&copy->database, put);
 }
 
-/* Copies the draft into an existing database without tables. The application may have that file
- * open, so it must not be replaced. */
+/* Copies the draft (the new database in the temporary directory) into the empty database that
+ * already exists at the final path. The application may have the existing file open, so that file
+ * must not be replaced by a rename. */
 static enum err fill_empty_file(struct local_copy *copy)
 {
     const struct local_copy_options *options = &copy->options;
@@ -389,9 +394,10 @@ enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *
     }
     struct ca_row row = *event->row;
     if (prefix_marker_is_key(SPAN_OF(row.key))) {
-        /* A marker without a base id only reserves the prefix for a writer (see prefix_marker.h).
-         * Stage it as a removal, because the keys are still complete, and a running trial must not
-         * conclude that the prefix has changed. */
+        /* A marker key signals a publish that takes several puts (see prefix_marker.h). A marker
+         * without a base id only reserves the prefix: its writer has changed no key yet. Stage such
+         * a marker as a removal, so that a running trial of a release (trial.h) does not conclude
+         * that the prefix has changed. */
         row.removes = row.removes || !prefix_marker_decode(SPAN_OF(row.data)).has_base;
         TRY(note_marker(copy, &row));
     }
@@ -415,7 +421,8 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
         TRY(copy_mode_restrict(database, copy->options.mode));
         copy->is_restricted = true;
     }
-    /* Without the exclusive lock, SQLite could not move changed pages out of memory. */
+    /* Take the exclusive lock at the start, because SQLite needs it to spill dirty pages from its
+     * cache to the file. */
     TRY(sqlite_file_run(database, "BEGIN EXCLUSIVE"));
     TRY(note_old_values(copy));
     TRY(apply_staged(copy));

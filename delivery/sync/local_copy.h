@@ -2,10 +2,10 @@
  * checkpoint.
  *
  * The file always holds a complete state and its cursor. Watch events are first staged, that is,
- * collected in a temporary table, which locks nothing and spills to disk, and become visible in one
- * transaction. A new file is renamed into place only when it holds its first state. If an
- * application has already created an empty database by opening the path, that database is filled in
- * place instead.
+ * collected in a temporary table. Staging does not lock the file, and the table can spill to disk.
+ * A commit then makes all staged events visible in one transaction. A new file is renamed into
+ * place only when it holds its first state. If an application has already created an empty database
+ * by opening the path, that database is filled in place instead.
  *
  * Errors are those of sqlite_file.h. After an error, the caller must close the copy. */
 #ifndef DELIVERY_SYNC_LOCAL_COPY_H
@@ -18,7 +18,7 @@
 
 #define LOCAL_COPY_DIGEST_COLUMNS "key, data, " DATABASE_IS_EXECUTABLE ", " DATABASE_IS_PRIVATE
 
-/* Everything is borrowed until the copy is closed. */
+/* The pointers are borrowed, and must stay valid until the copy is closed. */
 struct local_copy_options {
     const char *path, *prefix;
     const struct state_dir *state;
@@ -28,7 +28,7 @@ struct local_copy_options {
     bool is_private;
 };
 
-/* Zeroed is closed. */
+/* It is safe to close a zeroed struct. */
 struct local_copy {
     struct local_copy_options options;
     struct sqlite_file database;
@@ -43,18 +43,18 @@ struct local_copy {
     /* The cursor of the stored state; empty if there is none for this prefix. */
     char cursor[CURSOR_TEXT_MAX];
     uint64_t rows;
-    /* The checksum of the rows that `sync` has written. Not maintained with
-     * `options.is_private`. */
+    /* The checksum of the rows that `sync` has written. It is not maintained if
+     * `options.is_private` is set. */
     uint64_t checksum;
-    bool has_checksum; /* false if an older release stored no checksum */
-    /* The digests of the stored state. Maintained only with `options.is_private`. */
+    bool has_checksum; /* false if an older `sync` wrote the file without a checksum */
+    /* The digests of the stored state. They are maintained only if `options.is_private` is set. */
     struct state_digests digests;
     bool is_draft;      /* the file is still in the temporary directory */
     bool has_staged;    /* there are staged, uncommitted events */
     bool has_reset;     /* the staged events include a reset */
     bool has_private;   /* the staged events include a private value */
-    bool is_erased;     /* no old private value is left; see old_values.h */
-    bool is_restricted; /* see copy_mode.h */
+    bool is_erased;     /* the file has no remains of deleted private values (old_values.h) */
+    bool is_restricted; /* permissions are restricted to protect private values (copy_mode.h) */
     /* If true, every key counts as changed. Otherwise the changed keys are in the table
      * temp.changed. */
     bool all_changed;
@@ -76,7 +76,7 @@ MUST_USE enum err local_copy_check_files(struct local_copy *copy);
 MUST_USE enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *event);
 
 /* Stores the staged events and the cursor atomically and durably. After ERR_BUSY, the caller may
- * call it again. */
+ * retry the commit. */
 MUST_USE enum err local_copy_commit(struct local_copy *copy, const char *cursor);
 
 /* Erases the remains of replaced and deleted values from the file, and sets `is_erased`. After an

@@ -11,9 +11,9 @@
 
 enum { OVERDUE_MS = 60000 };
 
-/* Finds the marker with the lowest `base`, which is the id of the last complete state before its
- * publish. Markers without a base are ignored, because their writers have not changed any key
- * yet. */
+/* Finds the marker with the lowest `base`. A marker is a key that exists while a large publish is
+ * unfinished, and its `base` is the change id of the last complete state before that publish.
+ * Markers without a base are ignored, because their writers have not changed any key yet. */
 static enum err find_marker(struct local_copy *copy, struct prefix_marker *oldest)
 {
     size_t own_size = strlen(copy->options.prefix) + strlen(PREFIX_MARKER_NAME);

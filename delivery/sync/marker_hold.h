@@ -10,17 +10,18 @@
 
 #include "delivery/sync/local_copy.h"
 
-/* A zeroed struct holds nothing back. */
+/* Tracks a hold: a period in which commits are postponed because a marker exists. A zeroed struct
+ * means that there is no hold. */
 struct marker_hold {
-    uint64_t since_ms; /* when the hold began; 0 if the last synced event was not held */
+    uint64_t since_ms; /* when the hold began, or 0 if there is no hold */
     bool began_empty;  /* this machine had no synced data in use when the hold began */
-    /* A warning was printed that the state before the publish cannot be read. */
+    /* True once `sync` has warned that it cannot read the state from before the publish. */
     bool has_warned;
     struct failure overdue; /* error message, set once the marker has existed for too long */
 };
 
-/* Call this for each synced event, before the commit. If `since_ms` is not 0 afterwards, the caller
- * must neither commit nor acknowledge the event.
+/* Call this for each CA_WATCH_SYNCED event, before the commit. If `since_ms` is not 0 afterwards,
+ * the caller must neither commit nor acknowledge the event.
  *
  * If this machine has no synced data in use yet (`has_version` is false), the function may replace
  * the staged events with the last complete state, and commit that state. It then sets

@@ -9,7 +9,7 @@
 
 enum { POLL_MS = 50, REOPEN_MS = 1000 };
 
-/* Zeroed is closed. */
+/* It is safe to close a zeroed struct. */
 struct probe {
     struct ca *ca;
     struct ca_watch *watch;
@@ -41,8 +41,8 @@ static void give_up_handle(struct probe *probe)
     probe_close(probe);
 }
 
-/* Opens a new handle and a watch, which serves as a non-blocking read. It watches a key that cannot
- * belong to a synced file, so that the reply is small. */
+/* Opens a new client handle, and starts a watch on it as a way to read without blocking. The
+ * watched key cannot belong to a synced file, so the reply is small. */
 static void probe_open(struct probe *probe, const struct new_connection *connection)
 {
     const struct ca_options options = {.log = note_reason, .log_owner = probe};

@@ -1,7 +1,8 @@
 /* new_connection.h - finds out whether this machine can still connect to the cluster.
  *
- * A working connection does not prove this: new firewall rules usually do not affect an established
- * connection, and it does not repeat the DNS lookup or the authentication. */
+ * An established connection that still works does not prove that a new connection can be opened.
+ * New firewall rules usually do not affect established connections, and only a new connection
+ * repeats the DNS lookup and the authentication. */
 #ifndef DELIVERY_SYNC_NEW_CONNECTION_H
 #define DELIVERY_SYNC_NEW_CONNECTION_H
 

@@ -18,7 +18,8 @@ static enum err empty_wal(struct sqlite_file *database)
     return sqlite_file_check(database, is_busy != 0 ? SQLITE_BUSY : SQLITE_OK);
 }
 
-/* An attempt that cannot succeed must not fill the disk for other programs. */
+/* Fails if the free disk space is less than twice the size of the file. This keeps a VACUUM that
+ * would run out of space from filling the disk for other programs. */
 static enum err check_room(const struct sqlite_file *database)
 {
     const char *path = sqlite3_db_filename(database->db, "main");
@@ -34,7 +35,9 @@ static enum err check_room(const struct sqlite_file *database)
 enum err old_values_erase(struct sqlite_file *database)
 {
     struct sqlite_file borrowed = *database; /* an error must not set the caller's `has_failed` */
-    TRY(empty_wal(&borrowed)); /* or a slow reader would let the WAL grow with each attempt */
+    /* Truncate the WAL first, and give up if a reader prevents that. Otherwise each attempt would
+     * add another VACUUM to a WAL that cannot be truncated. */
+    TRY(empty_wal(&borrowed));
     TRY(check_room(&borrowed));
     TRY(sqlite_file_run(&borrowed, "VACUUM main"));
     return empty_wal(&borrowed);

@@ -26,8 +26,8 @@ static bool is_one_of(struct span word, const char *const words[])
     return false;
 }
 
-/* The first word found in `error_words` or `harmless_words` decides, so "warning: the lookup
- * failed" is not an error. */
+/* Classifies a line by the first of its words that is listed in `error_words` or `harmless_words`.
+ * For example, "warning: the lookup failed" is not an error. */
 static bool looks_like_error(struct span line)
 {
     for (size_t begin = 0, end = 0; end <= line.size; end++) {
@@ -43,7 +43,8 @@ static bool looks_like_error(struct span line)
     return false;
 }
 
-/* Returns the size of the hidden directory with which the text begins, or 0. */
+/* If `text` begins with one of the directory paths in `summary->hidden`, returns the length of that
+ * path. Otherwise returns 0. */
 static size_t hidden_size(const struct output_summary *summary, struct span text)
 {
     for (size_t i = 0; i < COUNT_OF(summary->hidden); i++)

@@ -1,18 +1,20 @@
 /* output_summary.h - PURE: reduces the output of a failed command to the part that explains the
- * failure, because a report has room for only 200 bytes. Memory use is bounded. */
+ * failure, because a status report to the cluster has room for only 200 bytes. Memory use is
+ * bounded. */
 #ifndef DELIVERY_SYNC_OUTPUT_SUMMARY_H
 #define DELIVERY_SYNC_OUTPUT_SUMMARY_H
 
 #include "common/bytes.h"
 
-/* Zeroed is closed. The caller sets the first two fields, which end with a slash or are empty. */
+/* It is safe to close a zeroed struct. The caller sets `hidden` and `watched`. Each of these paths
+ * must end with a slash or be empty. */
 struct output_summary {
-    struct span hidden[2]; /* directories that are removed from paths */
+    struct span hidden[2]; /* directory prefixes to strip from paths in the output */
     struct span watched;   /* a directory to look for in the output */
     bool names_watched;    /* a line of output has contained `watched` */
     struct bytes line;     /* the line that has not ended yet */
     struct bytes kept;     /* earlier lines, each with its newline */
-    size_t error_at;       /* the first line in `kept` that looks like an error */
+    size_t error_at;       /* offset in `kept` of the first line that looks like an error */
     bool has_error;
 };
 

@@ -14,8 +14,9 @@
     " AND key NOT IN (SELECT key FROM overlay) UNION ALL SELECT " columns " FROM overlay WHERE " \
     "NOT removes AND " condition
 
-/* Adds a row to the overlay: its key, headers and data, or the removal of its key. Also returns
- * ERR_CONFIG if the key is outside the prefix; the copy then stays usable. */
+/* Adds a row to the overlay. The row either sets the headers and data of a key, or removes the key.
+ * Besides the errors of local_copy.h, returns ERR_CONFIG if the key is outside the prefix; the copy
+ * stays usable after that error. */
 MUST_USE enum err overlay_add(struct local_copy *copy, const struct ca_row *row);
 
 /* Computes the digest of the copy with the overlay applied. The digest covers private values, so it

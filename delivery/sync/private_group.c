@@ -16,10 +16,12 @@
 static gid_t group = NO_GROUP;
 static const char *group_name;
 static bool needs_acl;
-/* A private group was named but not found, so the group of any file may be the private one. */
+/* True if the group given with --private-group was not found. Its id is then unknown, so the group
+ * of every file is treated as if it were the private group. */
 static bool is_unknown;
 
-/* The static build reads /etc/group itself, because it cannot load the modules of getgrnam. */
+/* Looks up a group by name. The static build reads /etc/group itself, because it cannot load the
+ * NSS modules that getgrnam() needs. */
 static gid_t find_group(const char *name)
 {
 #ifdef STATIC_BUILD
@@ -91,8 +93,9 @@ mode_t private_group_public_mode(const struct stat *info)
     return is_only_group ? info->st_mode & ~(mode_t)S_IRWXG : info->st_mode;
 }
 
-/* An inherited ACL is removed, because granting group permissions would also enable its entries.
- * The file is not opened, because closing it would release the locks of SQLite. */
+/* Any inherited ACL is removed, because granting group permissions would also enable the ACL's
+ * entries. The file is changed by path and never opened, because closing a descriptor would release
+ * the POSIX locks that SQLite holds on the file. */
 bool private_group_share(const char *path)
 {
     struct stat info;

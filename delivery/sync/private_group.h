@@ -1,4 +1,5 @@
-/* private_group.h - the group that may read private files, besides their owner.
+/* private_group.h - manages the private group (--private-group): the Unix group that may read
+ * private files, in addition to the files' owner.
  *
  * The group is a setting of the process, like the umask. If none is set, only the owner can read
  * private files. */
@@ -18,8 +19,9 @@ mode_t private_group_mode(mode_t mode);
 /* Returns true if no private group is set, or if the file belongs to that group. */
 bool private_group_owns(const struct stat *info);
 
-/* Returns the mode of a file, without the group permissions if it belongs to the private group and
- * is not world-readable. A file is therefore private if the result lets only the owner read it. */
+/* Returns the mode of a file, disregarding the access of the private group: the group bits are
+ * cleared if the file belongs to the private group and is not world-readable. A file is therefore
+ * private if the result lets only the owner read it. */
 mode_t private_group_public_mode(const struct stat *info);
 
 /* Lets the group read a file that only its owner can read. Returns false with errno set. */
@@ -31,20 +33,21 @@ bool private_group_share_tree(const char *root);
 /* Returns true if a private group is set, and this process is neither root nor a member of it. */
 bool private_group_is_foreign(void);
 
-/* Returns true if the private group needs an ACL entry to enter the state directory at `path`:
- * `mode` would keep the group out, and the directory has no inherited or manually set ACL (see
- * directory_acl.h). From then on, this module gives the group access to directories through ACLs,
- * instead of changing their owning group, and prints a warning if it cannot set an ACL. */
+/* Returns true if the private group needs an ACL entry to enter the state directory at `path`. That
+ * is the case if `mode` would keep the group out, and the directory has no inherited or manually
+ * set ACL (see directory_acl.h). After this function has returned true, this module gives the group
+ * access to directories through ACLs, instead of changing their owning group, and prints a warning
+ * if it cannot set an ACL. */
 bool private_group_needs_acl(const char *path, mode_t mode);
 
 /* Gives the private group search (execute) permission on one directory. For `replaces`, see
  * directory_acl.h. */
 bool private_group_admit(const char *path, bool replaces, mode_t mode);
 
-/* Gives the private group search permission on all directories under `root`. If that would expose a
- * file that only the permissions of those directories protect, the group is denied access to `root`
- * instead, with a warning if `warns` is set. Returns false with errno set if the version cannot be
- * read or the group cannot be kept out. */
+/* Gives the private group search permission on all directories under `root`. The tree may contain a
+ * file that is protected only by the permissions of its parent directories. To avoid exposing such
+ * a file, the group is denied access to `root` instead, with a warning if `warns` is set. Returns
+ * false with errno set if the tree cannot be read or the group cannot be kept out. */
 bool private_group_admit_tree(const char *root, bool warns);
 
 #endif

@@ -13,8 +13,8 @@
 
 enum { RUN_BYTES = 6, FILE_RUNS_MAX = KiB(64), RUNS_MAX = MiB(1), FILTER_SIZE = 1048573 };
 
-/* Iterates over the runs of a file, that is, over all its sequences of RUN_BYTES bytes. Set `fd`,
- * and zero the rest. */
+/* Iterates over the runs of a file, that is, over all its sequences of RUN_BYTES bytes. To
+ * initialize a reader, set `fd` and zero the other fields. */
 struct run_reader {
     int fd;
     uint8_t buffer[KiB(16)];
@@ -47,7 +47,8 @@ static int compare_runs(const void *a, const void *b)
     return (one > other) - (one < other);
 }
 
-/* Returns the `is_public` flag of the run, or NULL if no private file contains the run. */
+/* Returns a pointer to the flag that says whether `run` also occurs in a public file. Returns NULL
+ * if no private file contains the run. */
 static bool *find_is_public(const struct private_text *search, uint64_t run)
 {
     if (!search->filter[run % FILTER_SIZE])
@@ -104,7 +105,8 @@ void private_text_open(struct private_text *search, mode_t readers, const char *
     search->is_public = bytes_zeroed(RUNS_MAX, sizeof *search->is_public);
     search->filter = bytes_zeroed(FILTER_SIZE, sizeof *search->filter);
     for (size_t i = 0; i < count; i++) {
-        char inside[PATH_MAX]; /* "ROOT/.", because a root may be a symbolic link */
+        /* "/." is appended to each root, so that a root that is a symbolic link is followed. */
+        char inside[PATH_MAX];
         if (roots[i] != NULL)
             tree_walk_read(path_join(inside, sizeof inside, roots[i], "."), add_private, search);
     }

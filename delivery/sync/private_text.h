@@ -7,10 +7,10 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The set of all runs (sequences of six bytes) that occur in private files. A zeroed struct is in
- * the closed state. */
+/* The set of all runs (sequences of six bytes) that occur in private files. It is safe to close a
+ * zeroed struct. */
 struct private_text {
-    mode_t readers; /* a file without these permissions is private */
+    mode_t readers; /* a file is private if it has none of these permission bits */
     uint64_t *runs; /* sorted; NULL before private_text_open */
     bool *is_public;
     size_t count;
@@ -18,8 +18,8 @@ struct private_text {
     uint64_t window; /* the last bytes that private_text_mask has seen */
 };
 
-/* Collects the runs of the private files under `roots`, whose elements may be NULL. Only the first
- * 64 KiB of each file are used, and 1 MiB in total. */
+/* Collects the runs of the private files under the directories in `roots`. NULL elements are
+ * skipped. Only the first 64 KiB of each file are used, and 1 MiB in total. */
 void private_text_open(struct private_text *search, mode_t readers, const char *const *roots,
                        size_t count);
 void private_text_close(struct private_text *search);

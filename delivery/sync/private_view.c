@@ -31,9 +31,10 @@ static bool unshare_mounts(void)
            write_text("/proc/self/gid_map", groups);
 }
 
-/* The synced directory is a symbolic link into versions/, and nothing can be mounted on a link. So
- * this mounts a tmpfs over versions/, and mounts the candidate at the link's target inside it. The
- * tmpfs hides the candidate's own path, so the candidate is first mounted at a temporary path. */
+/* The synced directory is a symbolic link into versions/, and nothing can be mounted on a link.
+ * This function therefore mounts a tmpfs over versions/, recreates the link's target in the tmpfs,
+ * and bind-mounts the candidate version on that target. The tmpfs hides the candidate's own path,
+ * so the candidate is first mounted at a temporary path. */
 bool private_view_enter(const struct private_view *view)
 {
     char versions[PATH_MAX];

@@ -10,10 +10,11 @@
 struct private_view {
     const struct state_dir *state;
     const char *candidate;
-    const char *linked; /* the version to which DIR points, which need not exist */
+    const char *linked; /* the path that the symbolic link DIR points to; need not exist */
 };
 
-/* Must be called in a child process. Returns false with errno set. */
+/* Moves the calling process, which must be a child of `sync`, into a new mount namespace in which
+ * DIR shows the candidate. On failure, returns false with errno set. */
 bool private_view_enter(const struct private_view *view);
 
 #endif

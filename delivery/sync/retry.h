@@ -11,7 +11,8 @@ enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 30000 };
 enum retry_state {
     RETRY_IDLE,   /* nothing is scheduled */
     RETRY_WANTED, /* the first attempt for the newest data is scheduled */
-    /* An attempt is scheduled, but the report to the cluster does not wait for its result. */
+    /* An attempt is scheduled, but `sync` may report its status to the cluster without waiting for
+     * the result of that attempt. */
     RETRY_DEFERRED,
 };
 
@@ -19,7 +20,8 @@ enum retry_state {
 struct retry {
     enum retry_state state;
     uint64_t due_ms, pause_ms;
-    /* The published data or a hook command caused the failure, not a system error. */
+    /* True if the failure was caused by the published data or by a hook command, rather than by a
+     * system error. */
     bool is_rejected;
     struct failure failure; /* why the last attempt failed */
 };

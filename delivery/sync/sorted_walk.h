@@ -9,7 +9,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
-/* Zeroed is closed. */
+/* It is safe to close a zeroed struct. */
 struct sorted_walk {
     int root_fd;
     /* The names still to be visited, each preceded by a NUL. The next one is at the end. */
@@ -20,11 +20,12 @@ struct sorted_walk {
     bool enters; /* the entry is a directory; the caller may clear this to skip its contents */
 };
 
-/* Returns false with errno set. */
+/* On failure, returns false with errno set. */
 bool sorted_walk_open(struct sorted_walk *walk, const char *root);
 void sorted_walk_close(struct sorted_walk *walk);
 
-/* Returns false at the end. Entries that cannot be read are left out. */
+/* Advances to the next entry, skipping entries that cannot be read. Returns false if no entry is
+ * left. */
 bool sorted_walk_next(struct sorted_walk *walk);
 
 /* These functions split sorted_walk_next into two steps. sorted_walk_next_name advances and sets

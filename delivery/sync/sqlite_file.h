@@ -1,7 +1,7 @@
 /* sqlite_file.h - an SQLite connection whose errors are described in a struct failure.
  *
- * Every function returns ERR_BUSY if another connection holds a lock, ERR_CORRUPT if the file is
- * not a valid database, or ERR_IO. */
+ * On failure, the functions return ERR_BUSY if another connection holds a lock, ERR_CORRUPT if the
+ * file is not a valid database, and ERR_IO otherwise. */
 #ifndef DELIVERY_SYNC_SQLITE_FILE_H
 #define DELIVERY_SYNC_SQLITE_FILE_H
 
@@ -26,7 +26,7 @@
  * after a write by reading only the affected rows. */
 #define DATABASE_CHECKSUM "SELECT sum(row_checksum(" CHECKPOINT_COLUMNS ")) FROM changes"
 
-/* Zeroed is closed. */
+/* It is safe to close a zeroed struct. */
 struct sqlite_file {
     sqlite3 *db;
     struct failure *failure;
@@ -40,7 +40,8 @@ MUST_USE enum err sqlite_file_open(struct sqlite_file *database, const char *pat
 /* Finalizes all statements, and rolls back an open transaction. */
 void sqlite_file_close(struct sqlite_file *database);
 
-/* Converts an SQLite result code to an error, and describes an error in `failure`. */
+/* Converts an SQLite result code to an `enum err`. If the result is an error, also stores a message
+ * in `database->failure`. */
 MUST_USE enum err sqlite_file_check(struct sqlite_file *database, int result);
 
 MUST_USE enum err sqlite_file_run(struct sqlite_file *database, const char *sql);

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 enum {
-    PARENT_BYTES_MAX = 2048, /* leaves room in a path for a version and the longest key */
+    PARENT_BYTES_MAX = 2048, /* leaves room in a path for a version name and the longest key */
     NAME_BYTES_MAX = 240,    /* leaves room in a name for suffixes such as "-journal" */
 };
 
@@ -54,9 +54,10 @@ static enum err lock(struct state_dir *state, struct failure *failure)
                        state->target);
 }
 
-/* Sets the mode, but keeps the set-group-ID bit, which gives new files the group of their readers.
- * The ACL of a former private group is removed. The directory is first restricted to its owner,
- * because otherwise the mask of the ACL would become its group permissions. */
+/* Sets the directory's mode, but keeps its set-group-ID bit, through which new files inherit the
+ * group that is meant to read them. Also removes an ACL that `sync` wrote earlier for
+ * --private-group. The directory is restricted to its owner before the ACL is removed, because
+ * otherwise the ACL's mask would become the directory's group permissions. */
 static bool set_mode(const char *path, mode_t mode)
 {
     struct stat info;
@@ -72,9 +73,9 @@ static bool set_mode(const char *path, mode_t mode)
     return chmod(path, mode | (info.st_mode & S_ISGID)) == 0;
 }
 
-/* Lets the group of --private-group enter the state directory. The permissions of existing versions
- * are adjusted first, because they may contain files that only the state directory protects from
- * that group. */
+/* Lets the group of --private-group enter the state directory. The permissions of the existing
+ * directories in versions/ are adjusted first. They may contain files that the group must not
+ * access, and that have so far been protected only by the mode of the state directory. */
 static bool admit_private_group(const struct state_dir *state, mode_t mode)
 {
     SCOPED(sorted_walk) walk = {0};
@@ -91,8 +92,8 @@ static bool admit_private_group(const struct state_dir *state, mode_t mode)
     return private_group_admit(state->path, replaces, mode);
 }
 
-/* Sets `allowed` by creating a probe file. A default ACL takes the place of the umask, and only a
- * new file shows its effect. */
+/* Sets `state->allowed` to the permission bits that a new file can get. A default ACL limits these
+ * bits in place of the umask, so the function creates a probe file and reads its mode. */
 static bool find_allowed_modes(struct state_dir *state)
 {
     char path[PATH_MAX];

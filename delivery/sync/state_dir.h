@@ -11,7 +11,7 @@
 #include <limits.h>
 #include <sys/types.h>
 
-/* Zeroed is closed. All paths are absolute. */
+/* It is safe to close a zeroed struct. All paths are absolute. */
 struct state_dir {
     char parent[PATH_MAX], target[PATH_MAX], path[PATH_MAX], temporary[PATH_MAX];
     const char *name; /* the last component of `path` */
@@ -20,18 +20,19 @@ struct state_dir {
     mode_t allowed;
     int lock_fd;
     bool is_locked;
-    /* The directory holds the versions of a synced directory, so --private-group needs access to
-     * it. */
+    /* True if the state directory holds the versions of a synced directory. The group given with
+     * --private-group must then be able to enter the state directory. */
     bool has_versions;
 };
 
-/* Fills in the paths, and writes nothing. Returns ERR_CONFIG or ERR_IO. */
+/* Computes the paths in `state` from `target`, the synced directory or file, without writing to
+ * disk. Returns ERR_CONFIG or ERR_IO on failure. */
 MUST_USE enum err state_dir_locate(struct state_dir *state, const char *target,
                                    struct failure *failure);
 
-/* Creates the directory with its `mode` if necessary, and locks it. It may be called again if the
- * directory is not intact. Returns ERR_LOCKED if another process has the lock, ERR_DENIED if the
- * directory belongs to another user, or ERR_IO. */
+/* Creates the directory with its `mode` if necessary, and locks it. This function may be called
+ * again if state_dir_is_intact returns false. Returns ERR_LOCKED if another process has the lock,
+ * ERR_DENIED if the directory belongs to another user, or ERR_IO. */
 MUST_USE enum err state_dir_open(struct state_dir *state, struct failure *failure);
 void state_dir_close(struct state_dir *state);
 

@@ -51,9 +51,10 @@ static void open_again(struct state_feed *feed)
     feed->open.due_ms = clock_now_ms();
 }
 
-/* Checks whether the --sqlite file was edited. SQLite's data version changes only if another
- * program writes to the file. A file from an older release has no checksum, so its rows are fetched
- * again, but not reported as edited. */
+/* Checks whether another program has edited the --sqlite file. The checksum is recomputed only on
+ * the first check and when PRAGMA data_version has changed, which happens only if another program
+ * writes to the file. A file written by an older `sync` has no stored checksum, so its rows are
+ * fetched again, but are not reported as edited. */
 static enum err find_edits(struct state_feed *feed)
 {
     struct local_copy *copy = &feed->copy;
@@ -65,7 +66,9 @@ static enum err find_edits(struct state_feed *feed)
     if (version == feed->data_version)
         return ERR_NONE;
     TRY(sqlite_file_number(&copy->database, DATABASE_CHECKSUM, &sum));
-    copy->has_checksum |= sum == copy->checksum; /* an empty table needs no download */
+    /* A missing checksum reads as 0, which is correct for an empty table. Such a file counts as
+     * having a checksum, and need not be downloaded again. */
+    copy->has_checksum |= sum == copy->checksum;
     bool is_edited = copy->has_checksum && sum != copy->checksum;
     if (is_edited && feed->edits.count == 0)
         print_stderr("sync: warning: %s was edited, and a start or the next change undoes that",
@@ -135,9 +138,10 @@ static enum err store_state(struct state_feed *feed, const struct ca_watch_event
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* Returns true if the state of a stale node must not be stored yet. A node that is catching up
- * passes through states that the cluster has already replaced, such as a bad value before its
- * rollback. Their changes stay staged, and become part of a later state. */
+/* Returns true if the staged changes must not be committed yet, because they come from a node that
+ * is still catching up. Such a node passes through states that the cluster has already replaced,
+ * such as a bad value that was later rolled back. The changes stay staged, and are committed
+ * together with later changes. */
 static bool holds_back(struct state_feed *feed, const struct ca_watch_event *event)
 {
     uint64_t now_ms = clock_now_ms();
@@ -170,8 +174,9 @@ static bool is_behind_marker(struct state_feed *feed, const struct ca_watch_even
     return true;
 }
 
-/* Records the history of the cursor `text`, which may be empty. A change of history is logged,
- * because a restore would otherwise look like an unexplained step backwards. */
+/* Records the history id from the cursor `text`, unless `text` is empty. The history id changes
+ * when the cluster is restored. Such a change is logged, because the restore would otherwise look
+ * like an unexplained step backwards. */
 static void note_history(struct state_feed *feed, const char *text)
 {
     struct cursor cursor;
@@ -182,8 +187,9 @@ static void note_history(struct state_feed *feed, const char *text)
     feed->history = cursor.history;
 }
 
-/* Warns if the cluster has no changes. Servers that have lost all their data create a new, empty
- * cluster, and a machine without a stored cursor would otherwise not notice the loss. */
+/* Warns if nothing has ever been written to the cluster. Servers that have lost all their data
+ * create a new, empty cluster, and a machine without a stored cursor would otherwise not notice the
+ * loss. */
 static void warn_of_empty_cluster(const struct state_feed *feed, const struct ca_watch_event *event)
 {
     if (event->id == 0 && !event->stale && !feed->is_synced)
@@ -192,8 +198,8 @@ static void warn_of_empty_cluster(const struct state_feed *feed, const struct ca
 }
 
 /* If all keys must be fetched again, schedules a new watch without a cursor, and returns true. Only
- * such a watch returns all keys. This waits for a synced event, which shows that the node is
- * current and belongs to the cluster of the stored cursor. */
+ * such a watch returns all keys. The refetch begins only after a CA_WATCH_SYNCED event has shown
+ * that the node is up to date, and belongs to the same cluster as the stored cursor. */
 static bool begins_refetch(struct state_feed *feed, const struct ca_watch_event *event)
 {
     feed->must_refetch |= feed->edits.count > 0 && feed->copy.has_staged;
@@ -240,7 +246,9 @@ static void on_change(struct state_feed *feed, const struct ca_watch_event *even
 static void on_error(struct state_feed *feed)
 {
     const struct ca_error *error = ca_last_error(feed->options->ca);
-    if (feed->is_continued) { /* the saved position may belong to another cluster */
+    /* If the watch was resuming a saved download, discard the download and start over, because its
+     * position may belong to another cluster. */
+    if (feed->is_continued) {
         download_remove(&feed->download, feed->options->state);
         open_again(feed);
         return;

@@ -15,7 +15,7 @@
 
 enum { SYNC_RUNNING = -1 }; /* the value of `exit` while there is no exit code yet */
 
-/* Set the first five members, and zero the rest. */
+/* To initialize a feed, set the members from `options` to `open`, and zero the rest. */
 struct state_feed {
     const struct sync_options *options;
     struct keepalive *keepalive;
@@ -30,7 +30,7 @@ struct state_feed {
     struct download download;
     struct marker_hold marker;
     uint64_t id;      /* change id of the last synced event that was not held back */
-    uint64_t history; /* history of the last cursor that was seen; 0 if none yet */
+    uint64_t history; /* history id from the most recent cursor, or 0 if there was none */
     struct {
         uint64_t history, id;
         struct release_fingerprint fingerprint; /* set only when syncing a directory */
@@ -49,9 +49,9 @@ struct state_feed {
     /* SQLite's data_version of the --sqlite file at the last check for edits; 0 if there was no
      * check since the file was opened. */
     uint64_t data_version;
-    uint64_t compare_ms; /* the next check for edits is not before this time */
+    uint64_t compare_ms; /* the earliest time for the next check for edits */
     bool must_refetch;   /* fetch all keys again as soon as the node is current */
-    bool is_refetching;  /* the watch is opened without a cursor */
+    bool is_refetching;  /* the watch is opened without a cursor, to fetch all keys again */
     uint64_t resets;     /* the number of reset events so far */
     /* The watch resumes a saved download (download.h), and has not delivered an event yet. */
     bool is_continued;
@@ -67,11 +67,13 @@ struct state_feed {
 void state_feed_open(struct state_feed *feed);
 void state_feed_close(struct state_feed *feed);
 
-/* Handles the events that have arrived. Returns true after a synced event; more may follow. */
+/* Handles the events that have arrived, up to the first synced event. Returns true if it stopped at
+ * a synced event, in which case more events may be waiting. */
 bool state_feed_read(struct state_feed *feed);
 
-/* Erases old private values from the copy when an erase is due, or immediately if `is_last`. Call
- * it regularly. A failure is only logged, and a later call tries again. */
+/* Erases old private values from the copy when an erase is due, or immediately if `is_last` says
+ * that this is the last call before exit. Call this function regularly. A failure is only logged,
+ * and a later call tries again. */
 void state_feed_erase(struct state_feed *feed, bool is_last);
 
 /* Closes the local copy after the error `err`, whose message is in `feed->failure`, and schedules

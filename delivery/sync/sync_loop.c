@@ -44,12 +44,15 @@ struct sync_loop {
     struct state_digest wanted; /* digest of the keys for which an update was last scheduled */
     bool has_wanted;            /* `wanted` was set since the copy was opened */
     uint64_t linked_id;         /* id of the newest change applied to the directory, or 0 */
-    uint64_t version;           /* the live version, as of the last step */
+    uint64_t version;           /* result of directory_version() after the last step */
     /* Whether a stop signal was seen, and whether the consumer name is removed on exit. */
     bool is_stopped, signs_off;
     bool has_more_events; /* the last read may have left events unread */
-    bool has_trial_ended; /* a trial has ended, and no reload was attempted since */
-    /* A trial was reverted, and the reload or the health run after the revert has not finished. */
+    /* True if the trial of a staged release (trial.h) has ended, and no reload has been attempted
+     * since. */
+    bool has_trial_ended;
+    /* A trial was reverted, and the reload or the health check after the revert has not
+     * finished. */
     bool has_reverted;
 };
 
@@ -146,7 +149,7 @@ static void note_service(struct sync_loop *loop)
 }
 
 /* Reports this machine's status to the cluster. All reports on the watch of the synced prefix are
- * made here. It is called after each step, and while a command runs. */
+ * made here. This function is called after each step, and while a command runs. */
 static void report(const struct sync_loop *loop)
 {
     const struct state_feed *feed = &loop->feed;
@@ -178,8 +181,9 @@ static void report(const struct sync_loop *loop)
         watch_ack_earlier(feed->watch, loop->linked_id);
 }
 
-/* Flushes the first report of a watch. A rollout must learn of this machine before the first
- * update, which may take a long time. */
+/* Sends the first status report of a watch, and waits briefly for the cluster to store it. The
+ * first update may take a long time, and a publisher that is tracking a rollout must learn of this
+ * machine before that update begins. */
 static void finish_announcement(struct sync_loop *loop)
 {
     if (loop->feed.is_announced || !loop->feed.is_synced)
@@ -277,8 +281,10 @@ static bool poll_audit(void *owner)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* Starts the pause before the next update or reload. Each switch advances the file times to a new
- * second, so if they are far ahead of the clock, the pause lasts at least a second. */
+/* Starts the pause before the next update or reload. Each switch to a new version advances the
+ * files' modification times to a later second (file_times.h), so rapid switches push these times
+ * into the future. If the times are already far ahead of the clock, the pause lasts at least a
+ * second, to keep them from drifting further. */
 static void begin_rest(struct sync_loop *loop)
 {
     bool is_ahead = file_times_lead_s(loop->options->state) > LEAD_MAX_S;
@@ -297,8 +303,9 @@ static bool note_switch(struct sync_loop *loop)
     return true;
 }
 
-/* Opens the feed, and schedules a render of the stored state. Even if the cluster is unreachable,
- * the other inputs of the render command may have changed. */
+/* Opens the local copy and the watch. If there is a render command, also schedules a run of that
+ * command on the stored keys. This run is useful even if the cluster is unreachable, because the
+ * command's other inputs may have changed. */
 static void open_feed(struct sync_loop *loop)
 {
     state_feed_open(&loop->feed);
@@ -414,7 +421,9 @@ static void perform(struct sync_loop *loop, enum sync_step step, const struct sy
     case SYNC_STEP_OPEN:
         open_feed(loop);
         break;
-    case SYNC_STEP_RELOAD_AFTER_TRIAL: /* the service must not keep running a candidate */
+    /* This reload survives a stop signal, because the service must not keep running the version
+     * that was on trial. */
+    case SYNC_STEP_RELOAD_AFTER_TRIAL:
         reload(loop, stop_signal_received() ? stop_signal_count() : 1);
         crash_restart_enable(false);
         break;
@@ -502,7 +511,7 @@ static void begin_directory(struct sync_loop *loop)
     directory->poll = (struct hook_poll){poll_command, loop};
     loop->version = directory_version(directory);
     audit_open(&loop->audit, directory, options->health_interval_ms, options->audit_interval_ms);
-    prune(loop); /* first, because everything else needs free space */
+    prune(loop); /* remove old versions first, because all other work needs free disk space */
 }
 
 int sync_loop_run(const struct sync_options *options)

@@ -33,7 +33,8 @@ uint64_t sync_progress_linked_id(const struct sync_progress *progress, uint64_t 
     return progress->is_built && is_updated ? last_id : linked_id;
 }
 
-/* Behind a marker, the stored state serves only to replace a directory that is missing. */
+/* While a large publish is incomplete (`is_behind_marker`), new keys do not trigger an update. The
+ * stored keys are then used only to rebuild a directory that was removed or replaced. */
 bool sync_progress_wants_update(const struct sync_progress *progress, bool has_new_keys,
                                 bool is_intact)
 {

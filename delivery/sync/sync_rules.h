@@ -17,31 +17,36 @@ enum { SYNC_CATCH_UP_MAX_MS = 200 };
 enum sync_step {
     SYNC_STEP_TRIAL, /* perform `trial_step` */
     SYNC_STEP_OPEN,  /* open the local copy and the watch */
-    /* Run the reload command after a trial, ignoring --min-interval. One stop signal does not
-     * interrupt it. */
+    /* Run the reload command after the trial of a staged release (trial.h) has ended, ignoring
+     * --min-interval. A single stop signal does not interrupt the command. */
     SYNC_STEP_RELOAD_AFTER_TRIAL,
     SYNC_STEP_EXIT,
     SYNC_STEP_RELOAD,
-    SYNC_STEP_READ,   /* read the watches, up to the next complete state */
+    SYNC_STEP_READ,   /* read watch events, up to the next consistent state of the keys */
     SYNC_STEP_PRUNE,  /* remove old versions */
-    SYNC_STEP_UPDATE, /* build, check and switch, if the keys have changed */
-    SYNC_STEP_AUDIT,  /* run the health command, or look for edits */
+    SYNC_STEP_UPDATE, /* if the keys have changed, build a new version and make it live */
+    SYNC_STEP_AUDIT,  /* run the health command, or check the files for local edits */
     SYNC_STEP_WAIT,   /* wait for an event, or until sync_rules_wake_ms */
 };
 
-/* The times from `open_ms` to `trial_ms` say when each kind of work is due, and are SYNC_NEVER if
- * it is not scheduled. */
+/* The times from `open_ms` to `trial_ms` say when each kind of work is due, and are SYNC_NEVER for
+ * work that is not scheduled. */
 struct sync_facts {
     uint64_t now_ms;
     enum sync_step last_step;
     bool is_stopping;
     uint64_t open_ms, update_ms, reload_ms, audit_ms, prune_ms, trial_ms;
-    uint64_t rest_end_ms;   /* when the pause of --min-interval ends */
-    bool is_changed;        /* the keys differ from those that the live version was built from */
-    bool has_update_failed; /* an update has failed for the current keys */
+    uint64_t rest_end_ms; /* when the pause of --min-interval ends */
+    bool is_changed;      /* the keys differ from those that the live version was built from */
+    /* True if the scheduled update is a retry after a failure with the current keys. Also true if
+     * it is the deferred offline render, which renders the stored keys in case the cluster sends
+     * nothing after the local copy is opened. */
+    bool has_update_failed;
     bool has_reload_failed; /* a reload has failed for the live version */
     bool has_trial_ended;   /* a trial has ended, and no reload was attempted since */
-    bool is_health_starved; /* see audit_rules_holds_states */
+    /* True if updates must wait for the health command, because earlier updates have postponed that
+     * command for too long (see audit_rules_holds_states). */
+    bool is_health_starved;
     bool trial_allows_update, has_new_plan;
     enum trial_step trial_step;
 };

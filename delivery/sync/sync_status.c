@@ -51,8 +51,9 @@ static const char *failure_of(const struct sync_observation *seen)
     return failed != NULL ? failed->failure.text : seen->certificate;
 }
 
-/* Returns true if the newest received change can be acknowledged. During a trial, this does not
- * wait for the health command, which then tests the version on trial rather than that change. */
+/* Returns true if the newest received change can be acknowledged. The acknowledgment normally waits
+ * for the result of the health command. It does not wait while a staged release is on trial,
+ * because the health command is then testing the release, not the received change. */
 static bool can_acknowledge(const struct sync_observation *seen)
 {
     return !sync_progress_is_pending(&seen->progress) && !seen->progress.is_behind_marker &&

@@ -10,8 +10,8 @@
 
 /* A zeroed list is closed. While the list is closed, every entry counts as touched. */
 struct touched_names {
-    const char *base;          /* borrowed */
-    struct string_table names; /* relative to the version, whose root is "." */
+    const char *base;          /* path of the version that the new one is built from; borrowed */
+    struct string_table names; /* paths relative to the version's root, which is listed as "." */
     uint64_t opened_ns;
 };
 
@@ -22,7 +22,8 @@ void touched_names_close(struct touched_names *touched);
 void touched_names_add(struct touched_names *touched, const char *name);
 bool touched_names_has(const struct touched_names *touched, const char *name);
 
-/* Returns true if the list, which may be NULL, has all differences from the version `base`. */
+/* Returns true if the list is open and was opened for the version `base`, so that it names every
+ * entry that may differ from `base`. Returns false if `touched` is NULL. */
 bool touched_names_cover(const struct touched_names *touched, const char *base);
 
 /* Returns true if a file of `base` may have been replaced since the list was opened. Checking the

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Zeroed is closed. */
+/* It is safe to close a zeroed struct. */
 struct walk {
     /* Called for each entry. A directory is visited before its contents are read. `name` is "." for
      * the root, and begins with "./" otherwise. */

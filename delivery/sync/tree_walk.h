@@ -20,13 +20,14 @@ bool tree_walk_count(const char *root, struct tree_size *size);
 /* Returns true if both trees can be read, and have the same names, modes, owners and contents. */
 bool tree_walk_equal(const char *root, const char *other);
 
-/* Returns true if both files can be read, and have the same bytes. This follows links. */
+/* Returns true if both files can be read, and have the same bytes. Unlike the other functions, this
+ * function follows symbolic links. */
 bool tree_walk_equal_files(const char *path, const char *other);
 
 /* Gives the owner all permissions for every directory, so that the tree can be moved or removed. */
 bool tree_walk_unlock(const char *root);
 
-/* Appends the names of the symbolic links whose target exists, each with a NUL. */
+/* Appends to `names` the NUL-terminated name of each symbolic link whose target exists. */
 bool tree_walk_list_links(const char *root, struct bytes *names);
 
 /* Syncs the tree to disk, including the entry for `root` in its parent directory. */

@@ -65,8 +65,9 @@ static void report(struct trial *trial)
     (void)ca_watch_flush(trial->watch, 0);
 }
 
-/* If a new release asks whether this machine is ready, reports that it is still checking. The rules
- * see the question only after the running command, which may take a long time. */
+/* If a new release asks whether this machine is ready, reports that it is still checking. This
+ * interim report is needed because trial_rules.h sees the new plan only after the running command
+ * has finished, which may take a long time. */
 static void report_busy(const struct trial *trial)
 {
     const struct trial_plan *plan = &trial->last.plan;
@@ -113,8 +114,9 @@ static void on_synced(struct trial *trial, const struct ca_watch_event *event)
     trial->has_warned = false;
 }
 
-/* Passes the last received event to the rules. Call this before report(), which always answers that
- * event. Returns false if the rules have already seen that event. */
+/* Passes `trial->last`, the most recent event of the watch on the plan, to trial_rules_see. Call
+ * this before report(), because a report always refers to the most recent event. Returns false if
+ * the event was already passed on. */
 static bool see_last(struct trial *trial)
 {
     const struct trial_event *last = &trial->last;
@@ -125,8 +127,8 @@ static bool see_last(struct trial *trial)
     return true;
 }
 
-/* Closes the watch after an error, and schedules another attempt, because a renewed certificate may
- * have the missing permission. */
+/* Closes the watch after an error, and schedules an attempt to reopen it. If the certificate lacks
+ * permission to read the plan, a renewed certificate may have that permission. */
 static void drop_watch(struct trial *trial)
 {
     const struct ca_error *error = ca_last_error(trial->options.ca);
@@ -153,7 +155,8 @@ static void open_watch(struct trial *trial)
         drop_watch(trial);
 }
 
-/* Returns true after a synced event, and false if no more events have arrived. */
+/* Reads events from the watch on the plan. Returns true after a CA_WATCH_SYNCED event, and false if
+ * no more events have arrived. */
 static bool receive(struct trial *trial)
 {
     while (trial->watch != NULL) {
@@ -177,8 +180,9 @@ static bool receive(struct trial *trial)
 
 /* ---- reading from the cluster ---------------------------------------------------------------- */
 
-/* Switches to linearizable reads, and makes the handle forget the position it has seen. That
- * position may be from before a restore, and linearizable reads do not depend on it. */
+/* Switches the client handle to linearizable reads, and makes it forget the newest log position
+ * that it has seen. A read normally waits for its node to reach that position, which may no longer
+ * exist after a restore. Linearizable reads do not need the position. */
 static void begin_reads(struct ca *ca)
 {
     seen_forget(ca);
@@ -231,7 +235,7 @@ static enum err confirm(struct trial *trial, struct trial_plan *plan, struct fai
 
 /* Reads the flags that this machine has already reported for the release. A permanent error, such
  * as a missing permission, is treated as if there were no report. The publisher then cannot tell
- * whether this machine had switched, and assumes the worst. */
+ * whether this machine had switched to the release's version, and assumes the worst. */
 static enum err recall(const struct trial *trial, uint64_t *answers, struct failure *failure)
 {
     struct ca *ca = trial->options.ca;
@@ -282,8 +286,9 @@ static enum err read_body_with(const struct trial *trial, release_slice_reader *
     return ERR_NONE;
 }
 
-/* Reads the changes of the release into the overlay. The first attempt may reach a lagging node, so
- * only the second attempt can fail the trial. */
+/* Reads the changes of the release into the overlay of the local copy (overlay.h). The first
+ * attempt is not linearizable, and may fail just because its node is lagging. If it fails, the
+ * changes are read again linearizably, and only a failure of this second read fails the trial. */
 static enum err read_body(const struct trial *trial, struct failure *failure)
 {
     if (read_body_with(trial, release_watch_slice, &(struct failure){0}) == ERR_NONE)
@@ -294,8 +299,9 @@ static enum err read_body(const struct trial *trial, struct failure *failure)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* Builds and checks the candidate. The copy writes its errors to its own struct failure, so all
- * calls use that struct, and it is then copied to `failure`. */
+/* Builds the release's version of the files (the candidate), and runs the check command. The local
+ * copy always writes error messages to its own struct failure. The other calls are therefore given
+ * the same struct, and its message is copied to `failure` afterwards. */
 static enum err build(const struct trial *trial, struct failure *failure)
 {
     struct local_copy *copy = trial->options.copy;
@@ -434,8 +440,8 @@ static void note_failure(struct trial *trial, enum err err, const struct failure
 }
 
 /* Returns true if the result of the step says whether the service is healthy. A successful build
- * counts as healthy, because it runs only after the readiness check has passed. That does not hold
- * if the plan includes unhealthy machines. */
+ * counts as healthy, because a build runs only after the readiness check has passed. The exception
+ * is a plan that includes unhealthy machines, where a build says nothing about health. */
 static bool shows_health(const struct trial *trial, const struct trial_outcome *outcome,
                          enum err err)
 {

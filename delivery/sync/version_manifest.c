@@ -43,9 +43,10 @@ static void note_read(struct manifest_record *record, const struct stat *info)
     record->changed_ns = to_ns(info->st_ctim);
 }
 
-/* Returns when the directory of versions last changed. Adding or removing a hard link sets the
- * ctime of a file. Building and removing a version both end with a change to the directory of
- * versions, so a ctime up to then is no sign of an edit. */
+/* Returns the mtime of versions/, the directory that contains all versions. A newer ctime on a file
+ * normally suggests an edit. But versions share files through hard links, so `sync` itself changes
+ * ctimes whenever it builds or removes a version. Both operations finish by modifying versions/. A
+ * file's ctime therefore suggests an edit only if it is later than the returned time. */
 static uint64_t last_linked_ns(const struct sorted_walk *walk)
 {
     struct stat info;
@@ -99,8 +100,9 @@ static struct manifest_record make_record(const struct sorted_walk *walk,
     return record;
 }
 
-/* Writes the record of the current entry. A file that was only hard-linked keeps its earlier
- * record, so that an edit made since the last comparison is still detected. */
+/* Writes the record of the current entry. If the file was hard-linked from the earlier version
+ * without being compared, its record is copied from the earlier manifest. An edit made since the
+ * last comparison is then still detected. */
 static void write_record(FILE *file, struct sorted_walk *walk, struct manifest_reader *earlier,
                          const struct touched_names *touched)
 {
@@ -212,8 +214,9 @@ static void compare_all(const struct comparison *comparison)
     }
 }
 
-/* Returns true if the current entry matches its record. The manifest stores no owners, so the owner
- * is compared with that of the file in `version`, unless that file was edited. */
+/* Returns true if the current entry matches its record. The manifest does not store owners, so the
+ * entry's owner is compared with the owner of the same file in the tree `version`. The owner check
+ * is skipped if the file in `version` was edited. */
 static bool is_recorded(const struct manifest_reader *reader, const struct sorted_walk *walk,
                         const char *version)
 {

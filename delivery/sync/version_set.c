@@ -20,8 +20,8 @@
 #define SOURCE_SUFFIX ".source"
 
 enum {
-    /* Added to the retention time, because a version's time is set shortly before it is
-     * replaced. */
+    /* Added to the time for which replaced versions are kept. A version's age is measured from its
+     * modification time, which is set shortly before the version is actually replaced. */
     KEEP_EXTRA_MS = 1000,
     PRUNE_MIN_MS = 1000,
     RECORD_PATH_MAX = PATH_MAX + 8,
@@ -49,7 +49,8 @@ static bool parse_name(const char *name, struct version *version)
            hex_decode(SPAN_TEXT(last + 1), unique, sizeof unique);
 }
 
-/* Returns false with errno set, which is EINVAL if `link` is not a link to a version. */
+/* Reads which version the symbolic link `link` points to. On failure, returns false with errno set;
+ * EINVAL means that `link` is not a link to a version. */
 static bool read_link(const struct state_dir *state, const char *link, struct version *version)
 {
     char text[PATH_MAX], start[PATH_MAX], versions[PATH_MAX];
@@ -89,8 +90,9 @@ static void remove_version(const char *path)
         print_stderr("sync: cannot remove the old version %s: %s", path, strerror(errno));
 }
 
-/* Returns how much longer a replaced version must be kept. A version whose time is `keep_ms` or
- * more in the future has expired too, so that setting the clock back does not keep versions. */
+/* Returns how much longer a replaced version must be kept. A version whose modification time is
+ * `keep_ms` or more in the future also counts as expired. Otherwise, setting the clock back would
+ * keep old versions on disk for too long. */
 static uint64_t remaining_ms(const char *path, int64_t keep_ms)
 {
     struct stat info;
@@ -117,7 +119,8 @@ enum err version_set_begin(const struct state_dir *state, struct version *candid
                            struct failure *failure)
 {
     char name[80], path[RECORD_PATH_MAX], text[PATH_MAX];
-    /* The mode of the state directory decides who can reach the versions. */
+    /* versions/ can be world-readable, because the mode of the enclosing state directory controls
+     * access to it. */
     path_join(path, sizeof path, state->path, "versions");
     if (mkdir(path, 0755) == 0 ? !file_sync(state->path) : errno != EEXIST)
         return failure_set_errno(failure, "create", path);
@@ -150,7 +153,8 @@ enum err version_set_switch(const struct state_dir *state, const struct touched_
     TRY(version_set_read_live(state, &live, failure));
     if (read_own_link(state, "next", &candidate))
         file_times_set(state, candidate.path, live.path, touched);
-    if (!file_sync(state->path)) /* the link must be on disk before it is renamed to DIR */
+    /* The link `next` must be on disk before it is renamed to the path of the synced directory. */
+    if (!file_sync(state->path))
         return failure_set_errno(failure, "sync", state->path);
     if (live.path[0] != '\0' && utimensat(AT_FDCWD, live.path, NULL, 0) != 0 && errno != ENOENT)
         return failure_set_errno(failure, "set the time of", live.path);
@@ -205,8 +209,9 @@ enum err version_set_drop_good(const struct state_dir *state, struct failure *fa
     return ERR_NONE;
 }
 
-/* If the good version is missing, only the link is dropped. A program that is unaware of `good` may
- * have removed the version. */
+/* The link `good` points to the version to revert to. If that version no longer exists, this
+ * function only removes the link. A program that does not know about the link may have removed the
+ * version. */
 enum err version_set_revert(const struct state_dir *state, struct failure *failure)
 {
     char link[PATH_MAX];
@@ -242,7 +247,8 @@ void version_set_mark_reloaded(struct version *version)
     version->needs_reload = false;
 }
 
-/* The file need not be durable, because a new process also compares the keys with the files. */
+/* The .source file is not synced to disk. Losing it is harmless, because after a restart `sync`
+ * compares the keys with the live files anyway. */
 void version_set_write_source(struct version *version, const struct state_digest *source)
 {
     char path[RECORD_PATH_MAX];

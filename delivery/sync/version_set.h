@@ -1,6 +1,8 @@
 /* version_set.h - the versions of a synced directory on disk, and the switch between them.
  *
- * DIR is the synced directory, and STATE is its state directory (state_dir.h).
+ * DIR is the synced directory, and STATE is its state directory (state_dir.h). The candidate is a
+ * new version that is not live yet. During a trial (trial.h), a version is live provisionally, and
+ * may be reverted.
  *
  *   DIR                       symbolic link to the live version, relative to the parent of DIR
  *   STATE/versions/V/         a version; V is ID-FILES-RANDOM, so a name is never used twice
@@ -13,7 +15,8 @@
  *
  * These files are created before the switch, so nothing has to be recorded after it, and `sync` can
  * recover from a crash at any point. The time at which a version was replaced is stored as its
- * modification time. That needs no space, so old versions can be removed even on a full disk. */
+ * modification time. Setting that time needs no disk space, so old versions can be removed even on
+ * a full disk. */
 #ifndef DELIVERY_SYNC_VERSION_SET_H
 #define DELIVERY_SYNC_VERSION_SET_H
 
@@ -38,13 +41,13 @@ MUST_USE enum err version_set_read_live(const struct state_dir *state, struct ve
 
 /* Chooses the path of a new version from `candidate->id` and `candidate->files`, and stores it in
  * `candidate->path`, where the caller then builds the version. This call must be followed by a
- * switch or by version_set_discard. Returns ERR_IO. */
+ * switch or by version_set_discard. Returns ERR_IO on failure. */
 MUST_USE enum err version_set_begin(const struct state_dir *state, struct version *candidate,
                                     struct failure *failure);
 
 /* Creates the missing DIR as a link to a placeholder version that does not exist on disk, so that
  * private_view_enter can mount the candidate there. version_set_discard removes the link again.
- * Returns ERR_IO. */
+ * Returns ERR_IO on failure. */
 MUST_USE enum err version_set_link_placeholder(const struct state_dir *state,
                                                struct version *placeholder,
                                                struct failure *failure);
@@ -58,7 +61,7 @@ MUST_USE enum err version_set_switch(const struct state_dir *state,
 void version_set_discard(const struct state_dir *state);
 
 /* Points `good` at the live version, durably. Everything that a revert needs is created here, so
- * that it works on a full disk. Returns ERR_IO. */
+ * that the revert works even on a full disk. Returns ERR_IO on failure. */
 MUST_USE enum err version_set_mark_good(const struct state_dir *state, const struct version *live,
                                         struct failure *failure);
 bool version_set_has_good(const struct state_dir *state);
@@ -70,12 +73,13 @@ MUST_USE enum err version_set_revert(const struct state_dir *state, struct failu
 
 void version_set_read_records(struct version *version);
 
-/* Both functions update `version` in memory even if the change on disk fails. */
+/* These functions remove the version's .reload file and write its .source file, respectively. Both
+ * update `version` in memory even if the change on disk fails. */
 void version_set_mark_reloaded(struct version *version);
 void version_set_write_source(struct version *version, const struct state_digest *source);
 
 /* Removes the versions that were replaced more than `keep_s` ago, except the target of the link
- * `good`. Returns the milliseconds until it should be called again. */
+ * `good`. Returns the milliseconds until this function should be called again. */
 uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s);
 
 #endif

@@ -21,7 +21,8 @@
  * file. */
 #define IS_FILE "(substr(CAST(key AS BLOB), -1) != x'2f' OR length(data) > 0)"
 
-/* Each query returns keys in byte order, and whether they have changed. */
+/* Each query returns rows of a key and a flag that says whether the key has changed. The keys are
+ * in byte order. */
 static const char all_keys_sql[] = OVERLAY_SELECT("key, 1", IS_FILE) " ORDER BY key";
 static const char marked_keys_sql[] =
     OVERLAY_SELECT("key, key IN changed", IS_FILE) " ORDER BY key";
@@ -30,7 +31,7 @@ static const char changed_keys_sql[] = "SELECT key, 1 FROM changed";
 static const char content_sql[] = OVERLAY_SELECT(
     "data, " DATABASE_IS_EXECUTABLE ", " DATABASE_IS_PRIVATE, "key = ?1 AND " IS_FILE);
 
-/* A pass over the keys. Zeroed is closed. */
+/* A pass over the keys. It is safe to close a zeroed struct. */
 struct pass {
     struct sqlite_file *database;
     struct failure *failure;
@@ -39,8 +40,9 @@ struct pass {
     sqlite3_stmt *keys, *content;
     uint64_t verified_ns;
     const char *root; /* the path of `new_fd` */
-    /* The files of a temporary tree are not shared with the private group, because cp would copy
-     * their mode, but not their group. */
+    /* True if the tree is the temporary input of the render command. Its private files are not made
+     * readable for --private-group. If the command copied such a file with cp, the copy would be
+     * group-readable too, but would belong to a different group. */
     bool is_temporary;
     int live_fd, new_fd;
     struct flush_list written;
@@ -48,7 +50,7 @@ struct pass {
     /* The current key. `name` is the relative path of its file, and is valid only if there is no
      * `problem`. */
     struct span key;
-    bool is_index; /* the key is the index of a large file */
+    bool is_index; /* the key holds the index (the list of parts) of a large file */
     const char *problem;
     char name[PATH_MAX];
     struct bytes directory; /* directory of the previous file, with its last slash */
@@ -58,7 +60,7 @@ struct content {
     bool exists, is_private;
     struct span data; /* borrowed until the next content is read */
     mode_t mode;
-    struct split_index index; /* instead of `data`, for a large file */
+    struct split_index index; /* for a large file, the list of its parts; replaces `data` */
     bool has_index;           /* `index` is valid */
 };
 
@@ -213,7 +215,8 @@ static enum err reject_key(const struct pass *pass, const char *problem, struct 
                        shown.size > 0 ? (const char *)shown.data : "");
 }
 
-/* `name` is the file of the current key, or one of its directories. */
+/* Reports, based on errno, why `name` could not be created. `name` is the file of the current key,
+ * or one of that file's parent directories. */
 static enum err fail_to_create(const struct pass *pass, const char *name)
 {
     SCOPED(bytes) keys = {0};
@@ -230,8 +233,10 @@ static enum err fail_to_create(const struct pass *pass, const char *name)
                       bytes_span(&keys));
 }
 
-/* Creates the parent directories that the current file does not share with the previous file. In
- * byte order, the keys of a directory are adjacent, and come after a file of the same name. */
+/* Creates the parent directories that the current file does not share with the previous file.
+ * Comparing with the previous file is enough, because keys arrive in byte order, so the keys of a
+ * directory are adjacent. A file with the same name as a directory sorts first, so mkdirat()
+ * detects that conflict. */
 static enum err create_directories(struct pass *pass)
 {
     char *name = pass->name;

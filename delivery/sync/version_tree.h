@@ -2,8 +2,9 @@
  * local copy and its overlay (overlay.h). A large file, which is stored as an index key and several
  * part keys, is reassembled.
  *
- * A file is written once. Later versions link to it, so neither its bytes nor its mode are ever
- * changed. Where versions are kept, and which one is live, is in version_set.h. */
+ * Once a file is written, `sync` never changes its content or mode, because later versions share
+ * the file through hard links. version_set.h manages where versions are stored and which version is
+ * live. */
 #ifndef DELIVERY_SYNC_VERSION_TREE_H
 #define DELIVERY_SYNC_VERSION_TREE_H
 
@@ -26,16 +27,17 @@ MUST_USE enum err version_tree_differs(struct local_copy *copy, const struct fil
                                        const char *live, const struct source_list *ignored,
                                        bool *differs);
 
-/* Like version_tree_build, for a temporary tree: it shares no files, and is not synced to disk. */
+/* Like version_tree_build, but creates a temporary tree, which has no hard links to other versions
+ * and is not synced to disk. */
 MUST_USE enum err version_tree_write(struct local_copy *copy, const struct file_modes *modes,
                                      const char *path);
 
 /* Creates the tree `path` and syncs it to disk. A file that is identical in the tree `live` is
  * hard-linked from there; `live` may be NULL. The file of an unchanged key is compared only if it
  * was modified after `verified_ns`. The umask must be 0. Returns ERR_CONFIG if a key cannot be a
- * file or a large file is corrupt, and otherwise the errors of version_tree_differs; the caller
- * then removes the tree. If `touched` is open, the entries that are created or compared are added
- * to it. */
+ * file or a large file is corrupt, and otherwise the errors of version_tree_differs. After any
+ * error, the caller must remove the tree. If `touched` is open, the entries that are created or
+ * compared are added to it. */
 MUST_USE enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
                                      const char *live, uint64_t verified_ns, const char *path,
                                      struct touched_names *touched);
