@@ -77,8 +77,9 @@ static bool find_same_key(const struct introduction *introduction,
     return false;
 }
 
-/* Decides what to do when no contact is in a cluster. Unless `expect` is set, all listed servers
- * must reply, so that a second cluster is not bootstrapped while the first is down. */
+/* Decides what to do when none of the contacted servers is in a cluster. Unless `expect` names the
+ * initial members, all listed servers must reply, so that a second cluster is not bootstrapped
+ * while the first is down. */
 static void decide_on_bootstrap(const struct introduction *introduction,
                                 struct introduction_decision *decision)
 {
@@ -151,7 +152,8 @@ void introduction_decide(const struct introduction *introduction,
         decide_on_bootstrap(introduction, decision);
 }
 
-/* Returns the history that a contact must have, or 0 if any history will do. */
+/* Returns the history id that a contacted server must have for this server to send it membership
+ * requests, or 0 if any id is acceptable. A restore or failover starts a new history. */
 static uint64_t wanted_history(const struct introduction *introduction)
 {
     if (is_member(&introduction->self))

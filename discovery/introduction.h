@@ -1,5 +1,6 @@
-/* introduction.h - PURE: decides from the replies of the other servers whether a server with
- * credentials bootstraps a cluster with them, joins their cluster, or waits.
+/* introduction.h - PURE: decides whether this server bootstraps a cluster with the other servers,
+ * joins their cluster, or waits. The decision is based on their replies. Only a server that has
+ * credentials uses this module.
  *
  * This server sends a hello request with its certificate to each address, over a CURVE-encrypted
  * connection. The reply contains the other server's cluster id, if it has one, and its public key,
@@ -17,28 +18,30 @@ struct contact {
     char endpoint[FOUND_SERVER_MAX + 1]; /* the server's encrypted client endpoint */
     bool replied;
     char cluster[CLUSTER_TEXT_SIZE]; /* empty if the server is not in a cluster */
-    uint64_t history;                /* 0 if unknown, or if the server is retired */
+    uint64_t history;                /* history id of its log; 0 if unknown or `is_retired` */
     struct found_server peer;        /* "ENDPOINT KEY"; empty if no public key was verified */
     char name[CREDENTIALS_NAME_MAX + 1];
-    bool is_retired;   /* the server is in the cluster, but cannot forward requests */
+    /* True if force-new-cluster has replaced the server's history. The server still has the
+     * cluster's id, but cannot forward requests to the leader. */
+    bool is_retired;
     bool has_ended;    /* its certificate has expired, so it can neither bootstrap nor join */
     char problem[160]; /* why the server has no verified key, has not replied, or is unusable */
 };
 
 /* The state of this server, as reported by the consensus process. */
 struct introduction_self {
-    struct found_server peer; /* empty: not known yet */
+    struct found_server peer; /* this server's peer endpoint and public key; empty until known */
     char role[17], cluster[CLUSTER_TEXT_SIZE];
-    uint64_t history; /* 0: not known */
+    uint64_t history; /* history id of this server's log, or 0 if unknown */
 };
 
 struct introduction {
     struct contact at[CONTACTS_MAX];
     uint32_t count;
-    uint32_t dropped;   /* addresses that did not fit */
+    uint32_t dropped;   /* the number of addresses that did not fit into `at` */
     const char *expect; /* names of the initial members; NULL means all listed servers */
     const char *join;   /* the endpoint of the option `join`, or NULL */
-    /* This server may join again if it finds that it was removed while it was not running. */
+    /* True if this server may rejoin the cluster after having been removed while it was down. */
     bool may_return;
     struct introduction_self self;
 };
@@ -47,7 +50,7 @@ enum introduction_phase {
     INTRODUCTION_WAITS, /* `reason` says what the server is waiting for */
     INTRODUCTION_FOUNDS,
     INTRODUCTION_JOINS,
-    INTRODUCTION_IS_MEMBER, /* also for a removed member that may rejoin */
+    INTRODUCTION_IS_MEMBER, /* this server is a member, or a removed member that may rejoin */
 };
 
 struct introduction_decision {
@@ -62,11 +65,11 @@ struct contact *introduction_add(struct introduction *introduction, const char *
 void introduction_decide(const struct introduction *introduction,
                          struct introduction_decision *decision);
 
-/* Finds the first contact from position `from` on, wrapping around, that can pass a request to the
- * leader of the cluster. After a restore or failover, contacts can have different history ids. If
- * this server is a member, it skips contacts whose history differs from its own. Otherwise it skips
- * contacts whose history differs from that of the server given in the option `join`. Returns false
- * if no such contact has replied. */
+/* Finds a contact that can forward a request to the leader of the cluster. The search starts at
+ * index `from`, and wraps around. After a restore or failover, contacts can have different history
+ * ids. If this server is a member, it skips contacts whose history differs from its own. Otherwise
+ * it skips contacts whose history differs from that of the server given in the option `join`.
+ * Returns false if no suitable contact has replied. */
 bool introduction_find_contact(const struct introduction *introduction, uint32_t from,
                                uint32_t *contact);
 

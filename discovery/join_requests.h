@@ -1,5 +1,5 @@
-/* join_requests.h - sends a node the membership requests with which this server joins a cluster,
- * one at a time. join.h decides what to request. */
+/* join_requests.h - sends the membership requests that this server needs to join a cluster. The
+ * requests go to a node of that cluster, one at a time. join.h decides what to request. */
 #ifndef DISCOVERY_JOIN_REQUESTS_H
 #define DISCOVERY_JOIN_REQUESTS_H
 
@@ -9,7 +9,7 @@
 
 struct join_requests {
     uint64_t request;
-    uint64_t timeout_at_ms; /* 0: no request is in flight */
+    uint64_t timeout_at_ms; /* when the request in flight times out, or 0 if there is none */
     bool is_change;
 };
 

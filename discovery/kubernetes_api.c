@@ -175,7 +175,7 @@ static enum err perform(struct call *call, const char *url, char reason[KUBERNET
     curl_easy_setopt(curl, ALLOW_PROTOCOLS, PROTOCOLS_HTTPS);
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     curl_easy_setopt(curl, CURLOPT_CAINFO, call->path);
-    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* disables the default: the system's CAs */
+    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* do not trust the system's default CAs */
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, call->headers);
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)TIMEOUT_S);

@@ -13,7 +13,7 @@
 enum { PODS_MAX = 64, POD_ENDPOINT_SIZE = 72, KUBERNETES_REASON_MAX = 320 };
 
 struct kubernetes_api {
-    const char *account; /* folder with token, ca.crt and namespace */
+    const char *account; /* service account directory with the files token, ca.crt and namespace */
     const char *host, *port;
 };
 
@@ -26,13 +26,13 @@ struct pods {
  * empty after the last page. Returns ERR_BAD_MESSAGE if the response is not a list of pods. */
 MUST_USE enum err pods_read(struct span answer, struct pods *pods, struct bytes *next);
 
-/* Lists the pods with this label, as in app=changeagent. After an error, `reason` has the status
- * and the server's error message. */
+/* Lists the pods that match the selector `label`, such as app=changeagent. After an error, `reason`
+ * describes the failure, for example with the HTTP status and the server's error message. */
 MUST_USE enum err kubernetes_list_pods(const struct kubernetes_api *api, const char *label,
                                        struct pods *pods, char reason[KUBERNETES_REASON_MAX]);
 
-/* Sets the annotations changeagent/node-id and changeagent/cluster of the pod whose name is in the
- * environment variable POD_NAME, or else of the pod named like this host. */
+/* Sets the annotations changeagent/node-id and changeagent/cluster on this pod. The pod's name is
+ * taken from the environment variable POD_NAME, and defaults to the host name. */
 MUST_USE enum err kubernetes_annotate(const struct kubernetes_api *api, const char *node,
                                       const char *cluster, char reason[KUBERNETES_REASON_MAX]);
 

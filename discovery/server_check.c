@@ -11,8 +11,9 @@
 
 enum { STEP_MS = 300, LONGEST_MS = 6000 }; /* LONGEST_MS is longer than an election */
 
-/* Checks a server's history for a conflict with the restore. A server that is starting, or is in no
- * cluster, replies without a history. */
+/* Checks whether the history id that a server has reported conflicts with restoring the backup (see
+ * restore_conflict.h). A server that is starting, or is in no cluster, replies without a history
+ * id. */
 static void take_history(struct server_check *check, struct contact_check *at, struct span text)
 {
     uint64_t history = 0;
@@ -84,15 +85,15 @@ static void ask_leader(void *owner)
     head.head.consistency = SPAN_TEXT("linearizable");
     for (uint32_t i = 0; i < check->count; i++)
         if (rpc_send(&check->at[i].conn, &hello) == ERR_NONE)
-            (void)!rpc_send(&check->at[i].conn, &head); /* repeated at the next step */
+            (void)!rpc_send(&check->at[i].conn, &head); /* resent on the next timer tick */
     if (!is_over(check))
         return;
     report(check);
     loop_stop(&check->base->loop, EXIT_RETRY);
 }
 
-/* Asks the servers for their history. A lookup can find more servers at any time, so with
- * `has_lookup` the check succeeds only at its deadline. */
+/* Asks the servers for their history ids. A DNS or Kubernetes lookup can find more servers at any
+ * time, so if `has_lookup` is set, the check succeeds only at its deadline. */
 static void ask_history(void *owner)
 {
     struct server_check *check = owner;
@@ -105,7 +106,7 @@ static void ask_history(void *owner)
         if (at->is_clear)
             continue;
         if (!is_late)
-            (void)!rpc_send(&at->conn, &hello); /* repeated at the next step */
+            (void)!rpc_send(&at->conn, &hello); /* resent on the next timer tick */
         else if (restore_conflict_with_unknown(at->conn.endpoint))
             loop_stop(loop, EXIT_CONFIG);
         else

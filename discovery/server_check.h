@@ -21,16 +21,17 @@ struct server_check {
     struct zmtp_socket socket;
     struct contact_check {
         struct conn conn;
-        char answer[160]; /* why the server did not confirm a leader; empty without a reply */
+        char answer[160]; /* the server's last error message; empty if it has sent none */
         bool is_clear;    /* the server's history does not conflict with the restore */
     } at[CONTACTS_MAX];
     uint32_t count;
     uint64_t end_ms;
-    /* True if a DNS or Kubernetes lookup may add more servers. Even a single server in the options
-     * may be a DNS name for several. */
+    /* True if a DNS or Kubernetes lookup may add more servers. This includes the case that the
+     * options list just one server, because its name may resolve to several servers. */
     bool has_lookup;
     const char *backup_history; /* set by the caller for a restore; otherwise NULL */
-    const char *waits_for;      /* why no servers were found (borrowed); empty if some were */
+    /* A borrowed message that explains why no servers were found. It is empty if any were found. */
+    const char *waits_for;
 };
 
 /* Starts asking the servers in the options, and those added with server_check_add. The process then

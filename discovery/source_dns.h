@@ -1,6 +1,6 @@
 /* source_dns.h - periodically looks up the servers in DNS (srv_lookup.h).
  *
- * The lookup is repeated every 2 s while there is no leader or a member cannot be reached. All
+ * The lookup is repeated every 2 s while there is no leader or a member cannot be reached. All SRV
  * targets are used, in order of priority; weights do not matter, because every server is contacted.
  * After a failure or an empty answer, the previous addresses are kept. */
 #ifndef DISCOVERY_SOURCE_DNS_H
@@ -18,8 +18,9 @@ struct source_dns {
     void (*on_answer)(void *owner, const struct srv_answer *answer);
     void *owner;
     struct srv_lookup *lookup; /* NULL if no lookup is in flight */
-    bool is_settled;  /* set by the owner: there is a leader, and all members are reached */
-    bool has_records; /* an answer has had SRV records */
+    /* The owner sets this while there is a leader and all members are reachable. */
+    bool is_settled;
+    bool has_records; /* at least one lookup has returned SRV records */
     uint64_t asked_ms, pause_ms;
     struct srv_answer last;
     char failure[SRV_REASON_MAX]; /* why the last lookup failed; empty if it did not */

@@ -1,8 +1,8 @@
-/* source_kubernetes.h - periodically asks Kubernetes which pods run servers, and writes node and
- * cluster id into the annotations of this pod.
+/* source_kubernetes.h - periodically asks Kubernetes which pods run servers, and writes the node id
+ * and the cluster id into the annotations of this pod.
  *
- * It asks every 2 s while there is no leader or a member cannot be reached, else once a minute.
- * After a failure the previous addresses are kept. */
+ * The request is repeated every 2 s while there is no leader or a member cannot be reached, and
+ * otherwise once a minute. After a failure the previous addresses are kept. */
 #ifndef DISCOVERY_SOURCE_KUBERNETES_H
 #define DISCOVERY_SOURCE_KUBERNETES_H
 
@@ -15,10 +15,10 @@ struct source_kubernetes {
     struct loop *loop;
     void (*on_pods)(void *owner, const struct pods *pods); /* called when the pods have changed */
     void *owner;
-    bool is_settled; /* set by the owner: there is a leader, and all members are reached */
+    bool is_settled; /* the owner sets this while there is a leader and all members are reachable */
     /* The ids for the annotations, set by the event loop. They are empty until they are known. */
     char node[32], cluster[33];
-    uint64_t asked_ms; /* when the last request ended; 0: the next one is due */
+    uint64_t asked_ms; /* when the last request ended, or 0 to send the next one immediately */
     uint32_t failures; /* the number of consecutive failures */
     struct pods last;
     char failure[KUBERNETES_REASON_MAX]; /* the failure that was logged last */

@@ -25,8 +25,9 @@ static void copy(char *to, size_t capacity, struct span text)
     to[size] = '\0';
 }
 
-/* Verifies the certificate in a hello reply, whose public key must match the one given with the
- * peer endpoint. Returns the problem, or an empty string after setting `contact->peer`. */
+/* Verifies the certificate in a hello reply. The certificate must be for the public key that the
+ * reply advertises with its peer endpoint. On success, sets `contact->peer` and returns an empty
+ * string. Otherwise returns a description of the problem. */
 static const char *check_peer(const struct source_servers *source,
                               const struct message_hello_is *is, struct contact *contact)
 {
@@ -148,7 +149,7 @@ static void print_api(const struct source_servers *source, uint32_t contact,
 }
 
 /* Sets `join.api`, the encrypted client endpoint of this server: the address under which it was
- * listed or found, or else its host with port 7603. Returns true if it has changed. */
+ * listed or found, or else its host with port 7603. Returns true if `join.api` has changed. */
 static bool update_api(struct source_servers *source)
 {
     const struct introduction *introduction = &source->introduction;
@@ -183,8 +184,8 @@ static void begin_join(struct source_servers *source, const char *bootstrap)
         log_error("join_refused", kv_text("reason", join->reason));
 }
 
-/* Joins, or keeps the entry of this server in the list of members current. Writes what it is
- * waiting for to `reason`. */
+/* Takes the next step in joining the cluster or, if this server is already a member, in keeping its
+ * entry in the member list up to date. Writes what the server is waiting for to `reason`. */
 static void continue_join(struct source_servers *source, char reason[INTRODUCTION_REASON_MAX])
 {
     struct join *join = &source->join;
@@ -227,7 +228,8 @@ static void perform(struct source_servers *source, struct introduction_decision 
     memcpy(source->reason, decision->reason, sizeof source->reason);
 }
 
-/* Closes all connections. None stays open between two rounds of hellos (see begin_look). */
+/* Closes all connections. Connections are open only during the periods in which hellos are sent
+ * (see begin_look). */
 static void close_conns(struct source_servers *source)
 {
     for (uint32_t i = 0; i < source->introduction.count; i++)
@@ -246,8 +248,9 @@ static void open_conns(struct source_servers *source)
     }
 }
 
-/* Starts a look: a round of hellos to the contacts. It lasts for a few seconds, and beyond that
- * until this server has joined and the cluster has a leader and no unreachable member. */
+/* Starts a "look": a period in which this server repeatedly sends hellos to the other servers. A
+ * look lasts at least LOOK_LASTS_MS. It continues until this server has joined, the cluster has a
+ * leader, and all members are reachable. */
 static void begin_look(struct source_servers *source)
 {
     source->sleeps = source->decides = false;
@@ -263,8 +266,8 @@ static bool all_have_replied(const struct introduction *introduction)
     return introduction->count > 0;
 }
 
-/* Returns true if the time for this round of hellos is up. A distant server gets extra time,
- * because it needs several round trips to connect and reply. */
+/* Returns true if the current look (see begin_look) has lasted its minimum time. A distant server
+ * gets extra time, because it needs several round trips to connect and reply. */
 static bool is_look_over(const struct source_servers *source)
 {
     for (uint32_t i = 0; i < source->introduction.count; i++) {
@@ -298,7 +301,7 @@ static void step(void *owner)
         source->on_change(source->owner, true);
     }
     if (!source->decides &&
-        !all_have_replied(&source->introduction)) /* the first replies are on their way */
+        !all_have_replied(&source->introduction)) /* wait for the first replies */
         return;
     introduction_decide(&source->introduction, &decision);
     perform(source, &decision);
@@ -364,7 +367,8 @@ static void add_address(struct source_servers *source, const char *endpoint)
         log_warn("address_dropped", kv_text("endpoint", endpoint), kv_u64("at_most", CONTACTS_MAX));
 }
 
-/* The replies of the contacts that remain are kept, but all connections are reopened. */
+/* If an address is in both the old and the new list, the last reply from that address is kept. All
+ * connections are reopened. */
 void source_servers_set_found(struct source_servers *source, const char *const *endpoints,
                               uint32_t count)
 {
