@@ -41,10 +41,11 @@ def read_views() -> dict[str, str]:
 
 
 def read_settled_views(files: dict[str, str]) -> dict[str, str]:
-    """A machine is behind for a moment whenever a lock is renewed."""
+    """A machine is behind for a moment whenever a lock is renewed. One that cron starts stays behind."""
     for _ in range(2 * ("job" in files)):
         try:
-            if "behind" not in (states := read_views()).values():
+            states = read_views()
+            if all(state != "behind" or name.startswith("cron.") for name, state in states.items()):
                 return states
         except Violation:
             pass
