@@ -2,8 +2,8 @@
  * each key.
  *
  * Changes are added to a temporary database, the draft, in any order, and the final file is then
- * written in one pass. The same final set of changes always produces a byte-identical file,
- * regardless of how the draft was built. The tables are described in docs/checkpoints.md.
+ * written in one pass. The same final set of changes and the same metadata produce a byte-identical
+ * file, regardless of how the draft was built. The tables are described in docs/checkpoints.md.
  * state_reader.h decides which changes belong in the file. */
 #ifndef CHECKPOINTER_CHECKPOINT_WRITER_H
 #define CHECKPOINTER_CHECKPOINT_WRITER_H

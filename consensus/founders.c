@@ -168,9 +168,10 @@ static bool has_this_machine(const struct server_list *list)
 }
 
 /* Sets `*count` to the number of listed servers if this server appears to be one of them, and
- * otherwise to 0. A server may mistake the entry of another server on the same host for its own. If
- * two or more servers are listed, the mistake is harmless: the server finds one more server than it
- * expects, and waits until it can join. */
+ * otherwise to 0. Only hosts are compared, so an unlisted server appears to be listed if it shares
+ * a host with a listed one. This is harmless if the list has two or more addresses. The unlisted
+ * server then discovers more servers than it expects, so it waits to join instead of bootstrapping
+ * a cluster. */
 static enum err count_servers_at(const struct service_base *base, const char *listen,
                                  const char *advertise, uint64_t *count)
 {

@@ -45,8 +45,8 @@ struct doctor_facts {
     /* A member is down if the leader has not heard from it for this long. If 0, DOCTOR_SILENT_MS is
      * used. */
     uint64_t silent_ms;
-    /* Set if the caller discovers and contacts all members itself. It suppresses the warning that a
-     * member is missing from --endpoints. */
+    /* Set if the caller chooses the endpoints itself, instead of taking a list from the user. It
+     * suppresses the warning that a member is missing from --endpoints. */
     bool finds_endpoints;
 };
 

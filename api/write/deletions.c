@@ -21,8 +21,8 @@
  * overtake the side queue.
  *
  * An unordered write that needs a lookup only for private marks moves to a queue of its own (a
- * *solo queue*) when it reaches the front of the connection's queue. In a shared round it would
- * wait for the validation of the other writes, and become stale if any of them is rejected. */
+ * *solo queue*) once its connection has no earlier write pending. In a shared round it would wait
+ * for the validation of the other writes, and become stale if any of them is rejected. */
 #include "api/core/inherited_body.h"
 #include "api/write/write.h"
 

@@ -19,9 +19,9 @@ enum rollback_action {
 enum ca_code rollback_resolve_point(struct differences *differences, uint64_t *inside);
 
 /* Returns the next key as differences_next_key does, and sets `*action` to what the rollback does
- * with that key. In `differences`, `from` is the current state and `to` is the earlier state. A
- * private key stays private, even if it has been deleted. Marker keys (prefix_marker.h) get
- * ROLLBACK_KEEP, and are left to the caller. */
+ * with that key. In `differences`, `from` is the current state and `to` is the earlier state. A key
+ * that is marked private is restored with that mark, even if the key is currently deleted. Marker
+ * keys (prefix_marker.h) get ROLLBACK_KEEP, and are left to the caller. */
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action);
 

@@ -1,5 +1,6 @@
-/* tree_walk.h - operations on a directory tree that another program may have written to. Symbolic
- * links are never followed. All functions that can fail return false with errno set. */
+/* tree_walk.h - operations on a directory tree that another program may have written to. A walk
+ * never descends into a symbolic link inside the tree. All functions that can fail return false
+ * with errno set. */
 #ifndef DELIVERY_SYNC_TREE_WALK_H
 #define DELIVERY_SYNC_TREE_WALK_H
 
@@ -20,8 +21,8 @@ bool tree_walk_count(const char *root, struct tree_size *size);
 /* Returns true if both trees can be read, and have the same names, modes, owners and contents. */
 bool tree_walk_equal(const char *root, const char *other);
 
-/* Returns true if both files can be read, and have the same bytes. Unlike the other functions, this
- * function follows symbolic links. */
+/* Returns true if both files can be read, and have the same bytes. Either path may be a symbolic
+ * link to the file. */
 bool tree_walk_equal_files(const char *path, const char *other);
 
 /* Gives the owner all permissions for every directory, so that the tree can be moved or removed. */

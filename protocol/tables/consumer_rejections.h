@@ -36,9 +36,10 @@ void consumer_rejections_add(struct consumer_set *set, const struct consumer_rej
                              struct bytes *updates);
 
 /* Removes the rejection rows for the consumer `name`, and records the removals in `updates`.
- * Returns false if no row was removed. If CLIENT does not own NAME, the row NAME@CLIENT is removed
- * only if the real consumer NAME watches the same prefix as that row. Without this condition, the
- * removal would reveal a consumer that CLIENT must not learn about. */
+ * Returns false if no row was removed. A row NAME@CLIENT is removed if NAME belongs to CLIENT
+ * (consumers_is_owned), or if the real consumer NAME watches the same prefix as the row. Other rows
+ * stay, because a client that saw its row disappear would learn about a consumer of another
+ * tenant. */
 bool consumer_rejections_remove(struct consumer_set *set, struct span name, struct bytes *updates);
 
 /* These functions return the parts of a row's name before and after the `@`. If there is no `@`,

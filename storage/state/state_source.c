@@ -56,9 +56,9 @@ static enum err find_tag(void *owner, struct span tag, uint64_t *id)
 }
 
 /* Continues the scan that fills the filter of private keys (private_keys.h). The scan advances in
- * proportion to the number of lookups of whether a key is private, because these are the reads that
- * the filter can avoid. A node that makes no such lookups does not scan. A corrupt row ends the
- * scan, and is left for the background scrub to handle. */
+ * proportion to the number of reads that the filter could avoid, which are the lookups of the mark
+ * "private" on a key. A node that makes no such lookups does not scan. A corrupt row ends the scan,
+ * and is left for the background scrub to handle. */
 static enum err continue_scan(struct state_source *source)
 {
     if (source->private_keys == NULL || source->scan_rows < SCAN_ROWS_MIN)

@@ -149,8 +149,8 @@ export class Engine {
   #sends = new Map<number, { request: Request; send: number }>();
   #requests = new Set<Request>();
   #number = 0;
-  /** Has one entry for each mirror with a consumer name. The key is the mirror's heartbeat message. The value is a
-   * callback, which runs whenever a heartbeat reply shows that the cluster supports `flags` in consumer reports. */
+  /** The heartbeat messages to send, one for each Mirror object that reports its progress as a named consumer. Each
+   * message maps to a callback, which tells that mirror that the cluster accepts the field `flags` in its reports. */
   readonly heartbeats = new Map<Fields, () => void>();
   #heartbeatMs = 0;
   /** The earliest time at which a timer of any request can expire. */
@@ -456,9 +456,9 @@ export class Engine {
     return Boolean(failed.retryable);
   }
 
-  /** Handles a reply that only repeats a rejection of this write id from before the current call. The write is sent
-   * again as a new attempt with a newer `born`. Replies to the earlier sends are ignored from now on, because they say
-   * nothing about the new attempt. */
+  /** Nodes remember the rejection of a write id, and return it to any retry. This handles a remembered rejection that
+   * belongs to an earlier call with the same id. The write is sent again as a new attempt with a newer `born`. Replies
+   * to the earlier sends are ignored from now on, because they say nothing about the new attempt. */
   #passRejection(request: Request, rejectedAt: bigint): void {
     for (const number of request.numbers) this.#sends.delete(number);
     if (request.fields.born < rejectedAt) request.fields.born = rejectedAt;
@@ -643,9 +643,9 @@ export class Engine {
   }
 
   /** Returns true if the node must answer a hello before it gets the request. This avoids sending to a silent node that
-   * may be dead. It also avoids queuing a retry for every node during a network stall; all those nodes would serve the
-   * request when the stall ends. To save the cost of the hello, the first send of a read skips this check if the node
-   * is distant, or if the read is a background request other than a watch. */
+   * may be dead. It also avoids queuing a retry for every node during a network stall; each node would do the same work
+   * when the stall ends. To save a round trip, the first send of a read needs no hello if the node is distant. Neither
+   * does the first send of a background read, unless it is a watch. */
   #needsProof(request: Request, slot: number, nowMs: number): boolean {
     const { link } = this.nodes[slot]!, { attempt } = request;
     if (request.pinned || this.nodes.length === 1) return false;
