@@ -7,6 +7,7 @@ import itertools
 import os
 import pathlib
 import re
+import signal
 import sys
 from typing import Callable
 
@@ -133,6 +134,7 @@ class Erasures:
 
 
 def main() -> int:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     storage = stage.Stage(os.environ.get("TEST_TMP", "/tmp"), 1)
     try:
         storage.open_drive()
