@@ -10,11 +10,12 @@ import unittest.mock
 
 from kit.backups import launch, wait_history
 from kit.clocks import SHIM, set_clock
-from kit.commands import CHANGEAGENT as COMMAND, cli as run
+from kit.commands import CHANGEAGENT as COMMAND, CORRUPT, cli as run
+from kit.enrollment import HOST_SHIM, WAIT, stop
 from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
 from kit.harness import (PATIENCE_S, ask_until, check, dump, has_long_form, log_of, put_until_done, status, tool,
                          wait_for, wait_leader)
-from kit.members import empty_cluster, make_node
+from kit.members import empty_cluster, make_node, members
 from kit.stored_state import check_contains, read_past, read_state
 
 
@@ -22,6 +23,8 @@ def check_state(node, record):
     api, past = node.places()["api"], record.get("past", {})
     check_contains(read_state(api, record["writes"]), record["state"])
     check_contains(read_past(api, past), past, "past")
+    if "erased_ts" in record:
+        wait_for("the erasure", lambda: [row.get("erased_ts") for row in members(node)] == [record["erased_ts"]])
 
 
 def test_the_files_of_every_release_open(sandbox):
@@ -66,11 +69,39 @@ def test_the_backup_of_every_release_is_restored(sandbox):
         check(put_until_done(node.places()["api"], "one more")["id"] == record["last_id"] + 1, "the next id")
 
 
+def test_the_enrolled_machine_of_every_release_is_still_known(sandbox):
+    for archive in fixtures("enrollment"):
+        record, (cluster, node) = record_of(archive), unpack(sandbox, archive)
+        os.chdir(extract(sandbox, archive, "enrollment"))
+        api, stream = ("tcp://127.0.0.1:%d" % port for port in tool.free_ports(2))
+        cluster.write_config(node, cluster.members(), {
+            "supervisor": {"place": "no"}, "node": {"credentials": os.path.abspath("ca/%s.cred" % node.name)},
+            "api": {"keyed_listen": api, "keyed_stream": stream}})
+        start_at_its_time(node, record)
+        wait_leader([node])
+        environment = {"CHANGEAGENT_ENDPOINTS": api, "LD_PRELOAD": SHIM + " " + HOST_SHIM, "TEST_HOST": "web1",
+                       "CLOCK_FILE": os.path.join(node.dir, "clock")}
+        value = run("get", "--key", "app/version", "--raw", "--key-file", "edge.key", "--credentials", "edge.key.cred",
+                    **environment)
+        check(value == record["files"]["version"], "%s: the machine reads %r" % (archive, value))
+        signer = sandbox.run([COMMAND, "authority", "serve", "ca", "edge", "--read-keys", "app/"],
+                             env=dict(os.environ, **environment))
+        # Without a ticket, the signer accepts only a machine that it knows.
+        name = run("enroll", "--ticket", "missing", "--key-file", "edge.key", *WAIT, **environment).strip()
+        check(name == record["machine"], "%s: the machine is now named %s" % (archive, name))
+        run("enroll", "--ticket", "ca/edge-ticket.cred", "--key-file", "new.key", *WAIT, **environment)
+        stop(signer)
+        node.stop()
+        os.chdir(sandbox.dir)
+
+
 def test_the_files_of_the_last_release_are_salvaged(sandbox):
     archive, dumped = fixtures()[-1], os.path.join(sandbox.dir, "salvaged")
     with open(dumped, "wb") as file:
-        subprocess.run([COMMAND, "salvage", unpack(sandbox, archive)[1].data, "--format", "binary"], stdout=file,
-                       stderr=subprocess.DEVNULL, check=True)
+        done = subprocess.run([COMMAND, "salvage", unpack(sandbox, archive)[1].data, "--format", "binary"], stdout=file,
+                              stderr=subprocess.PIPE, text=True, check=False)
+    # The erased log entries count as missing. Their changes are current values, so state.db still has them.
+    check(done.returncode == CORRUPT and done.stderr.endswith(" log entries, 0 changes\n"), repr(done))
     said, record = run("verify", dumped), record_of(archive)
     check("%d changes" % record["last_id"] in said and record["chain"] in said, said)
 
