@@ -96,14 +96,17 @@ def test_the_enrolled_machine_of_every_release_is_still_known(sandbox):
 
 
 def test_the_files_of_the_last_release_are_salvaged(sandbox):
-    archive, dumped = fixtures()[-1], os.path.join(sandbox.dir, "salvaged")
-    with open(dumped, "wb") as file:
-        done = subprocess.run([COMMAND, "salvage", unpack(sandbox, archive)[1].data, "--format", "binary"], stdout=file,
-                              stderr=subprocess.PIPE, text=True, check=False)
-    # The erased log entries count as missing. Their changes are current values, so state.db still has them.
-    check(done.returncode == CORRUPT and done.stderr.endswith(" log entries, 0 changes\n"), repr(done))
-    said, record = run("verify", dumped), record_of(archive)
-    check("%d changes" % record["last_id"] in said and record["chain"] in said, said)
+    """Erased log entries count as missing, so the last release without an erasure is salvaged too."""
+    whole = [archive for archive in fixtures() if "erased_ts" not in record_of(archive)][-1]
+    dumped = os.path.join(sandbox.dir, "salvaged")
+    for archive, code in (whole, 0), (fixtures()[-1], CORRUPT):
+        with open(dumped, "wb") as file:
+            done = subprocess.run([COMMAND, "salvage", unpack(sandbox, archive)[1].data, "--format", "binary"],
+                                  stdout=file, stderr=subprocess.PIPE, text=True, check=False)
+        check(done.returncode == code, repr(done))
+        check(code == 0 or done.stderr.endswith(" log entries, 0 changes\n"), done.stderr)
+        said, record = run("verify", dumped), record_of(archive)
+        check("%d changes" % record["last_id"] in said and record["chain"] in said, said)
 
 
 def make_newer(path):
