@@ -102,6 +102,9 @@ def test_c_library_watches_with_little_idle_traffic_and_still_fails_over(sandbox
     command(nodes[0], "put", "on", "--key", "app/flag")
     output = start_far(sandbox, link, nodes, "watch", "app/")
     wait_for("the first state", lambda: count_in(output, b"synced") > 0)
+    # While it starts, a watcher may try several nodes. It is idle once it has closed the spare connections.
+    connections = link.command("ss", "-Htn", "state", "established")
+    wait_for("a single connection", lambda: execute(*connections, code=0).stdout.count("\n") == 1, every=0.2)
     time.sleep(2)  # so that the next 5 s contain one reply
     before, began = link.counters(), time.monotonic()
     time.sleep(5)  # one long poll
