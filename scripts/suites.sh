@@ -4,10 +4,12 @@
 # A suite prints "skipped: TEST: REASON" for each test that it cannot run, and ends with "N passed, N failed", which
 # ", N skipped" may follow. A command that prints no such line is one test, which passes if its exit code is 0. A suite
 # also prints "repeated: TEST: REASON" each time that it repeats a test after a stall of the machine.
+# Its lines that begin with "FAIL" are shown again in the summary, because a CI system may keep only the end of the output.
 : "${logs:?}"
 : >"$logs/results"
 : >"$logs/skips"
 : >"$logs/repeats"
+: >"$logs/failures"
 
 # count LOG CODE: prints the numbers of passed, failed and skipped tests of a command that exited with CODE.
 count() {
@@ -36,15 +38,16 @@ suite() {
     printf '%-14s %4d s %4d s CPU   %d passed, %d failed, %d skipped\n' "$name" $((SECONDS - start)) \
         $((${cpu##*$'\n'})) "$passed" "$failed" "$skipped" | tee -a "$logs/results"
     [ "$failed" != 0 ] || return 0
+    grep -a -m 10 '^ *FAIL' "$logs/$name.log" | cut -c -500 | sed "s/^ */$name: /" >>"$logs/failures"
     grep -av ' ok$' "$logs/$name.log" | tail -n 60
     return 1
 }
 
-# summarize ALLOWED: lists the skipped and repeated tests, prints the totals, and returns 1 if a test has failed. If
-# ALLOWED names a file, a skipped test counts as failed unless its line matches a pattern in it.
+# summarize ALLOWED: lists the skipped, repeated and failed tests, prints the totals, and returns 1 if a test has failed.
+# If ALLOWED names a file, a skipped test counts as failed unless its line matches a pattern in it.
 summarize() {
     local unexpected=0
-    cat "$logs/skips" "$logs/repeats"
+    cat "$logs/skips" "$logs/repeats" "$logs/failures"
     if [ -n "$1" ]; then
         grep -vEf <(grep -vE '^(#|$)' "$1") "$logs/skips" | sed "s,^skipped,FAILED (a skip that $1 does not list)," |
             tee "$logs/unexpected-skips"
