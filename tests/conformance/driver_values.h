@@ -3,6 +3,7 @@
 #define TESTS_CONFORMANCE_DRIVER_VALUES_H
 
 #include "client/changeagent.h"
+#include "common/text.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -44,12 +45,10 @@ static inline size_t from_hex(const char *hex, uint8_t *out, size_t limit)
 
 static inline json_t *to_hex(const void *data, size_t size)
 {
-    const uint8_t *bytes = data;
     char *hex = malloc(2 * size + 1);
     if (hex == NULL)
         abort();
-    for (size_t i = 0; i < size; i++)
-        snprintf(hex + 2 * i, 3, "%02x", bytes[i]);
+    hex_encode(data, size, hex);
     json_t *value = json_stringn(hex, 2 * size);
     free(hex);
     return value;
