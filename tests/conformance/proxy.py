@@ -11,7 +11,7 @@ A fault is a map with what it meets and what it does:
   topic   only topics of the stream that begin with this
   do      drop; delay (ms); duplicate (after ms); garble (no msgpack any more); set (fields, and ms); refuse (fields
           of `failed`, without asking the node); cut (the connections of that node end); kill (the node); hold (until
-          the first request of the next write has reached any proxy; it may also set fields)
+          the first request of the next write has reached any proxy)
 
 Requests, replies and the stream pass as whole messages. To cut a connection inside of one, Relay passes bytes."""
 import heapq
@@ -208,7 +208,7 @@ class Proxy:
 
     def _meet(self, rule, where, frames, fields):
         what = rule["do"]
-        if what in ("set", "hold") and "fields" in rule:
+        if what == "set":
             frames = frames[:-1] + [msgpack.packb({**fields, **rule["fields"]})]
         if what in ("delay", "set", "duplicate"):
             self._deliver_late(where, frames, rule.get("ms", 0))
