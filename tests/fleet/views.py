@@ -41,16 +41,20 @@ def read_views() -> dict[str, str]:
 
 
 def read_settled_views(files: dict[str, str]) -> dict[str, str]:
-    """A machine is behind for a moment whenever a lock is renewed. One that cron starts stays behind."""
-    for _ in range(2 * ("job" in files)):
+    """A machine is behind for a moment whenever a lock is renewed. Others, such as those that cron starts, stay
+    behind, so this returns the reading with the fewest machines that are behind."""
+    readings: list[dict[str, str]] = []
+    for remaining in reversed(range(3 if "job" in files else 1)):
         try:
-            states = read_views()
-            if all(state != "behind" or name.startswith("cron.") for name, state in states.items()):
-                return states
+            readings.append(read_views())
+            if all(state != "behind" or name.startswith("cron.") for name, state in readings[-1].items()):
+                return readings[-1]
         except Violation:
-            pass
-        time.sleep(0.7)
-    return read_views()
+            if not remaining and not readings:
+                raise
+        if remaining:
+            time.sleep(0.7)
+    return min(reversed(readings), key=lambda states: list(states.values()).count("behind"))
 
 
 def check_state(machine: Machine, state: str, files: dict[str, str]) -> None:
