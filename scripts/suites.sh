@@ -38,7 +38,7 @@ suite() {
     printf '%-14s %4d s %4d s CPU   %d passed, %d failed, %d skipped\n' "$name" $((SECONDS - start)) \
         $((${cpu##*$'\n'})) "$passed" "$failed" "$skipped" | tee -a "$logs/results"
     [ "$failed" != 0 ] || return 0
-    grep -a -m 10 '^ *FAIL' "$logs/$name.log" | cut -c -500 | sed "s/^ */$name: /" >>"$logs/failures"
+    grep -a -m 10 '^[[ ]*FAIL' "$logs/$name.log" | cut -c -500 | sed "s/^ */$name: /" >>"$logs/failures"
     grep -av ' ok$' "$logs/$name.log" | tail -n 60
     return 1
 }
