@@ -109,6 +109,8 @@ def pytest_generate_tests(metafunc):
 def pytest_itemcollected(item):
     for mark in groups.marks_of(item.path, item.originalname):
         item.add_marker(mark)
+    if hasattr(item.obj, "has_figures"):
+        item.add_marker("figures")
 
 
 def has_long_form(item):
@@ -161,6 +163,8 @@ def sandbox(request):
     signal.signal(signal.SIGHUP, signal.SIG_DFL)  # under nohup, the programs would ignore it too
     # No test may run the credential_process of the developer's own profile.
     os.environ.update(AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+    if options.long or item.get_closest_marker("other_release"):
+        os.environ["ALL_RELEASES"] = "1"
     request.config.stash[SLOTS].take(next(filter(item.get_closest_marker, groups.GROUPS), None))
     set_interrupt_handler(interrupt)
     pauses = RandomPauses(options.stall_seconds) if options.stall else None
@@ -173,6 +177,7 @@ def sandbox(request):
     set_interrupt_handler(ignore)
     last_pauses = pauses.stop() if pauses else []
     item.user_properties += [("repeated", reason) for reason in box.repeats]
+    item.user_properties += [("figure", text) for text in box.figures]
     box.close(has_failed)
     for line in [*last_pauses, "to repeat it: " + command_for(item)] if has_failed else []:
         box.say(line)

@@ -1,5 +1,5 @@
 # make cluster-quick  Run a sample of the cluster tests for each feature (two minutes).
-# make cluster        Test real processes under kills, pauses and corruption (15 minutes). CLUSTER_TESTS=word selects tests.
+# make cluster        Test real processes under kills, pauses and corruption (25 minutes). CLUSTER_TESTS=word selects tests.
 # make cluster-long   Run the cluster tests that have a long form, with their full counts.
 CLUSTER_CLIENTS := $(addprefix $(OUT)/tests/cluster/,load bank keys_client report_client)
 $(OUT)/tests/cluster/load: $(OUT)/tests/cluster/kit/load.o
@@ -30,7 +30,18 @@ cluster-quick:
 # A build during the run would disturb the tests that measure time.
 cluster: node-tools node-sqlite
 	@$(if $(CLUSTER_TESTS),true,tests/cluster/build-older)
-	@$(PYTEST) -n auto --durations 20 $(CLUSTER_SELECTION)
+	@$(PYTEST) -n auto --durations 20 $(if $(CLUSTER_TESTS),,-m 'not other_release') $(CLUSTER_SELECTION)
+
+# make all-releases   Test mixed versions with the earlier releases that CI does not build. Needs root.
+.PHONY: all-releases
+all-releases: export ALL_RELEASES = 1
+all-releases: all node-tools node-sqlite fleet-programs
+	@tests/cluster/build-older
+	@$(PYTEST) -n auto -m other_release tests/cluster
+	@tests/seeds/run fleet --stories upgrade patches-beside-an-earlier-sync machines-of-level-7
+	@tests/seeds/run fleet --seeds 24 --first $(or $(FIRST),1)
+	@tests/seeds/run fleet --watched --seeds 3 --first $(or $(FIRST),1)
+	@tests/seeds/run releases --seeds 30 --first $(or $(FIRST),1)
 
 cluster-long:
 	@$(PYTEST) --long -rfEP $(CLUSTER_SELECTION)

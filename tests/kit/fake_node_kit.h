@@ -68,6 +68,12 @@ static inline bool reply_to(struct fake *fake, const struct message *request, st
         reply->type = MESSAGE_HEAD_IS;
         reply->head_is = (struct message_head_is){
             .id = fake->log->last_id, .hash = SPAN(fake->log->at[fake->log->last_id].hash, 32)};
+        if (atomic_load(&fake->refuse_reads) == ERR_HISTORY) {
+            reply->head_is.parent = SPAN_TEXT("00000000000000a1");
+            reply->head_is.cursor =
+                SPAN_TEXT("ca1.000102030405060708090a0b0c0d0e0f.00000000000000a2.0."
+                          "0000000000000000000000000000000000000000000000000000000000000000");
+        }
         return true;
     default:
         reply->type = MESSAGE_STATUS_IS;

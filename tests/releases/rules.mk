@@ -2,5 +2,4 @@
 # SEEDS=n replaces this count, because the last --seeds applies.
 .PHONY: releases
 releases: all
-	@tests/cluster/build-older
 	@tests/seeds/run releases --seeds 200 $(SEED_OPTIONS)

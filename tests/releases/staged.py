@@ -35,7 +35,7 @@ RENDER_V0 = RENDER + 'cd "$CHANGEAGENT_DIR" && echo v0 >0-first && echo v0 >z-la
 
 def mixes_releases(seed: int) -> bool:
     """Returns true if the seed uses the programs of feature level 7."""
-    return seed % 3 == 0
+    return seed % 3 == 0 and "ALL_RELEASES" in os.environ
 
 
 def is_affected(machine: Machine) -> bool:

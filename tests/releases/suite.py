@@ -29,7 +29,8 @@ class Releases(Suite):
             print("skipped: staged releases: %s\n0 passed, 0 failed, 1 skipped" % reason)
             sys.exit(int(len(seeds) >= SEEDS_FOR_SHARES))  # a long run fails if it cannot run
         try:
-            older_programs(LEVEL7)
+            if any(map(mixes_releases, seeds)):
+                older_programs(LEVEL7)
         except harness.Skipped as reason:
             self.skip("staged releases", [seed for seed in seeds if mixes_releases(seed)], str(reason))
             seeds = [seed for seed in seeds if not mixes_releases(seed)]

@@ -1,4 +1,5 @@
 """A slow TCP proxy on loopback, which needs no root."""
+import math
 import queue
 import socket
 import threading
@@ -11,13 +12,15 @@ class BufferingProxy:
     def __init__(self, endpoint: str, rate: int) -> None:
         host, port = endpoint.removeprefix("tcp://").rsplit(":", 1)
         self.target, self.rate, self.connections, self.passed = (host, int(port)), rate, 0, 0
+        self.first_used = math.inf
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.endpoint = "tcp://127.0.0.1:%d" % self.listener.getsockname()[1]
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self) -> None:
         while True:
-            client, node = self.listener.accept()[0], socket.create_connection(self.target)
+            client = self.listener.accept()[0]
+            self.first_used, node = min(self.first_used, time.monotonic()), socket.create_connection(self.target)
             self.connections += 1
             for source, sink in ((client, node), (node, client)):
                 parts: queue.Queue[bytes] = queue.Queue()

@@ -46,6 +46,11 @@ class Maker:
     def must(self, *events):
         code, said = self.once()
         check(code == 0 and all("event=" + event in said for event in events), "%d: %s" % (code, said))
+        return said
+
+    def make_next(self):
+        """A run makes no checkpoint within every_s of the last one, so this repeats it."""
+        wait_for("the next checkpoint", lambda: "event=checkpoint_listed" in self.must(), every=0.1)
 
     def start(self, env=None):
         self.process = self.sandbox.run([CHECKPOINTER, "--config", self.config], stdout=self.log, stderr=self.log,

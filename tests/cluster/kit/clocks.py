@@ -3,9 +3,9 @@ import os
 
 from kit.commands import command_at
 from kit.files import write_file
-from kit.harness import LOAD, ask_until, check, put_map, status, wait_for, wait_leader
+from kit.harness import LOAD, ask_until, check, preloadable, put_map, status, wait_for, wait_leader
 
-SHIM = os.path.join(os.path.dirname(LOAD), "clock.so")
+SHIM = preloadable(os.path.join(os.path.dirname(LOAD), "clock.so"))
 HOUR, DAY = 3600, 86400
 
 

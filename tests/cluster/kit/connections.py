@@ -1,11 +1,12 @@
 """The connections of clients as the kernel sees them, and a node that has no long poll left."""
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 import msgpack
 import zmq
 
+from kit.buffering_proxy import BufferingProxy
 from kit.commands import execute
 from kit.harness import PATIENCE_MS, check, context
 
@@ -32,16 +33,32 @@ def connections_of(pids: Iterable[int]) -> list[Connection]:
     return found
 
 
+def begin_at(wanted: list[str], others: list[str], run: Callable[[str], object], stays: bool = False) -> None:
+    """A watcher tries its endpoints in a random order. This calls `run` with a list of them, again and again, until
+    its watcher has begun with one of `wanted`, and with `stays`, has tried no other."""
+    for _ in range(60):
+        proxies = [BufferingProxy(endpoint, 10 ** 8) for endpoint in wanted + others]
+        run(",".join(proxy.endpoint for proxy in proxies))
+        used = sorted((proxy for proxy in proxies if proxy.connections), key=lambda proxy: proxy.first_used)
+        if used and used[0] in proxies[:len(wanted)] and (len(used) == 1 or not stays):
+            return
+    check(False, "the watcher never began at %s" % wanted)
+
+
 class LongPolls:
-    """Takes every long poll that a node has left, for a minute."""
+    """Takes every long poll that a node has left. They end after a minute, and `fill` replaces them."""
 
     def __init__(self, endpoint: str) -> None:
         self.socket = context.socket(zmq.DEALER)
         self.socket.linger = 0
         self.held = 0  # the long polls that have no reply yet
         self.socket.connect(endpoint)
-        while not self.is_rejected(2000):
-            pass
+        self.fill()
+
+    def fill(self) -> None:
+        count = 1
+        while not self.is_rejected(count):
+            count = 2000
 
     def is_rejected(self, count: int = 1) -> bool:
         """Sends more long polls. The reply to the hello after them follows any rejection."""
@@ -61,7 +78,8 @@ class LongPolls:
 
     def has_all(self) -> bool:
         """Takes those that other clients have given up. Returns True if no other client has one."""
-        return self.is_rejected(100) and self.held == LONG_POLLS_MAX
+        self.fill()
+        return self.held == LONG_POLLS_MAX
 
     def close(self) -> None:
         self.socket.close()

@@ -134,6 +134,7 @@ def sign(node, name, *flags):
 
 def expect_done(reply):
     check(reply["verb"] == "put_done", "the put failed: %r" % reply)
+    return reply
 
 
 def expect_denied(reply, text=""):

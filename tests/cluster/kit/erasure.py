@@ -8,14 +8,14 @@ from typing import Any, Optional
 
 from kit.commands import check_exit
 from kit.files import files_in, read_bytes
-from kit.harness import LOAD, PATIENCE_S, Sandbox, check, wait_for, wait_leader
+from kit.harness import LOAD, PATIENCE_S, Sandbox, check, preloadable, wait_for, wait_leader
 from kit.keys import scan_values, try_put
 from kit.members import members
 from kit.nodes import wait_level
 
 LEVEL_ERASURE = 11
 SIZES = 40, 2000, 300000  # inside a page of state.db, only in the log, and on many pages
-SHIM = os.path.join(os.path.dirname(os.path.dirname(LOAD)), "rigs", "shim.so")
+SHIM = preloadable(os.path.join(os.path.dirname(os.path.dirname(LOAD)), "rigs", "shim.so"))
 MARK = re.compile(rb"<mark\d{6}>")
 
 

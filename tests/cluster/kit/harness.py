@@ -42,6 +42,13 @@ class Skipped(Exception):
     """This machine cannot run the test, and why."""
 
 
+def preloadable(path):
+    """LD_PRELOAD is split at spaces, so a library in such a path is named through a descriptor of this process."""
+    if " " not in path:
+        return path
+    return "/proc/%d/fd/%d/%s" % (os.getpid(), os.open(ROOT, os.O_PATH), os.path.relpath(path, ROOT))
+
+
 def long_only(test):
     """Marks a test that only `pytest --long` selects. Other runs do not count it."""
     test.is_long = True
@@ -52,6 +59,12 @@ def has_long_form(test):
     """Marks a test that does more with `pytest --long`. Only such a test may use `sandbox.long` or `sandbox.times`."""
     test.has_long_form = True
     return test
+
+
+def has_figures(test):
+    """Marks a test that calls `sandbox.figure`. Its long form is a row of `make bench-targets`."""
+    test.has_figures = True
+    return has_long_form(test)
 
 
 def check(condition, text):
@@ -283,6 +296,7 @@ class Sandbox:
         self.clusters, self.loads, self.processes, self.mounts = [], [], [], []
         self.followers, self.networks = [], []
         self.repeats = []  # the reason for each repeat after a stall
+        self.figures = []
 
     @property
     def long(self):
@@ -291,6 +305,12 @@ class Sandbox:
 
     def say(self, text):
         print("     %s" % text, flush=True)
+
+    def figure(self, what, value, unit, target):
+        """Records a measurement that should not exceed its target. It depends on the machine, so it fails no test."""
+        if self.long:
+            self.figures.append("%s: %.4g %s, target at most %.4g, %s" % (
+                what, value, unit, target, "met" if value <= target else "MISSED"))
 
     def times(self, quick, full):
         return full if self.long else quick

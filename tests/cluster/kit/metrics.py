@@ -3,6 +3,7 @@ import http.client
 import json
 import os
 import re
+import urllib.parse
 
 from kit.files import read_text, write_file
 from kit.harness import PATIENCE_S, ROOT, check, tool, wait_for
@@ -44,28 +45,36 @@ class Prometheus:
     """A server that scrapes each gateway in the job of its keyword. It has the shipped rules, which fire after a
     second. The caller must have a network of its own."""
 
-    def __init__(self, sandbox, **gateways):
+    def __init__(self, sandbox, more_rules="", **gateways):
         home = os.path.join(sandbox.dir, "prometheus")
         os.mkdir(home)
         write_file(os.path.join(home, "alerts.yml"), re.sub(r"(?m)^( +for:) .*", r"\1 1s", read_text(ALERTS)))
+        write_file(os.path.join(home, "more.yml"), more_rules)
         jobs = [{"job_name": job, "honor_labels": True,
                  "static_configs": [{"targets": ["127.0.0.1:%d" % gateway.port]}]}
                 for job, gateway in gateways.items()]
         write_file(os.path.join(home, "prometheus.yml"), json.dumps({
             "global": {"scrape_interval": "4s", "scrape_timeout": "4s", "evaluation_interval": "2s"},
-            "rule_files": ["alerts.yml"], "scrape_configs": jobs}))
+            "rule_files": ["alerts.yml", "more.yml"], "scrape_configs": jobs}))
         self.port, = tool.free_ports(1)
         log = os.path.join(home, "log.txt")
         sandbox.run([need_program("prometheus"), "--config.file=prometheus.yml", "--storage.tsdb.path=data",
                      "--web.listen-address=127.0.0.1:%d" % self.port], cwd=home, stderr=log)
         wait_for("Prometheus", lambda: "Server is ready" in read_text(log))
 
+    def get(self, path):
+        line = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
+        line.request("GET", "/api/v1/" + path)
+        data = json.load(line.getresponse())["data"]
+        line.close()
+        return data
+
+    def query(self, text):
+        return [float(row["value"][1]) for row in self.get("query?query=" + urllib.parse.quote(text))["result"]]
+
     def firing(self, job="changeagent"):
         """The alerts that fire, by their names without Changeagent."""
-        line = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
-        line.request("GET", "/api/v1/alerts")
-        alerts = json.load(line.getresponse())["data"]["alerts"]
-        line.close()
+        alerts = self.get("alerts")["alerts"]
         return {alert["labels"]["alertname"].removeprefix("Changeagent"): alert for alert in alerts
                 if alert["state"] == "firing" and alert["labels"]["job"] == job}
 

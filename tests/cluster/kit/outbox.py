@@ -8,7 +8,7 @@ import tempfile
 
 from kit.changes import changes_of
 from kit.commands import endpoints_of, execute
-from kit.files import read_text
+from kit.files import read_text, write_file
 from kit.harness import PATIENCE_S, ROOT, Skipped, check, tool, wait_for
 from kit.releases import PREVIOUS, older_programs
 
@@ -20,6 +20,17 @@ TEMPLATE = os.path.join(ROOT, "build", "postgresql-%d-data.tar" % VERSION)
 RELAY = os.path.join(tool.BIN, "changeagent-outbox")
 ROW = "INSERT INTO changeagent.outbox (key, data) VALUES ('k', '%s');"
 ROWS = "INSERT INTO changeagent.outbox (data) SELECT '%s' || i FROM generate_series(1, %d) AS i;"
+PGBOUNCER = "/usr/sbin/pgbouncer"
+POOLS = """
+[databases]
+transaction = host={dir} dbname=shop user=postgres pool_mode=transaction pool_size=2
+session = host={dir} dbname=shop user=postgres pool_mode=session
+[pgbouncer]
+unix_socket_dir = {dir}
+listen_port = 6432
+auth_type = any
+server_round_robin = 1
+"""
 
 
 def older_relay():
@@ -110,6 +121,19 @@ class Postgres:
         wait_for("an empty outbox", lambda: self.waiting(database) == 0, every=0.05, seconds=seconds)
 
 
+def start_pgbouncer(sandbox, shop):
+    """Returns the connection string of a pool, with %s for its mode."""
+    if not os.path.exists(PGBOUNCER):
+        raise Skipped("this needs pgbouncer")
+    path = write_file(os.path.join(shop.dir, "pgbouncer.ini"), POOLS.format(dir=shop.dir))
+    sandbox.run([*shop.prefix, PGBOUNCER, path], stderr=os.path.join(sandbox.dir, "pgbouncer.txt"),
+                stdin=subprocess.DEVNULL)
+    place = "host=%s port=6432 user=postgres dbname=%%s" % shop.dir
+    wait_for("PgBouncer", lambda: subprocess.run([PROGRAMS + "pg_isready", "-q", "-d", place % "session"],
+                                                 check=False).returncode == 0)
+    return place
+
+
 class Session:
     """A connection that stays open between statements."""
 
@@ -146,7 +170,7 @@ class Relay:
     def wait_for(self, event, count=1):
         def find():
             check(self.process.poll() is None, "the relay ended: %s" % self.said()[-800:])
-            return len(re.findall(r" event=%s\b" % event, self.said())) >= count
+            return len(re.findall(r" event=(?:%s)\b" % event, self.said())) >= count
         wait_for(event, find)
         return self
 

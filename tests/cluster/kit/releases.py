@@ -4,9 +4,10 @@ import re
 import signal
 import subprocess
 
+import pytest
 from kit.commands import execute
 from kit.files import read_text
-from kit.harness import ROOT, TESTS, Skipped, tool, wait_leader
+from kit.harness import ROOT, TESTS, Skipped, check, tool, wait_leader
 
 OLDER = os.path.join(ROOT, "build", "older")
 PREVIOUS = os.path.join(ROOT, "build", "previous")
@@ -14,12 +15,24 @@ LEVEL5 = os.path.join(ROOT, "build", "level5")
 LEVEL7 = os.path.join(ROOT, "build", "level7")
 LEVEL10 = os.path.join(ROOT, "build", "level10")
 VERSION_1_0 = os.path.join(ROOT, "build", "version1.0")
-LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7, LEVEL10: 10, VERSION_1_0: 10}
+VERSION_1_1 = os.path.join(ROOT, "build", "version1.1")
+LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7, LEVEL10: 10, VERSION_1_0: 10, VERSION_1_1: 11}
 LEVEL = int(re.search(r"#define SETTINGS_FEATURE_LEVEL (\d+)", read_text(ROOT, "protocol/tables/settings.h"))[1])
+IN_CI = OLDER, VERSION_1_1
+other_release = pytest.mark.other_release  # for a test that needs the programs of a release that is not in IN_CI
+
+
+def each_release(oldest=OLDER):
+    """Runs a test with the argument `release`, once for this release and for each later one."""
+    releases = list(LEVELS)
+    return pytest.mark.parametrize("release", [pytest.param(each, marks=() if each in IN_CI else other_release)
+                                               for each in releases[releases.index(oldest):]], ids=os.path.basename)
 
 
 def older_programs(release=OLDER):
     """Builds the release if it is missing. That time does not count against the limit of the test."""
+    check(release in IN_CI or "ALL_RELEASES" in os.environ or "PYTEST_CURRENT_TEST" not in os.environ,
+          "CI does not build %s; mark the test with @other_release" % release)
     if not os.path.exists(os.path.join(release, "done")):
         left_s = signal.alarm(0)
         subprocess.run([os.path.join(TESTS, "build-older"), os.path.basename(release)], check=True)

@@ -133,7 +133,9 @@ def deliver_to_two_sites(sandbox: Sandbox, watchers: int, size: int, kbit: int) 
 
     def is_delivered() -> bool:
         times.append(fetch_s())
-        return site.count_printed("value") >= watchers
+        delivered = site.count_printed("value")
+        check(len(times) > 1 or delivered < watchers, "the fast machine has waited for the whole slow site")
+        return delivered >= watchers
     wait_for("the file", is_delivered, every=FETCH_EVERY_S, seconds=60 + 2 * watchers * size / (kbit * 125))
     sandbox.say("the fast site usually needs %.2f s, meanwhile %.2f s in the median and at most %.2f s" % (
         usual_s, statistics.median(times), max(times)))

@@ -1,6 +1,10 @@
 """Repeats a test whose premise a stall has broken, where the product rightly gives up after a fixed time."""
 import contextlib
 import functools
+import os
+import tempfile
+import threading
+import time
 from collections.abc import Callable, Iterator
 
 from kit.harness import Failed, Sandbox
@@ -10,6 +14,25 @@ ATTEMPTS = 3
 
 class Disturbed(Failed):
     """A failure that a stall of the machine can explain."""
+
+
+class PauseMeter:
+    """Measures stalls without the product: a thread sleeps briefly and syncs a small write, again and again."""
+    SLEEP_S = 0.1
+
+    def __init__(self, directory: str) -> None:
+        self.round_began, self.longest, self.is_over = time.monotonic(), 0.0, threading.Event()
+        threading.Thread(target=self.run, args=(directory,), daemon=True).start()
+
+    def run(self, directory: str) -> None:
+        with tempfile.TemporaryFile(dir=directory) as file:
+            while not self.is_over.wait(self.SLEEP_S):
+                os.pwrite(file.fileno(), b"x", 0)
+                os.fdatasync(file.fileno())
+                self.longest, self.round_began = self.longest_s(), time.monotonic()
+
+    def longest_s(self) -> float:
+        return max(self.longest, time.monotonic() - self.round_began - self.SLEEP_S)
 
 
 @contextlib.contextmanager

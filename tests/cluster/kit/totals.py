@@ -16,6 +16,8 @@ class Totals:
             if name == "repeated":
                 self.repeats += 1
                 self.lines.append("repeated: %s: %s" % (report.nodeid, reason))
+            elif name == "figure":
+                self.lines.append(reason)
 
     def pytest_collectreport(self, report):
         if report.failed:

@@ -7,7 +7,7 @@ import threading
 
 import msgpack
 from kit.changes import keyed, must_put
-from kit.harness import ask, run_tool, wait_for
+from kit.harness import PATIENCE_S, ask, run_tool, wait_for
 
 
 class Validator:
@@ -20,7 +20,7 @@ class Validator:
             def do_POST(self):
                 changes = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["changes"]
                 outer.asked += len(changes)
-                outer.gate.wait(10)
+                outer.gate.wait(PATIENCE_S)
                 good = all(change["data"]["eur"] > 0 for change in changes)
                 self.send_response(outer.status or (204 if good else 422))
                 self.end_headers()
@@ -76,7 +76,7 @@ class StatusValidator(http.server.ThreadingHTTPServer):
             self.rfile.read(int(self.headers["Content-Length"]))
             self.server.authorization = self.headers["Authorization"]
             self.server.asked += 1
-            self.server.gate.wait(30)
+            self.server.gate.wait(PATIENCE_S)
             self.send_response(self.server.status)
             self.end_headers()
             self.wfile.write(b"too cheap" if self.server.status == 422 else b"")
