@@ -2,6 +2,7 @@
 
 #include "checkpointer/local_file.h"
 #include "client/sqlite/checkpoint_tables.h"
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "common/worker.h"
@@ -88,10 +89,18 @@ static enum err check_version(struct checkpoint_writer *file)
 }
 
 /* SQLite progress handler that yields the CPU. A node on the same machine runs its threads under
- * SCHED_BATCH, so they do not preempt this process and would otherwise have to wait. */
-static int give_way(void *unused)
+ * SCHED_BATCH, so they do not preempt this process and would otherwise have to wait. On a busy
+ * machine each yield forfeits a whole time slice, so a slow yield postpones the next one. */
+static int give_way(void *owner)
 {
+    enum { WAIT_PER_WORK_MAX = 16 };
+    struct checkpoint_writer *file = owner;
+    uint64_t began_us = clock_now_us();
+    if (began_us < file->next_yield_us)
+        return 0;
     worker_yield();
+    uint64_t now_us = clock_now_us();
+    file->next_yield_us = now_us + (now_us - began_us) / WAIT_PER_WORK_MAX;
     return 0;
 }
 
@@ -105,7 +114,7 @@ enum err checkpoint_writer_open(struct checkpoint_writer *file, const char *draf
                                     SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE |
                                         SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE,
                                     NULL)));
-    sqlite3_progress_handler(file->db, 100, give_way, NULL);
+    sqlite3_progress_handler(file->db, 100, give_way, file);
     TRY(run(file, settings_sql));
     TRY(base != NULL ? check_version(file) : run(file, checkpoint_tables_sql));
     TRY(run(file, begin_sql));

@@ -29,6 +29,7 @@ struct checkpoint_writer {
     sqlite3 *db;
     sqlite3_stmt *find, *drop, *put, *note_removed;
     struct bytes tags, headers; /* encoding buffers for the change that is being added */
+    uint64_t next_yield_us;
 };
 
 /* Opens a draft at the path `draft`, overwriting any file there. The draft starts as a copy of the

@@ -3,9 +3,11 @@
 #include "checkpointer/checkpoint_writer.h"
 
 #include "checkpointer/local_file.h"
+#include "common/clock.h"
 #include "protocol/wire.h"
 #include "tests/kit/test.h"
 
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -143,6 +145,30 @@ static bool is_equal(const char *a, const char *b)
     CHECK(local_file_sum(a, one, &bytes) == ERR_NONE && bytes > 0);
     CHECK(local_file_sum(b, other, &other_bytes) == ERR_NONE);
     return bytes == other_bytes && memcmp(one, other, sizeof one) == 0;
+}
+
+static uint64_t slow_yields, resumed_us, worked_us;
+
+/* Replaces that of libc. On a busy machine, a yield takes this long. */
+int sched_yield(void)
+{
+    if (resumed_us > 0 && worked_us == 0)
+        worked_us = clock_now_us() - resumed_us;
+    if (slow_yields > 0) {
+        slow_yields--;
+        usleep(16000);
+        resumed_us = clock_now_us();
+    }
+    return 0;
+}
+
+TEST(after_a_slow_yield_it_works_for_a_while_and_then_yields_again)
+{
+    static uint64_t ids[CHANGES];
+    list_ids(1, CHANGES, ids);
+    slow_yields = 1;
+    build(NULL, ids, CHANGES, CHANGES, path_of("busy"));
+    CHECK(worked_us >= 1000);
 }
 
 TEST(equal_states_give_equal_bytes_from_each_kind_of_base)
