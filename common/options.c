@@ -298,10 +298,9 @@ static enum err read_sections(const struct reader *reader, zconfig_t *root)
             return refuse(
                 reader, name, line,
                 "is a section and takes no value; indent its options by 4 spaces below it");
-        if (!has_section(reader, name))
-            continue;
         for (zconfig_t *item = zconfig_child(section); item; item = zconfig_next(item))
-            TRY(read_item(reader, section, item));
+            if (has_section(reader, name) || find(reader, name, zconfig_name(item)) != NULL)
+                TRY(read_item(reader, section, item));
     }
     return ERR_NONE;
 }

@@ -4,7 +4,8 @@
  * The file is ZPL, with a section `node` for all processes and one section per process. The option
  * `heartbeat_ms` of section `consensus` is also the flag `--heartbeat-ms` of that process; a flag
  * overrides the file. An unknown name or a wrong value is ERR_CONFIG; stderr gets the full name of
- * the option, the line where known, and advice. */
+ * the option, the line where known, and advice. After its first row, a table may name an option of
+ * another process, whose section is otherwise ignored. */
 #ifndef COMMON_OPTIONS_H
 #define COMMON_OPTIONS_H
 
@@ -36,7 +37,7 @@ struct option {
     size_t offset;        /* in the struct of the process */
     const char *preset;   /* default value as text; NULL: none */
     uint64_t min, max;    /* OPTION_U64 */
-    const char *sentence; /* NULL: without effect in this program. It is accepted in the file and
+    const char *sentence; /* NULL: it belongs to another program. It is accepted in the file and
                            * from the supervisor, which both serve other programs too. */
 };
 

@@ -404,6 +404,8 @@ static const struct option options[] = {
      "set by the supervisor: only check whether a server has another history, then exit"},
     {"discovery", "restarted", OPTION_FLAG, offsetof(struct discovery, restarted), "no", 0, 0,
      "set by the supervisor: this process has run before, so a removed server does not join again"},
+    {"api", "keyed_listen", OPTION_TEXT, offsetof(struct discovery, source_servers.keyed_listen),
+     NULL, 0, 0, NULL},
     OPTION_END,
 };
 

@@ -148,12 +148,20 @@ static void print_api(const struct source_servers *source, uint32_t contact,
         memcpy(api, endpoint, FOUND_SERVER_MAX + 1);
 }
 
+/* Returns the port of api/keyed_listen, or the default if that option does not choose one. */
+static const char *find_own_port(const struct source_servers *source, char port[8])
+{
+    char host[ADDRESS_HOST_MAX];
+    bool is_chosen = source->keyed_listen != NULL && probe_split(source->keyed_listen, host, port);
+    return is_chosen ? port : "7603";
+}
+
 /* Sets `join.api`, the encrypted client endpoint of this server: the address under which it was
- * listed or found, or else its host with port 7603. Returns true if `join.api` has changed. */
+ * listed or found, or else its own host and port. Returns true if `join.api` has changed. */
 static bool update_api(struct source_servers *source)
 {
     const struct introduction *introduction = &source->introduction;
-    char host[ADDRESS_HOST_MAX], api[FOUND_SERVER_MAX + 1] = "";
+    char host[ADDRESS_HOST_MAX], port[8], api[FOUND_SERVER_MAX + 1] = "";
     for (uint32_t i = introduction->count; i-- > 0;) {
         if (strcmp(introduction->at[i].peer.text, introduction->self.peer.text) != 0)
             continue;
@@ -162,7 +170,7 @@ static bool update_api(struct source_servers *source)
             return false;
     }
     if (api[0] == '\0' && source->join.api[0] == '\0' && find_own_host(source, host))
-        server_address_print(host, "7603", api);
+        server_address_print(host, find_own_port(source, port), api);
     if (api[0] != '\0')
         memcpy(source->join.api, api, sizeof api);
     return api[0] != '\0';

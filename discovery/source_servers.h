@@ -16,6 +16,7 @@
 
 struct source_servers {
     struct service_base *base;
+    const char *keyed_listen; /* the option api/keyed_listen, or NULL */
     /* Called when the hints may have changed. If `asks` is true, the owner should also ask the
      * consensus process for the state of this server. */
     void (*on_change)(void *owner, bool asks);

@@ -1,6 +1,6 @@
 """Servers with credentials that must not found a cluster, or not yet; and what DNS tells them."""
 from kit.commands import cli
-from kit.files import read_text
+from kit.files import read_text, write_file
 from kit.harness import check, long_only, must_stay, wait_for
 from kit.servers import Pods, Servers
 
@@ -19,6 +19,17 @@ def test_credentials_on_two_servers_are_named_by_both(sandbox):
         wait_for("key_twice in the log of " + name, lambda of=name: any(
             all(word in line for word in words) for line in log_of(servers, of).splitlines()), every=0.1)
     check(not any(servers.cluster_ids(servers.names)), "a cluster was founded")
+
+
+def test_a_server_that_is_not_listed_gives_clients_the_port_that_it_listens_on(sandbox):
+    servers = Servers(sandbox, 4, 3)
+    servers.start(*servers.founders)
+    config = write_file(sandbox.dir + "/n4.zpl", 'api\n    keyed_listen = "tcp://*:7703"\n')
+    sandbox.run(servers.command("n4") + ["--config", config], stderr=servers.data("n4") + ".log")
+    apis = wait_for("n4 to join", lambda: [
+        row["api"] for row in (servers.ask("n1", "member", "list") or {}).get("members", [])
+        if row["name"] == "n4" and row.get("api")], every=0.1)
+    check(apis == ["tcp://%s:7703" % servers.between.address("n4")], repr(apis))
 
 
 @long_only
