@@ -108,6 +108,7 @@ static void report_applied(struct apply_thread *thread)
     message.applied.durable_index = thread->durable_index;
     message.applied.feature_level = thread->apply.at.settings.feature_level;
     message.applied.erasure_ts = thread->apply.at.erasure.ts;
+    message.applied.erasure_index = thread->apply.at.erasure.index;
     message.applied.erased_ts = thread->erased_ts;
     message.applied.validators = thread->apply.tables.validators.count;
     thread->is_reported = link_send(&thread->link, thread->consensus, &message) != ERR_BUSY;

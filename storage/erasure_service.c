@@ -100,11 +100,11 @@ static enum err remove_leftovers(const char *path)
     DIR *directory = opendir(path);
     if (directory == NULL)
         return disk_io_refused(errno, "directory_not_listed", path);
+    char leftover[PATH_MAX];
     enum err err = ERR_NONE;
     for (const struct dirent *at; err == ERR_NONE && (at = readdir(directory)) != NULL;)
-        if ((strstr(at->d_name, ".damaged") != NULL || is_orphan(dirfd(directory), at->d_name)) &&
-            unlinkat(dirfd(directory), at->d_name, 0) != 0 && errno != ENOENT)
-            err = disk_io_refused(errno, "file_not_removed", at->d_name);
+        if (strstr(at->d_name, ".damaged") != NULL || is_orphan(dirfd(directory), at->d_name))
+            err = generation_remove(path_join(leftover, sizeof leftover, path, at->d_name));
     closedir(directory);
     return err == ERR_NONE ? store_sync_directory(path) : err;
 }

@@ -27,12 +27,15 @@ static enum err plan_forgetting(struct state_writer *writer, uint64_t now_ts, st
                                 .settings_index = at->settings_index};
     uint64_t forgotten_id;
     memcpy(cut.hash, at->cut_hash, HASH_SIZE);
-    TRY(deleted_keys_find_forgettable(&state_writer_readable(writer)->tables, at, now_ts,
-                                      &forgotten_id));
-    if (forgotten_id == 0 && !has_forgettable_tags(at, now_ts))
-        return ERR_NONE;
     if (body->size > 0)
         TRY(retention_decode(bytes_span(body), &cut));
+    /* An erasure forgets in its own trim, so that the rows are gone before state.db is rewritten.
+     */
+    bool erases = cut.by_bytes && cut.first_id == at->erasure.last_id + 1;
+    TRY(deleted_keys_find_forgettable(&state_writer_readable(writer)->tables, at,
+                                      erases ? at->erasure.last_id : 0, now_ts, &forgotten_id));
+    if (forgotten_id == 0 && !has_forgettable_tags(at, now_ts))
+        return ERR_NONE;
     cut.forgotten_id = forgotten_id;
     bytes_clear(body);
     retention_encode(&cut, body);

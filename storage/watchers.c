@@ -1,9 +1,12 @@
 #include "storage/watchers.h"
 
+#include "protocol/wire.h"
+
 #include <assert.h>
 
 enum { LEVEL_COLLECT, LEVEL_AT_ONCE, LEVEL_WHOLE }; /* of ATTEND (messages.def) */
 enum { COLLECT_MS = 10, COLLECTED_BYTES_MAX = 256 << 10, PRIVATE_BYTES_MAX = 16 << 10 };
+enum { CHANGED_KEYS_BYTES_MAX = 256 << 10 };
 
 static struct span cluster_of(const struct apply_mark *at)
 {
@@ -21,6 +24,10 @@ static void send_watching(struct watchers *watchers, uint32_t neighbour,
         .history = at->history,
         .parent = at->parent,
         .fork_id = at->fork_id,
+        .fork_committed = at->is_fork_committed,
+        .expiry_paused = at->is_expiry_paused,
+        .boundary_id = at->boundary.last_id,
+        .boundary_ts = at->boundary.ts,
         .applied_index = at->index,
         .ts = at->ts,
         .first_id = at->last_id ? at->first_id : 0,
@@ -85,6 +92,8 @@ void watchers_close(struct watchers *watchers)
     blob_release(watchers->effects);
     bytes_close(&watchers->collected);
     bytes_close(&watchers->private_numbers);
+    bytes_close(&watchers->changed_keys);
+    bytes_close(&watchers->sent_keys);
     *watchers = (struct watchers){0};
 }
 
@@ -172,6 +181,32 @@ static void add_private_keys(struct watchers *watchers)
         keys->is_complete && watchers->private_sent == keys->numbers.size;
 }
 
+/* The api's cache needs the keys even if nobody needs the values, which would cost far more. */
+static void note_changed_keys(struct bytes *keys, struct span effects)
+{
+    struct effect effect;
+    struct change_walk walk;
+    struct change change;
+    while (keys->size <= CHANGED_KEYS_BYTES_MAX && effect_next(&effects, &effect)) {
+        if (effect.err != ERR_NONE || effect.links.size == 0)
+            continue;
+        for (change_walk_begin(&walk, effect.body); change_walk_next(&walk, &change);)
+            if (change.has_key)
+                wire_pack_text(keys, change.key);
+    }
+}
+
+static void add_changed_keys(struct watchers *watchers)
+{
+    struct bytes keys = watchers->changed_keys;
+    watchers->changed_keys = watchers->sent_keys;
+    watchers->sent_keys = keys;
+    bytes_clear(&watchers->changed_keys);
+    watchers->feed.feed.has_changed_keys = keys.size <= CHANGED_KEYS_BYTES_MAX;
+    if (watchers->feed.feed.has_changed_keys)
+        watchers->feed.feed.changed_keys = bytes_span(&keys);
+}
+
 /* Takes the effects. `whole`: they contain their changes. */
 static void make_feed(struct watchers *watchers, struct blob *effects, bool whole)
 {
@@ -191,6 +226,10 @@ static void make_feed(struct watchers *watchers, struct blob *effects, bool whol
         .history = at->history,
         .parent = at->parent,
         .fork_id = at->fork_id,
+        .fork_committed = at->is_fork_committed,
+        .expiry_paused = at->is_expiry_paused,
+        .boundary_id = at->boundary.last_id,
+        .boundary_ts = at->boundary.ts,
         .effects = blob_span(effects),
         .first_id = at->last_id ? at->first_id : 0,
         .settings = SPAN(watchers->settings, settings_size),
@@ -198,6 +237,7 @@ static void make_feed(struct watchers *watchers, struct blob *effects, bool whol
     };
     add_lists(watchers);
     add_private_keys(watchers);
+    add_changed_keys(watchers);
     watchers->unsent = watchers->active;
 }
 
@@ -207,6 +247,7 @@ enum err watchers_publish(struct watchers *watchers, const struct apply_mark *at
     set_position(watchers, at);
     if (watchers->active == 0)
         return ERR_NONE;
+    note_changed_keys(&watchers->changed_keys, blob_span(effects));
     if (watchers->level == LEVEL_WHOLE && watchers->collected.size == 0) {
         make_feed(watchers, blob_acquire(effects), true);
         return ERR_NONE;

@@ -24,6 +24,8 @@ struct watchers {
     uint64_t news_ms;       /* since when */
     bool lists_changed;     /* holders, rules or clients have changed since the last FEED */
     struct bytes collected; /* effects up to `at` without their changes */
+    /* The keys that have changed since the last FEED, and those that `feed` borrows. */
+    struct bytes changed_keys, sent_keys;
     struct blob *effects;
     uint8_t settings[SETTINGS_COUNT * 8]; /* lent by `feed` */
     struct message feed;                  /* the last one; refers to `effects` and `sent` */

@@ -247,6 +247,7 @@ struct raft {
     uint64_t elected_ms;
     uint64_t feature_level;             /* applied here; 0: storage has not reported it */
     uint64_t erasure_ts, erased_ts;     /* the newest erasure: applied, and finished here */
+    uint64_t erasure_index;             /* the last entry that it removes */
     uint64_t feature_index;             /* of the last entry of this term that raises it */
     uint64_t idle_index, idle_since_ms; /* the log has ended there since then */
     uint64_t check_due_ms;              /* of quorum and disk, also when no heartbeat is due */

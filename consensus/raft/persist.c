@@ -31,6 +31,7 @@ void persist_on_applied(struct raft *raft, const struct raft_input *in)
     uint64_t index = in->message->applied.index;
     raft->feature_level = in->message->applied.feature_level;
     raft->erasure_ts = in->message->applied.erasure_ts;
+    raft->erasure_index = in->message->applied.erasure_index;
     raft->erased_ts = in->message->applied.erased_ts;
     raft->put_checks.validators = in->message->applied.validators;
     raft->dirty = raft->dirty || raft->put_checks.count > 0;
@@ -127,8 +128,11 @@ static uint64_t tail_bytes(const struct raft *raft)
 void persist_flush(struct raft *raft)
 {
     uint64_t safe = raft->stored < raft->commit ? raft->stored : raft->commit;
-    if (safe > 0)
+    if (safe > 0) {
         raft_log_evict(&raft->log, safe - 1, tail_bytes(raft));
+        /* A new member must not receive erased entries from memory. */
+        raft_log_evict(&raft->log, min_u64(safe - 1, raft->erasure_index), 0);
+    }
     if (!core_ballot_is_durable(raft))
         return; /* the ballot is written before the first entry of its term */
     emit_store(raft);

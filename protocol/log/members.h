@@ -8,7 +8,8 @@
  *   0 16  cluster id                24  1  layout (2 or 3; 1 is read too)
  *  16  8  history                   25  1  member count
  *                                   26  1  1: joint
- *                                   27  5  zeros
+ *                                   27  1  1: a fork id of 8 bytes follows the members
+ *                                   28  4  zeros
  *  layout 3, used by all histories but the first: parent 8
  *  each member in layouts 2 and 3:
  *   key 32, node id 8, incarnation 8, changed 8, now 1, next 1, target 1, zero 1,
@@ -93,6 +94,12 @@ static inline bool member_votes(const struct member *member)
 uint32_t members_count(const struct members *members, enum member_role role);
 
 void members_encode(const struct members *members, struct bytes *out);
+
+/* From feature level 12 on, the configuration that begins a new history ends with the id of the
+ * last change that is known to be committed in the old one. Other servers may have committed other
+ * changes under the later ids. `members_fork_id` returns false if the body has no such id. */
+void members_append_fork_id(struct bytes *body, uint64_t id);
+bool members_fork_id(struct span body, uint64_t *id);
 
 /* ERR_BAD_MESSAGE: not a configuration, no voter, too many members, wrong order, or wrong roles. */
 MUST_USE enum err members_decode(struct span bytes, struct members *members);

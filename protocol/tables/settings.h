@@ -27,8 +27,10 @@
  * Level 8: a condition can name the history of its id, and a put can have more conditions.
  * Level 9: the report of a watcher has a status (consumer_reports.h).
  * Level 10: there can be more than 10,000 named consumers (consumer_set.h).
- * Level 11: the history can be erased (erasure.h). */
-#define SETTINGS_FEATURE_LEVEL 11
+ * Level 11: the history can be erased (erasure.h).
+ * Level 12: the fork of a new history counts only committed changes (members.h).
+ * Level 13: an erasure can end at an earlier point, the boundary (erasure.h). */
+#define SETTINGS_FEATURE_LEVEL 13
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,
@@ -49,6 +51,8 @@ enum {
     SETTINGS_LEVEL_LONG_NAMES = 9, /* of certificates and hosts */
     SETTINGS_LEVEL_MANY_CONSUMERS = 10,
     SETTINGS_LEVEL_ERASURE = 11,
+    SETTINGS_LEVEL_COMMITTED_FORK = 12,
+    SETTINGS_LEVEL_BOUNDARY = 13,
     SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 

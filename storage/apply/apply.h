@@ -36,7 +36,8 @@ struct apply_mark {
     uint64_t outcome_floor;      /* log time; requests that were created earlier are refused */
     uint64_t history;            /* id of the present history of the cluster */
     uint64_t parent;             /* the history before it; 0: none */
-    uint64_t fork_id;            /* newest change id when the present history began */
+    uint64_t fork_id;            /* newest change id that it is taken to share with `parent` */
+    bool is_fork_committed;      /* the changes up to `fork_id` were committed in `parent` */
     uint8_t cluster[16];         /* cluster id */
     uint8_t hash[HASH_SIZE];     /* change hash at last_id; zeros at 0 */
     bool bootstrapped;           /* entry 1 was applied */
@@ -48,7 +49,7 @@ struct apply_mark {
     uint64_t ttl_from_id;  /* the first change whose TTL counts */
     bool is_expiry_paused; /* by a load or a new history, until the next ordinary put */
     struct tag_retention tags;
-    struct erasure erasure;
+    struct erasure erasure, boundary; /* where the newest erasure ends, and where a later one may */
     struct settings settings;
     MARK_TABLES(TABLE_MEMBER)
     uint64_t settings_index; /* of the entry that last changed the settings or these tables, or 0 */

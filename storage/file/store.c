@@ -378,6 +378,11 @@ enum err store_empty_wal(struct store *store)
     return checkpoint(store, SQLITE_CHECKPOINT_TRUNCATE);
 }
 
+void store_keep_wal(struct store *store)
+{
+    (void)sqlite3_db_config(store->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+}
+
 enum err store_seal(struct store *store)
 {
     char mode[16], path[PATH_BYTES_MAX];

@@ -99,6 +99,9 @@ MUST_USE enum err store_checkpoint(struct store *store);
 /* The same, and then truncates the WAL to nothing. */
 MUST_USE enum err store_empty_wal(struct store *store);
 
+/* Keeps store_close from copying the WAL into the database file. */
+void store_keep_wal(struct store *store);
+
 /* Ends writing for ever: checkpoints, leaves WAL mode, deletes the -wal, syncs and closes. The
  * statements are finalized before. ERR_BUSY: a reader is open, and the store stays open. */
 MUST_USE enum err store_seal(struct store *store);

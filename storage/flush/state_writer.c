@@ -34,7 +34,10 @@ static enum err open_state(struct state_writer *writer, const char *path,
 
 /* Replaces a damaged state, or one that disagrees with the log, by an empty one. If the beginning
  * of the log was cut, that is not possible: the next start runs without a state and waits for a
- * snapshot. */
+ * snapshot.
+ *
+ * The old file may have the last copy of a value that is corrupt in the log. It is therefore kept,
+ * unless the log seems intact and the new state needs its space. */
 static enum err replace_state(struct state_writer *writer, const char *home, const char *path,
                               const struct recovered *found, struct apply_mark *mark)
 {
@@ -45,6 +48,9 @@ static enum err replace_state(struct state_writer *writer, const char *home, con
     log_warn("state_made_anew", kv_text("path", path));
     state_close(&writer->reader);
     state_close(&writer->state);
+    uint64_t needed_bytes = 2 * disk_space_of_file(path, "") + DISK_SPACE_RESERVE_BYTES;
+    if (found->damage != NULL || disk_space_is_free(home, needed_bytes))
+        TRY(state_damage_set_aside(home));
     TRY(state_remove(path));
     TRY(store_sync_directory(home));
     return open_state(writer, path, found, mark);

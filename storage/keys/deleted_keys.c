@@ -68,16 +68,18 @@ static enum err remove_some(struct key_tables *tables, uint64_t forgotten_id, bo
 
 /* Uses a binary search, because arrival times increase with the ids. */
 enum err deleted_keys_find_forgettable(struct key_tables *tables, const struct apply_mark *at,
-                                       uint64_t now_ts, uint64_t *id)
+                                       uint64_t erased_id, uint64_t now_ts, uint64_t *id)
 {
     uint64_t age_ns = at->settings.deleted_s * TABLE_NS_PER_S;
+    uint64_t delay_ns = erased_id != 0 ? 0 : age_ns / DELAY_SHARE;
+    uint64_t first_id = max_u64(at->first_id, erased_id + 1);
     struct key_row row;
     *id = 0;
     TRY(read_by_id(tables, KEY_DELETION_NEXT, at->forgotten_id, &row));
-    if (row.id == 0 || row.id >= at->first_id || row.ts + age_ns + age_ns / DELAY_SHARE > now_ts)
+    if (row.id == 0 || row.id >= first_id || row.ts + age_ns + delay_ns > now_ts)
         return ERR_NONE;
     *id = row.id;
-    for (uint64_t low = row.id + 1, high = at->first_id; low < high;) {
+    for (uint64_t low = row.id + 1, high = first_id; low < high;) {
         uint64_t middle = low + (high - low) / 2;
         TRY(read_by_id(tables, KEY_DELETION_UP_TO, middle, &row));
         if (row.ts + age_ns > now_ts) {

@@ -13,10 +13,11 @@
 
 /* Finds the newest deletion that can be forgotten at the time `now_ts`. *id is 0 if there is none.
  * It is also 0 if the oldest deletion has only just become old enough; this delay lets one trim
- * entry cover many deletions. Returns ERR_CORRUPT or ERR_IO. */
+ * entry cover many deletions. For the trim of an erasure, `erased_id` is the last change that it
+ * removes, and nothing is delayed; otherwise pass 0. Returns ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err deleted_keys_find_forgettable(struct key_tables *tables,
-                                                const struct apply_mark *at, uint64_t now_ts,
-                                                uint64_t *id);
+                                                const struct apply_mark *at, uint64_t erased_id,
+                                                uint64_t now_ts, uint64_t *id);
 
 /* Removes one batch of the rows of keys deleted by changes up to `forgotten_id`, together with the
  * past values kept for these keys (past_values.h). Runs in a transaction of its own. Sets *done if

@@ -165,6 +165,8 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
         return segment_repair_step(&maintenance->repair, segments, now_ms);
     if (value_repair_due(&maintenance->values, segments, now_ms))
         return value_repair_step(&maintenance->values, segments, writer, now_ms);
+    if (segment_purge_needs_check(&maintenance->purge, segments, writer))
+        return segment_purge_check(&maintenance->purge, writer);
     if (may_shrink(maintenance, writer)) {
         TRY(shrink(maintenance, writer));
         if (maintenance->shrink != STATE_SHRINK_IDLE)

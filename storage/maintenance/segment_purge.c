@@ -3,6 +3,7 @@
 #include "common/log.h"
 #include "storage/file/disk_space.h"
 #include "storage/maintenance/segment_repair.h"
+#include "storage/state/state_damage.h"
 
 /* Is this segment below the cut, if `state`, at `durable_index`, is durable? */
 static bool is_cut(struct segment_set *segments, uint32_t slot, const struct apply_mark *state,
@@ -64,6 +65,12 @@ static void give_up_past(struct segment_set *segments, struct state_writer *writ
     past_values_give_up(&writer->past, segments);
 }
 
+/* Segments that begin up to this index are deleted only after a check of state.db. */
+static uint64_t last_guarded_index(const struct state_writer *writer)
+{
+    return max_u64(1, writer->durable_at.erasure.index);
+}
+
 static enum err remove_oldest(struct segment_purge *purge, struct segment_set *segments)
 {
     struct segment_handle *oldest = segments->handles[0];
@@ -81,6 +88,7 @@ static enum err remove_oldest(struct segment_purge *purge, struct segment_set *s
 void segment_purge_close(struct segment_purge *purge)
 {
     slow_delete_close(&purge->deletion);
+    state_check_close(&purge->check);
 }
 
 uint32_t segment_purge_backlog(struct segment_set *segments, const struct state_writer *writer)
@@ -91,12 +99,37 @@ uint32_t segment_purge_backlog(struct segment_set *segments, const struct state_
     return count;
 }
 
+bool segment_purge_needs_check(const struct segment_purge *purge, struct segment_set *segments,
+                               const struct state_writer *writer)
+{
+    if (!is_cut(segments, 0, &writer->durable_at, writer->durable))
+        return false;
+    uint64_t first = segments->handles[0]->first;
+    return first > purge->checked_index && first <= last_guarded_index(writer) &&
+           disk_space_is_free(writer->state.store.path,
+                              purge->spare_bytes + DISK_SPACE_MARGIN_BYTES);
+}
+
+enum err segment_purge_check(struct segment_purge *purge, struct state_writer *writer)
+{
+    bool is_done = state_has_peers(&writer->state);
+    if (!is_done)
+        TRY(state_damage_on_corrupt(writer->state.store.path,
+                                    state_check_step(&purge->check, &writer->state, &is_done)));
+    if (is_done) {
+        state_check_close(&purge->check);
+        purge->checked_index = last_guarded_index(writer);
+    }
+    return ERR_NONE;
+}
+
 bool segment_purge_due(const struct segment_purge *purge, struct segment_set *segments,
                        const struct state_writer *writer, uint64_t now_ms)
 {
     if (purge->deletion.path != NULL)
         return true;
-    if (!is_cut(segments, 0, &writer->durable_at, writer->durable))
+    if (!is_cut(segments, 0, &writer->durable_at, writer->durable) ||
+        segment_purge_needs_check(purge, segments, writer))
         return false;
     if (!is_referred_to(segments->handles[0], writer))
         return !waits_for_checkpoint(purge, segments->handles[0], writer);

@@ -112,6 +112,18 @@ static bool is_skipped(const char *path)
     return span_ends_with(SPAN_TEXT(path), SPAN_TEXT("-wal")) && exists_without(path, "-wal");
 }
 
+/* Returns true if `path` is a state that was set aside, and its node has begun another history. */
+static bool is_abandoned(const char *path, const char *name)
+{
+    char own[4096 + 16], live[4096 + 16];
+    struct apply_mark own_mark, live_mark;
+    snprintf(own, sizeof own, "%s/state.db", path);
+    snprintf(live, sizeof live, "%s/../state.db", path);
+    return strcmp(name, "state.damaged") == 0 && state_file_mark(own, &own_mark) == ERR_NONE &&
+           state_file_mark(live, &live_mark) == ERR_NONE && live_mark.history != 0 &&
+           live_mark.history != own_mark.history && live_mark.history != own_mark.parent;
+}
+
 static void scan_directory(struct salvage *salvage, const char *directory, int depth);
 
 static void scan_path(struct salvage *salvage, const char *path, const char *name, int depth)
@@ -120,7 +132,10 @@ static void scan_path(struct salvage *salvage, const char *path, const char *nam
     bool may_have_log = strcmp(name, "identity") != 0 && strcmp(name, "run") != 0;
     if (lstat(path, &about) != 0)
         return;
-    if (S_ISDIR(about.st_mode) && may_have_log && depth < DEPTH_MAX)
+    if (is_abandoned(path, name))
+        fprintf(stderr, "%s is left out, because it is of another history; salvage it alone\n",
+                path);
+    else if (S_ISDIR(about.st_mode) && may_have_log && depth < DEPTH_MAX)
         scan_directory(salvage, path, depth + 1);
     else if (strcmp(name, "state.db") == 0)
         add_state(salvage, path);

@@ -388,10 +388,12 @@ static bool is_same_mark(const struct apply_mark *a, const struct apply_mark *b)
            a->last_id == b->last_id && a->change_ts == b->change_ts &&
            a->outcome_floor == b->outcome_floor && a->history == b->history &&
            a->bootstrapped == b->bootstrapped && a->parent == b->parent &&
-           a->fork_id == b->fork_id && a->forgotten_id == b->forgotten_id &&
-           a->first_id == b->first_id && a->keep_index == b->keep_index &&
-           a->ttl_from_id == b->ttl_from_id && a->is_expiry_paused == b->is_expiry_paused &&
+           a->fork_id == b->fork_id && a->is_fork_committed == b->is_fork_committed &&
+           a->forgotten_id == b->forgotten_id && a->first_id == b->first_id &&
+           a->keep_index == b->keep_index && a->ttl_from_id == b->ttl_from_id &&
+           a->is_expiry_paused == b->is_expiry_paused &&
            memcmp(&a->tags, &b->tags, sizeof a->tags) == 0 &&
+           memcmp(&a->boundary, &b->boundary, sizeof a->boundary) == 0 &&
            memcmp(a->cut_hash, b->cut_hash, HASH_SIZE) == 0 &&
            memcmp(a->cluster, b->cluster, sizeof a->cluster) == 0 &&
            memcmp(a->hash, b->hash, HASH_SIZE) == 0;

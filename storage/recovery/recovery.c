@@ -159,9 +159,8 @@ static enum err check_state(struct recovery_report *report)
         recovery_report_damage(report, "the beginning of the log is missing");
     if (mark.index > recovery->found.last_index) {
         recovery_report_damage(report, "the state is ahead of the log");
-        err = state_remove(path); /* it is rebuilt from the log */
+        err = state_damage_mark(path);
         mark.index = 0;
-        result = ERR_NOT_FOUND;
     }
     recovery->found.applied_index = mark.index;
     bool lost = result == ERR_NOT_FOUND || result == ERR_CORRUPT || state_damage_is_marked(path);
@@ -217,6 +216,15 @@ static enum err save_result(struct recovery_report *report)
  * look like damage. On a full disk it is enough that the WAL itself is durable (wal_trim.h). */
 static enum err empty_wal(const struct recovery_report *report, struct store *store)
 {
+    char copy[4096];
+    bool is_intact = report->damage == NULL && ballot_may_vote(&report->recovery->ballot);
+    if (!is_intact && !report->needs_checkpoint) {
+        store_keep_wal(store); /* an incomplete one would overwrite pages that salvage can read */
+        return ERR_NONE;
+    }
+    snprintf(copy, sizeof copy, "%s-wal.damaged", store->path);
+    if (is_intact && report->has_saved_torn_wal)
+        (void)unlink(copy);
     enum err err = store_empty_wal(store);
     return err == ERR_NOSPACE && !report->needs_checkpoint ? ERR_NONE : err;
 }

@@ -11,6 +11,9 @@ struct recovery_report {
     const char *damage;    /* the first reason, for people; NULL: none */
     uint32_t kept_files;   /* the others are set aside for salvage */
     bool needs_checkpoint; /* a WAL could not be made durable where it is */
+    /* The end of a WAL looked like an interrupted commit. Its copy is needed only if later checks
+     * find that entries are missing. */
+    bool has_saved_torn_wal;
 };
 
 /* Marks the directory as damaged. Logs each reason and keeps the first one. */

@@ -1,5 +1,6 @@
 #include "storage/state/state.h"
 
+#include "protocol/log/members.h"
 #include "storage/file/columns.h"
 #include "storage/state/state_damage.h"
 #include "storage/state/state_mark.h"
@@ -102,6 +103,20 @@ enum err state_remove(const char *path)
             return ERR_IO;
     }
     return ERR_NONE;
+}
+
+bool state_has_peers(struct state *state)
+{
+    SCOPED_STATEMENT *newest = NULL;
+    struct entry entry;
+    struct members members;
+    bool has_row = false;
+    return store_prepare(&state->store, "SELECT record FROM configs ORDER BY idx DESC LIMIT 1",
+                         &newest) == ERR_NONE &&
+           store_step(&state->store, newest, &has_row) == ERR_NONE && has_row &&
+           entry_decode(column_blob(newest, 0), &entry) == ERR_NONE &&
+           members_decode(entry.body, &members) == ERR_NONE &&
+           members_count(&members, MEMBER_VOTER) + members_count(&members, MEMBER_REPLICA) > 1;
 }
 
 enum err state_file_mark(const char *path, struct apply_mark *mark)

@@ -43,6 +43,9 @@ void state_close(struct state *state);
 /* Removes the file with its -wal and -shm, so that it is rebuilt from the log. */
 MUST_USE enum err state_remove(const char *path);
 
+/* Returns true if the newest configuration can be read, and has more than one member. */
+bool state_has_peers(struct state *state);
+
 /* Reads the mark of the file at `path`; after an error it is that of an empty log. ERR_NOT_FOUND:
  * there is no file. Others: as state_open() and state_read_mark(). */
 MUST_USE enum err state_file_mark(const char *path, struct apply_mark *mark);

@@ -1,9 +1,13 @@
 #include "storage/state/state_damage.h"
 
 #include "common/log.h"
+#include "common/text.h"
+#include "storage/file/disk_io.h"
 #include "storage/file/file_path.h"
 #include "storage/file/small_file.h"
+#include "storage/file/store.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 enum { PATH_SIZE = 4096 };
@@ -43,4 +47,21 @@ enum err state_damage_mark_lost(const char *path, uint64_t index)
 bool state_damage_is_lost(const char *path)
 {
     return file_path_exists(path, STATE_LOST_SUFFIX);
+}
+
+enum err state_damage_set_aside(const char *home)
+{
+    static const char *const names[] = {"state.db", "state.db-wal"};
+    char directory[PATH_SIZE], from[PATH_SIZE], to[PATH_SIZE];
+    path_join(directory, sizeof directory, home, "state.damaged");
+    if (file_path_exists(home, "/state.db"))
+        TRY(generation_remove(directory));
+    TRY(small_file_directory(directory));
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (rename(path_join(from, sizeof from, home, names[i]),
+                   path_join(to, sizeof to, directory, names[i])) != 0 &&
+            errno != ENOENT)
+            return disk_io_refused(errno, "file_not_renamed", from);
+    log_warn("state_set_aside", kv_text("path", directory));
+    return store_sync_directory(directory);
 }

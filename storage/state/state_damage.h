@@ -1,9 +1,9 @@
 /* state_damage.h - notes that a state.db is damaged, for the next start.
  *
  * The notes are small files beside state.db. The first one says that damage was found: the next
- * start removes the state and rebuilds it from the log, and the note goes with it (state_remove).
- * The second one says that the log cannot rebuild it, because a sealed segment is damaged, too: it
- * stays until a snapshot brings another log. */
+ * start rebuilds the state if the log still begins with entry 1, and the note goes with the old
+ * file (state_remove). The second one says that the log cannot rebuild it, because a sealed segment
+ * is damaged, too: it stays until a snapshot brings another log. */
 #ifndef STORAGE_STATE_STATE_DAMAGE_H
 #define STORAGE_STATE_STATE_DAMAGE_H
 
@@ -22,5 +22,10 @@ MUST_USE enum err state_damage_on_corrupt(const char *path, enum err err);
 /* Writes the second note. `index` is that of the entry that cannot be read. */
 MUST_USE enum err state_damage_mark_lost(const char *path, uint64_t index);
 bool state_damage_is_lost(const char *path);
+
+/* Moves the state.db of `home` into the directory state.damaged, where `salvage` finds it. That
+ * replaces an earlier copy. Returns ERR_IO or ERR_NOSPACE on failure, and
+ * can be repeated after a crash. */
+MUST_USE enum err state_damage_set_aside(const char *home);
 
 #endif

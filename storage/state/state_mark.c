@@ -2,8 +2,8 @@
 
 /* The fixed part: numbers, cluster id, hash, flags, times, indexes, the last cut. Then, each only
  * if there is one: the parent history; the numbers of feature levels 4 and 6; the erasure; holders,
- * rules and clients, with their size before them. At the end the settings; an earlier version may
- * have written fewer.
+ * rules and clients, with their size before them. Then the settings; an earlier version may have
+ * written fewer. At the end the boundary, if there is one.
  */
 enum {
     MARK_FIXED = 10 * 8 + 16 + 2 * HASH_SIZE + 1,
@@ -19,13 +19,14 @@ enum {
     HAS_ERASURE = 128,
     LIST_SIZE = 2,
 };
+enum { EXPIRY_PAUSED = 1, FORK_COMMITTED = 2 }; /* in the last number of HAS_KEYS */
 
 #define MEMBER(NAME, name, flag) {&name##_table, offsetof(struct apply_mark, name)},
 static const struct table_member tables[] = {MARK_TABLES(MEMBER)};
 
 _Static_assert(COUNT_OF(tables) == 3, "earlier versions cannot read a mark with more tables");
 
-_Static_assert(MARK_FIXED + MARK_PARENT + MARK_KEYS + MARK_TAGS + MARK_ERASURE + LIST_SIZE +
+_Static_assert(MARK_FIXED + MARK_PARENT + MARK_KEYS + MARK_TAGS + 2 * MARK_ERASURE + LIST_SIZE +
                        HOLDERS_SAVED_MAX + LIST_SIZE + RULES_SAVED_MAX + LIST_SIZE +
                        CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8 ==
                    STATE_MARK_MAX,
@@ -66,7 +67,8 @@ size_t state_mark_encode(const struct apply_mark *mark, uint8_t content[STATE_MA
         content[64 + HASH_SIZE] |= HAS_KEYS;
         save_u64(content + size, mark->ttl_from_id);
         save_u64(content + size + 8, mark->forgotten_id);
-        save_u64(content + size + 16, mark->is_expiry_paused);
+        save_u64(content + size + 16, (mark->is_expiry_paused ? EXPIRY_PAUSED : 0) |
+                                          (mark->is_fork_committed ? FORK_COMMITTED : 0));
         size += MARK_KEYS;
     }
     if (mark->settings.feature_level >= SETTINGS_LEVEL_TAG_RETENTION) {
@@ -84,7 +86,11 @@ size_t state_mark_encode(const struct apply_mark *mark, uint8_t content[STATE_MA
         content[64 + HASH_SIZE] |= rows.size > 0 ? HAS_FIRST_TABLE << i : 0;
         size += encode_list(content + size, rows);
     }
-    return size + settings_save(&mark->settings, content + size);
+    size += settings_save(&mark->settings, content + size);
+    if (mark->boundary.index == 0)
+        return size;
+    memcpy(content + size, &mark->boundary, MARK_ERASURE);
+    return size + MARK_ERASURE;
 }
 
 /* Takes a list off the front of `rest`. False: it is not complete. */
@@ -114,14 +120,21 @@ static enum err decode_lists(struct span *rest, uint8_t flags, struct apply_mark
 
 /* All flags are in use, so a later version must add its fields after the settings. Its feature
  * level then shows that the mark is too new, and not corrupt. */
-static enum err decode_settings(struct span rest, struct settings *settings)
+static enum err decode_end(struct span rest, struct apply_mark *mark)
 {
+    struct settings *settings = &mark->settings;
     struct span known = SPAN(rest.data, min_u64(rest.size, sizeof *settings));
     if (settings_load(known, settings) != ERR_NONE)
         return ERR_CORRUPT;
     if (settings->feature_level > SETTINGS_FEATURE_LEVEL)
         return ERR_VERSION;
-    return known.size == rest.size ? ERR_NONE : ERR_CORRUPT;
+    mark->boundary = (struct erasure){0};
+    if (known.size == rest.size)
+        return ERR_NONE;
+    if (settings->feature_level < SETTINGS_LEVEL_BOUNDARY || known.size + MARK_ERASURE != rest.size)
+        return ERR_CORRUPT;
+    memcpy(&mark->boundary, rest.data + known.size, MARK_ERASURE);
+    return ERR_NONE;
 }
 
 enum err state_mark_decode(struct span whole, struct apply_mark *mark)
@@ -162,7 +175,8 @@ enum err state_mark_decode(struct span whole, struct apply_mark *mark)
     mark->fork_id = flags & HAS_PARENT ? load_u64(content + MARK_FIXED + 8) : 0;
     mark->ttl_from_id = flags & HAS_KEYS ? load_u64(keys) : 0;
     mark->forgotten_id = flags & HAS_KEYS ? load_u64(keys + 8) : 0;
-    mark->is_expiry_paused = (flags & HAS_KEYS) && load_u64(keys + 16) != 0;
+    mark->is_expiry_paused = (flags & HAS_KEYS) && (load_u64(keys + 16) & EXPIRY_PAUSED);
+    mark->is_fork_committed = (flags & HAS_KEYS) && (load_u64(keys + 16) & FORK_COMMITTED);
     mark->change_ts = load_u64(content + 65 + HASH_SIZE);
     mark->settings_index = load_u64(content + 73 + HASH_SIZE);
     mark->first_id = load_u64(content + 81 + HASH_SIZE);
@@ -170,5 +184,5 @@ enum err state_mark_decode(struct span whole, struct apply_mark *mark)
     memcpy(mark->cut_hash, content + 97 + HASH_SIZE, HASH_SIZE);
     struct span settings = SPAN(content + fixed, whole.size - fixed);
     TRY(decode_lists(&settings, flags, mark));
-    return decode_settings(settings, &mark->settings);
+    return decode_end(settings, mark);
 }

@@ -6,7 +6,7 @@
 
 enum {
     STATE_MARK_MAX = 18 * 8 + 16 + 2 * HASH_SIZE + 1 + 2 + HOLDERS_SAVED_MAX + 2 + RULES_SAVED_MAX +
-                     2 + CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8 + sizeof(struct erasure)
+                     2 + CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8 + 2 * sizeof(struct erasure)
 };
 
 /* Returns the number of bytes. */

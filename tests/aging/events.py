@@ -211,9 +211,13 @@ def erase_history(year: Year) -> None:
     checks.check_sync(year)
     old, log_sizes = replaced_values(year), {node: len(log_of(node)) for node in world.nodes}
     check(files_with(victim.data, old), "the search finds no old value before the erasure")
-    said = world.run("cluster", "erase-history", "--yes", "--force", "--wait", "1s", codes=(0, 1)).stderr
+    last_id, flags = model.head, ["--to-boundary"] * (model.head % 2)
+    if flags:
+        world.run("cluster", "erase-history", "--set-boundary", "--force")
+        year.write([Change("erasure", year.text(3000))])
+    said = world.run("cluster", "erase-history", "--yes", "--force", "--wait", "1s", *flags, codes=(0, 1)).stderr
     check("has begun" in said, "the erasure has not begun: " + said)
-    model.erased_id = model.head
+    model.erased_id = last_id
     world.stop(victim, crash=True)
     for node in world.running() + [victim]:
         if node is victim:

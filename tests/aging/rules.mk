@@ -1,6 +1,6 @@
 # make aging SEEDS=n  Take clusters through a simulated year of use and faults. See tests/aging/README.md.
 # make aging-steady   Check that a node with a constant amount of live data does not grow during a year.
-AGING = CHANGEAGENT_BIN=$(or $(CHANGEAGENT_BIN),$(CURDIR)/build/aging) tests/seeds/run aging
+AGING = CHANGEAGENT_BIN='$(or $(CHANGEAGENT_BIN),$(CURDIR)/build/aging)' tests/seeds/run aging
 
 .PHONY: aging aging-steady aging-programs
 aging aging-steady: $(OUT)/tests/cluster/clock.so $(OUT)/tests/rigs/shim.so $(if $(CHANGEAGENT_BIN),,aging-programs)

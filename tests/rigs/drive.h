@@ -50,7 +50,7 @@ struct drive {
     uint64_t reported_applied, verified, incarnation, gone_ms;
     uint64_t stores, overwrites, lives, ballots;
     uint32_t version; /* of the values of eraser.c */
-    uint64_t value_bytes_min, erasure_index, erasure_ts, erased_ts;
+    uint64_t value_bytes_min, erasure_index, erasure_ts, erased_ts, boundary_ts, last_id;
 };
 
 /* Ends the drive with a line that begins with FAULT, if the promise does not hold. */

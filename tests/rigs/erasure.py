@@ -1,7 +1,8 @@
 """Erasures of one storage process (eraser.c), each with a fault at one call to the disk (shim.c).
 
-After the fault and a restart, every current value must be intact and the erasure must finish. Once storage says that
-it has finished, no file may contain a replaced value. As a program, this runs two erasures without a fault."""
+After the fault and a restart, every current value and the state at a boundary must be intact, and the erasure must
+finish. Once storage says that it has finished, no file may contain an erased value.
+As a program, this runs two erasures without a fault."""
 import collections
 import itertools
 import os
@@ -128,7 +129,8 @@ class Erasures:
                 number += every
 
     def sample(self, how: str, is_long: bool) -> None:
-        for call, files, after in LONG_SAMPLE if is_long else SAMPLE:
+        """Each fault meets both forms, which alternate."""
+        for (call, files, after), _ in itertools.product(LONG_SAMPLE if is_long else SAMPLE, range(2)):
             if not self.run(call, 1, how, files, after):
                 raise self.storage.fault("the erasure has made no %s of %s" % (call, files))
 

@@ -12,24 +12,31 @@ everything in its WALs. For what is written, each page is that of a node that go
 Clean is: storage does not start, or ends, with a code that says why (112 the disk, 113 corruption); or it starts and
 does not vote; or it votes and holds all it promised. In each case what it serves is what was written, or refused:
 never a wrong byte. Whose writes fail ends with 112, or goes on as soon as there is room; begun anew without the fault it
-has lost nothing that it promised. Ends with `N passed, N failed`.
+has lost nothing that it promised.
+
+A single node after an erasure is swept too, stopped and killed, with the kinds that change a file. It has no other copy
+of its keys, so `salvage` must still print every key after two starts that it printed before them. Ends with `N passed, N failed`.
 """
 import argparse
 import concurrent.futures
+import json
 import os
 import random
 import re
 import shutil
 import signal
 import struct
+import subprocess
 import sys
 import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.realpath(__file__)))
+sys.path.insert(0, os.path.join(os.path.dirname(sys.path[0]), "cluster"))
 import fail_nth  # noqa: E402
 import powerdisk  # noqa: E402
 import stage  # noqa: E402
+from kit import disks, erasure, harness  # noqa: E402
 
 PAGE, BATCHES, CHANGES = 4096, 12, 120
 LYING, WRITTEN = ("flip", "zero", "short", "eio"), {"full": "ENOSPC", "half": "SHORT"}
@@ -163,6 +170,55 @@ def sweep(base, killed, kinds, every, part, chance):
             one.close(failed)
 
 
+def prepare_erased(one, killed):
+    """Some keys are only in state.db, some only in the log, and some in both."""
+    sandbox, values = harness.Sandbox("sweep", False), erasure.Values()
+    try:
+        node, = erasure.leader_first(sandbox.cluster(1, {"storage": stage.LOW_DISK}).nodes)
+        for number in range(50):
+            values.put(node, {"app/%d" % number: 2000 if number % 10 == 0 else 40})
+        erasure.erase(node)
+        for number in range(40, 70):
+            values.put(node, {"app/%d" % number: 9000 if number % 4 == 0 else 40})
+            if number == 60:
+                disks.wait_for_flush(node)
+        node.kill() if killed else node.stop()
+        one.template = os.path.join(one.dir, "template")
+        shutil.copytree(node.data, one.template, ignore=shutil.ignore_patterns("run", "ballast"))
+    finally:
+        sandbox.close(False)
+
+
+def salvaged(data):
+    """The newest change of each key that `salvage` prints."""
+    done = subprocess.run([os.path.join(stage.BIN, "changeagent"), "salvage", data], capture_output=True, check=False)
+    return {row["key"]: row["data"] for row in map(json.loads, done.stdout.splitlines()) if "key" in row}
+
+
+def sweep_erased(base, killed, kinds, every, part, chance):
+    one, failed, count = stage.Stage(base, 0), True, 0
+    try:
+        prepare_erased(one, killed)
+        current = salvaged(one.template)
+        if len(current) != 70:
+            raise one.fault("salvage prints %d of 70 keys of an intact directory" % len(current))
+        for path, at in list(pages_of(one.template))[part::every]:
+            for kind in kinds:
+                shutil.rmtree(one.data, ignore_errors=True)
+                shutil.copytree(one.template, one.data)
+                damage(os.path.join(one.data, path), at, kind, chance)
+                before = salvaged(one.data).items() & current.items()
+                for _ in range(2):
+                    one.stop() if one.start() else one.wait()
+                if lost := dict(before - salvaged(one.data).items()):
+                    raise one.fault("%s of page %d of %s: a start has lost %s" % (kind, at // PAGE, path, sorted(lost)))
+                count += 1
+        failed = False
+        print("erased and %s: no key lost in %d cases" % ("killed" if killed else "stopped", count), flush=True)
+    finally:
+        one.close(failed)
+
+
 def pages_by_name(data):
     """(name as a pattern, offset) of every page that is there; what chance draws in a name is a star."""
     return {(re.sub("-[0-9a-f]{16}", "-*", os.path.basename(path)), at) for path, at in pages_of(data)}
@@ -218,6 +274,9 @@ def main(argv):
     kinds, part = args.kinds.split(","), args.part % args.every
     lying, written = [kind for kind in kinds if kind in LYING], [kind for kind in kinds if kind in WRITTEN]
     plan = [lambda chance, killed=killed: sweep(base, killed, lying, args.every, part, chance) for killed in (False, True) if lying]
+    if stored := [kind for kind in lying if kind != "eio"]:
+        plan += [lambda chance, killed=killed: sweep_erased(base, killed, stored, args.every, part, chance)
+                 for killed in (False, True)]
     if written:
         plan.append(lambda chance: sweep_writes(base, written, args.every, part, chance))
     for one in plan:

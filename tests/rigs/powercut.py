@@ -317,12 +317,14 @@ def have_room(machines):
     return all(usage.free > usage.total / 4 for usage in (shutil.disk_usage(each.disk.place) for each in machines))
 
 
-def order_erasure(cluster):
+def order_erasure(cluster, to_boundary):
     """Writes a secret, replaces it and orders an erasure. Returns the secret, and the size of each node's log."""
     secret, sizes = os.urandom(10).hex().encode(), [len(harness.log_of(node)) for node in cluster.nodes]
     replies = [try_put(cluster.nodes[0], {"changes": [{"key": "leak/%d" % copies, "data": data * copies}]})
                for data in (secret, b"replaced") for copies in (1, 1000)]
-    replies.append(try_put(cluster.nodes[0], {}, erase=True))
+    replies.append(try_put(cluster.nodes[0], {"boundary": 0} if to_boundary else {}, erase=True))
+    if to_boundary:
+        replies.append(try_put(cluster.nodes[0], {"boundary": replies[-1].get("ts", 1)}, erase=True))
     harness.check(all(reply["verb"] == "put_done" for reply in replies), "the erasure was not ordered: %r" % replies)
     return secret, sizes
 
@@ -345,7 +347,7 @@ def cluster_life(long, cuts, chance, tally):
             kept = retention.configure(cluster.nodes[0].places()["api"], {"retention.min_records": records})
             harness.check(kept is not None and kept["verb"] == "put_done", "the retention is not set: %r" % kept)
         while tally.total() < end and have_room(machines):
-            order = order_erasure(cluster) if long and tally.total() // ROUND % 2 == 1 else None
+            order = order_erasure(cluster, chance.random() < 0.5) if long and tally.total() // ROUND % 2 == 1 else None
             load = sandbox.load(cluster.nodes, rate=chance.choice((5, 5, 60, 300, 0)), clients=4,
                                 size=chance.choice((0, 700, 1500)), keys=KEYS)
             large = sandbox.load(cluster.nodes, rate=LARGE_PER_S, clients=2, size=LARGE_BYTES, keys=KEYS)

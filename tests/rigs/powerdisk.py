@@ -113,7 +113,7 @@ class PowerDisk:
         """The power is gone. Gives how many sectors were volatile, and how many of them are there nevertheless."""
         counts = self.command("cut %s %d" % (mode, seed))
         if self.flusher is not None:
-            self.flusher.wait(timeout=30)
+            self.flusher.wait(timeout=60)
             self.flusher = None
         return counts
 
@@ -153,5 +153,5 @@ class PowerDisk:
                 subprocess.run(argv, check=False, stderr=sys.stderr)
         if self.process is not None:
             self.process.stdin.close()
-            self.process.wait(timeout=20)
+            self.process.wait(timeout=60)
         self.process, self.loop, self.mounted = None, None, False

@@ -181,6 +181,14 @@ static enum err on_keys_are(void *owner, uint32_t neighbour, const struct messag
 {
     const struct message_keys_are *keys = &message->keys_are;
     struct message page = {.page = {.error = keys->error, .rows = keys->rows}};
+    ((struct drive *)owner)->last_id = keys->last_id;
+    return on_page(owner, neighbour, &page);
+}
+
+static enum err on_past_read(void *owner, uint32_t neighbour, const struct message *message)
+{
+    const struct message_past_read *past = &message->past_read;
+    struct message page = {.page = {.error = past->error, .rows = past->rows}};
     return on_page(owner, neighbour, &page);
 }
 
@@ -193,5 +201,5 @@ static enum err on_cut_at(void *owner, uint32_t neighbour, const struct message 
 link_handler *const promises_handlers[MESSAGE_TYPE_MAX] = {
     ON(LOADED, on_loaded),     ON(BALLOTED, on_balloted), ON(STORED, on_stored),
     ON(APPLIED, on_applied),   ON(FETCHED, on_fetched),   ON(PAGE, on_page),
-    ON(KEYS_ARE, on_keys_are), ON(CUT_AT, on_cut_at),
+    ON(KEYS_ARE, on_keys_are), ON(CUT_AT, on_cut_at),     ON(PAST_READ, on_past_read),
 };

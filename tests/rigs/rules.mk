@@ -3,7 +3,7 @@
 # make powercut-quick  Run a sample of both kinds of power failure. It is skipped without root or FUSE.
 # The rigs run a build of their own, whose segments are short: rolls, seals and cuts are frequent.
 # The quick ones take the plain build.
-RIGS = CHANGEAGENT_BIN=$(CURDIR)/build/$(1)/bin LOAD=build/$(1)/tests/cluster/load RIGS=$(CURDIR)/build/$(1)/tests/rigs
+RIGS = CHANGEAGENT_BIN='$(CURDIR)/build/$(1)/bin' LOAD=build/$(1)/tests/cluster/load RIGS='$(CURDIR)/build/$(1)/tests/rigs'
 
 $(OUT)/tests/rigs/disk: $(OUT)/tests/rigs/disk.o
 	$(LINK) $^ -o $@

@@ -109,7 +109,7 @@ class Stage:
         self.kill()
         if self.drive is not None:
             self.drive.stdin.close()
-            self.drive.wait(timeout=20)
+            self.drive.wait(timeout=60)
         if failed:
             print("everything is kept in %s" % self.dir, flush=True)
         else:

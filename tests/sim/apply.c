@@ -55,9 +55,10 @@ static uint64_t digest(const struct apply *apply, const struct effect *effect)
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         tables = hash_crc32c((uint32_t)tables, apply_tables_save(&apply->tables, table));
     save_u64(bytes + 48 + HASH_SIZE, tables);
-    const uint64_t more[] = {at->forgotten_id,  at->ttl_from_id,  at->is_expiry_paused,
-                             effect->err,       effect->first_id, effect->change_count,
-                             at->erasure.index, at->erasure.ts,   at->erasure.last_id};
+    const uint64_t more[] = {at->forgotten_id,   at->ttl_from_id,  at->is_expiry_paused,
+                             effect->err,        effect->first_id, effect->change_count,
+                             at->erasure.index,  at->erasure.ts,   at->erasure.last_id,
+                             at->boundary.index, at->boundary.ts};
     uint32_t start = hash_crc32c(7, SPAN(more, sizeof more));
     return (uint64_t)hash_crc32c(start, SPAN(bytes, sizeof bytes)) << 32 |
            hash_crc32c(1, SPAN(bytes, 40));

@@ -41,7 +41,7 @@ static const char *const roles[ROLE_COUNT] = {
 static const char *const erasure_names[ERASURE_EVENT_COUNT] = {
     [ERASURE_ORDERED] = "ordered",   [ERASURE_OVERLAPPED] = "overlapped",
     [ERASURE_TRIMMED] = "trimmed",   [ERASURE_OVERTOOK] = "overtook_a_member",
-    [ERASURE_FINISHED] = "finished",
+    [ERASURE_FINISHED] = "finished", [ERASURE_TO_BOUNDARY] = "to_boundary",
 };
 
 static void add(uint64_t *to, const uint64_t *from, size_t count)

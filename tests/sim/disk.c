@@ -188,6 +188,7 @@ void disk_tell_applied(struct world *world, uint32_t at)
     answer.applied.durable_index = node->disk.applied;
     answer.applied.feature_level = node->store.apply_thread.apply.at.settings.feature_level;
     answer.applied.erasure_ts = node->store.apply_thread.apply.at.erasure.ts;
+    answer.applied.erasure_index = node->store.apply_thread.apply.at.erasure.index;
     answer.applied.erased_ts = node->disk.erased_ts;
     answer.applied.validators = node->store.apply_thread.apply.tables.validators.count;
     storage_answer(world, at, &answer);

@@ -4,7 +4,7 @@
 #include "protocol/log/entry.h"
 #include "tests/sim/world.h"
 
-enum { ORDER_ONE_IN = 800, FINISH_ONE_IN = 40, QUIET_STEP_MS = 100, QUIET_STEPS = 3000 };
+enum { ORDER_ONE_IN = 500, FINISH_ONE_IN = 40, QUIET_STEP_MS = 100, QUIET_STEPS = 3000 };
 
 static const struct apply_mark *mark_of(const struct world *world, uint32_t at)
 {
@@ -52,13 +52,24 @@ static bool have_all_reported(const struct world *world)
     return true;
 }
 
+/* The node may be behind, so the boundary that it names may have been moved or used. */
+static void order(struct world *world, uint32_t at)
+{
+    const struct apply_mark *mark = mark_of(world, at);
+    struct erasure_order order = {0};
+    SCOPED(bytes) body = {0};
+    if (mark->settings.feature_level >= SETTINGS_LEVEL_BOUNDARY && world_chance(world, 3) != 0)
+        order = (struct erasure_order){true, world_chance(world, 4) != 0 ? mark->boundary.ts : 0};
+    erasure_order_encode(order, &body);
+    node_propose_entry(world, at, (struct entry){.kind = ENTRY_ERASE, .body = bytes_span(&body)});
+}
+
 void erasures_step(struct world *world)
 {
     uint32_t at = (uint32_t)world_chance(world, world->count);
     bool api_accepts = mark_of(world, at)->settings.feature_level >= erasure_table.feature_level;
     if (api_accepts && world_chance(world, ORDER_ONE_IN) == 0)
-        node_propose_entry(world, at,
-                           (struct entry){.kind = ENTRY_ERASE, .body = SPAN_TEXT(ERASURE_BODY)});
+        order(world, at);
     if (world_chance(world, FINISH_ONE_IN) == 0)
         finish(world, at);
     int leader = world_leader(world);
@@ -72,6 +83,7 @@ void erasures_on_applied(struct world *world, uint32_t at)
     if (mark->erasure.ts <= world->erasure_ts)
         return;
     world->erasures[ERASURE_ORDERED]++;
+    world->erasures[ERASURE_TO_BOUNDARY] += mark->erasure.index < mark->index;
     world->erasures[ERASURE_OVERLAPPED] += world->nodes[at].erased_ts_max < world->erasure_ts;
     world->erasure_ts = mark->erasure.ts;
 }

@@ -29,6 +29,7 @@ enum {
 enum erasure_event {
     ERASURE_ORDERED,
     ERASURE_OVERLAPPED, /* ordered before the previous one was finished */
+    ERASURE_TO_BOUNDARY,
     ERASURE_TRIMMED,
     ERASURE_OVERTOOK, /* trimmed while a member lacked the order */
     ERASURE_FINISHED, /* by one node */

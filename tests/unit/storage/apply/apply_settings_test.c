@@ -49,6 +49,54 @@ TEST(settings_change_by_the_log_and_limit_what_comes_after)
     bench_close(&bench);
 }
 
+static enum err erase(struct bench *bench, uint64_t txid, struct erasure_order order)
+{
+    SCOPED(bytes) body = {0};
+    erasure_order_encode(order, &body);
+    struct entry entry = {
+        .kind = ENTRY_ERASE, .born = bench->apply.at.ts, .body = bytes_span(&body)};
+    kit_txid(txid, entry.txid);
+    CHECK(run(bench, kit_append(&bench->kit, &entry)) == ERR_NONE);
+    return bench->effect.err;
+}
+
+TEST(an_erasure_ends_only_at_the_boundary_that_it_names)
+{
+    static struct apply_mark back;
+    static uint8_t content[STATE_MARK_MAX];
+    const struct erasure_order here = {.has_boundary = true};
+    struct bench bench;
+    const struct apply_mark *at = &bench.apply.at;
+    bench_open(&bench, 1);
+    CHECK(run(&bench, kit_bootstrap(&bench.kit)) == ERR_NONE);
+    CHECK(set(&bench, 1, "cluster.feature_level", SETTINGS_LEVEL_BOUNDARY - 1) == ERR_NONE);
+    CHECK(erase(&bench, 2, here) == ERR_BAD_REQUEST);
+    CHECK(set(&bench, 3, "cluster.feature_level", SETTINGS_LEVEL_BOUNDARY) == ERR_NONE);
+    CHECK(erase(&bench, 4, here) == ERR_NONE);
+    const struct erasure_order to_moved = {true, at->boundary.ts};
+    put(&bench, 5, 2, "a", "x");
+    CHECK(erase(&bench, 6, here) == ERR_NONE);
+    const struct erasure boundary = at->boundary;
+    const struct erasure_order to_boundary = {true, boundary.ts};
+    put(&bench, 7, 1, "a", "x");
+    CHECK(erase(&bench, 6, here) == ERR_NONE); /* a repeated write does not move it */
+    CHECK(erase(&bench, 8, to_moved) == ERR_PRECONDITION);
+    CHECK(at->erasure.index == 0 && at->boundary.last_id == 2);
+    size_t size = state_mark_encode(at, content);
+    CHECK(state_mark_decode(SPAN(content, size - 1), &back) == ERR_CORRUPT);
+    CHECK(state_mark_decode(SPAN(content, size), &back) == ERR_NONE);
+    CHECK(memcmp(&back.boundary, &boundary, sizeof boundary) == 0);
+
+    CHECK(erase(&bench, 9, to_boundary) == ERR_NONE);
+    CHECK(at->erasure.index == boundary.index && at->erasure.last_id == 2);
+    CHECK(at->erasure.ts == at->ts && memcmp(at->erasure.hash, boundary.hash, HASH_SIZE) == 0);
+    CHECK(erase(&bench, 10, to_boundary) == ERR_PRECONDITION);
+    CHECK(erase(&bench, 11, here) == ERR_NONE);
+    CHECK(erase(&bench, 12, (struct erasure_order){0}) == ERR_NONE);
+    CHECK(at->erasure.last_id == 3 && at->boundary.index == 0);
+    bench_close(&bench);
+}
+
 /* Not refused, as a wrong value is: this version must not go on. */
 TEST(a_higher_feature_level_stops_the_node)
 {
