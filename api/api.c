@@ -347,6 +347,7 @@ static void api_close(void *owner)
     presence_close(&api->presence);
     downloads_close(api);
     recent_changes_close(&api->recent_changes);
+    value_cache_clear(&api->value_cache);
     tenant_stream_close(api);
     subscriptions_close(api);
     stream_limits_close(api);

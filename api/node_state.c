@@ -216,6 +216,10 @@ enum err node_state_on_watching(void *owner, uint32_t neighbour, const struct me
     struct node_state *state = &api->state;
     const struct message_watching *is = &message->watching;
     set_log(state, is->cluster, is->history, is->parent, is->fork_id);
+    state->is_fork_committed = is->fork_committed;
+    state->is_expiry_paused = is->expiry_paused;
+    state->boundary_id = is->boundary_id;
+    state->boundary_ts = is->boundary_ts;
     state->applied_index = is->applied_index;
     state->ts = is->ts;
     state->first_id = is->first_id;
@@ -224,6 +228,7 @@ enum err node_state_on_watching(void *owner, uint32_t neighbour, const struct me
     TRY(load_tables(api, is));
     if (is->hash.size == HASH_SIZE)
         memcpy(state->hash, is->hash.data, HASH_SIZE);
+    value_cache_clear(&api->value_cache); /* a new feed does not continue the previous one */
     state->storage_up = true;
     state->has_consumer_pages = is->has_consumer_pages;
     api->watching = true;
@@ -254,6 +259,10 @@ static void set_position(struct node_state *state, const struct message_feed *fe
     state->outcome_floor = feed->outcome_floor;
     state->first_id = feed->first_id;
     set_log(state, feed->cluster, feed->history, feed->parent, feed->fork_id);
+    state->is_fork_committed = feed->fork_committed;
+    state->is_expiry_paused = feed->expiry_paused;
+    state->boundary_id = feed->boundary_id;
+    state->boundary_ts = feed->boundary_ts;
 }
 
 static void update_private_keys(struct private_keys *keys, const struct message_feed *feed)
@@ -272,6 +281,10 @@ enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct messag
     if (resumes)
         subscriptions_resume(api);
     set_position(&api->state, &message->feed);
+    if (message->feed.has_changed_keys)
+        value_cache_remove(&api->value_cache, message->feed.changed_keys);
+    else
+        value_cache_clear(&api->value_cache);
     update_private_keys(&api->private_keys, &message->feed);
     api->tenant_stream.is_suspended =
         message->feed.lists_changed || message->feed.revocations_changed;

@@ -57,6 +57,10 @@ void requesters_fill_hello(struct api *api, const struct frontend_route *route,
 void requesters_ask_members(struct api *api);
 bool requesters_on_members(struct api *api, const struct message_members_are *are);
 
+/* Returns true if a get of `key` may return this row to the client. */
+bool requesters_may_see(struct api *api, const struct frontend_route *route, struct span key,
+                        struct span row);
+
 /* Leaves out of a reply what the client may not know. `key` is the key or prefix of the
  * request, or empty. */
 void requesters_filter(struct api *api, const struct frontend_route *route, struct span key,

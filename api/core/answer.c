@@ -71,6 +71,7 @@ void answer_failed(const struct node_state *state, enum err err, const char *det
         failed->history = SPAN_TEXT(state->history_text);
         failed->parent = SPAN_TEXT(state->parent_text);
         failed->fork_id = state->fork_id;
+        failed->fork_committed = state->is_fork_committed;
         failed->remedy = SPAN_TEXT(state->parent != 0 ? HISTORY_REMEDY : FOREIGN_REMEDY);
     }
 }
@@ -177,6 +178,9 @@ void answer_head(const struct node_state *state, struct reply_texts *texts, stru
     is->cursor = print_cursor(state, state->last_id, state->hash, texts->a);
     is->stale = !state->synced || state->leader == 0;
     is->born = state->ts;
+    is->parent = SPAN_TEXT(state->parent_text);
+    is->fork_id = state->fork_id;
+    is->fork_committed = state->is_fork_committed;
 }
 
 void answer_status(const struct node_state *state, const char *name, struct reply_texts *texts,

@@ -39,10 +39,12 @@ struct node_state {
      * cluster is restored from a backup. */
     uint64_t history;
     uint64_t log_history;     /* the log's history id, as reported by consensus; 0 if unknown */
-    uint64_t parent, fork_id; /* the previous history and the id of its last change, or 0 */
-    char history_text[17], parent_text[17]; /* `parent_text` is empty if there is no parent */
+    uint64_t parent, fork_id; /* the previous history and the last id that it shares, or 0 */
+    bool is_fork_committed, is_expiry_paused; /* see struct apply_mark */
+    char history_text[17], parent_text[17];   /* `parent_text` is empty if there is no parent */
     uint64_t ts, first_id, last_id, outcome_floor;
-    uint8_t hash[HASH_SIZE]; /* change hash at last_id */
+    uint64_t boundary_id, boundary_ts; /* of a later erasure; the time is 0 if there is none */
+    uint8_t hash[HASH_SIZE];           /* change hash at last_id */
     struct settings settings;
     MARK_TABLES(TABLE_MEMBER)
     FEED_TABLES(TABLE_MEMBER)

@@ -25,6 +25,7 @@
 #include "api/core/transfers.h"
 #include "api/core/usage.h"
 #include "api/core/write_queues.h"
+#include "api/core/value_cache.h"
 #include "common/service.h"
 #include "protocol/latency.h"
 #include "protocol/log/private_keys.h"
@@ -218,6 +219,7 @@ struct api {
     struct presence presence;
     struct recent_changes recent_changes;
     uint64_t watched_until_ms; /* `recent_changes` is updated until this time */
+    struct value_cache value_cache;
     struct downloads downloads;
     struct page_encoder page_encoder;
     struct admin admin;

@@ -238,6 +238,11 @@ void reply_filter_watch_page(struct reply_filter *filter, struct blob **hidden,
     page->changes = blob_span(*hidden);
 }
 
+bool reply_filter_shows(const struct certificate *client, bool by_key, struct span row)
+{
+    return may_see_change(&(struct reader){client, by_key}, row);
+}
+
 void reply_filter_apply(struct reply_filter *filter, const struct certificate *client, bool by_key,
                         struct message *reply)
 {

@@ -32,6 +32,9 @@ bool reply_filter_is_all_or_nothing(enum message_type type);
 void reply_filter_watch_page(struct reply_filter *filter, struct blob **hidden,
                              struct message_watch_page *page);
 
+/* Returns true if reply_filter_apply lets a get return this row. */
+bool reply_filter_shows(const struct certificate *client, bool by_key, struct span row);
+
 /* Filters `reply` in place. `by_key` means that the request named a key or prefix within the
  * client's `read_keys`. */
 void reply_filter_apply(struct reply_filter *filter, const struct certificate *client, bool by_key,

@@ -51,6 +51,10 @@ static struct refusal check_table_body(const struct node_state *state, const str
     struct table_request request = {0};
     if (settings.feature_level < def->feature_level)
         return REFUSED(ERR_UNSUPPORTED, def->unsupported);
+    if (def == &erasure_table && !span_is(body, ERASURE_BODY) &&
+        settings.feature_level < SETTINGS_LEVEL_BOUNDARY &&
+        table_check(def, body, &detail) == ERR_NONE)
+        return REFUSED(ERR_UNSUPPORTED, ERASURE_BOUNDARY_UNSUPPORTED);
     if (def == &consumers_table)
         return check_consumer_body(settings.feature_level, body);
     enum err err = def == &settings_table ? settings_merge(&settings, body, &detail)
@@ -319,7 +323,8 @@ struct refusal request_get(const struct node_state *state, const struct message_
         return refusal;
     if ((get->id == 0) == (get->key.size == 0))
         return REFUSED(ERR_BAD_REQUEST, "id or key: give exactly one of them; ids start at 1");
-    *out = (struct read_query){.wait_for_id = get->min_id, .by_key = get->key.size > 0};
+    *out = (struct read_query){
+        .wait_for_id = get->min_id, .by_key = get->key.size > 0, .is_uncached = get->uncached};
     if (out->by_key)
         out->keys = (struct message_scan_keys){.after = get->key, .limit = 1, .exact = true};
     else

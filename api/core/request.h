@@ -62,6 +62,7 @@ struct read_query {
     uint64_t max_lag_ms;  /* except what is at most this old; 0: no exception */
     bool allows_stale;    /* a stale replica may ignore max_lag_ms */
     bool may_be_partial;  /* changes before its end time may be missing here: the reply is stale */
+    bool is_uncached;     /* of a get */
     bool by_key;          /* it reads the collection; for get and scan `keys` is the query */
     bool counts_only;     /* the changes of `read` are only counted */
     bool exact;           /* counts_only: and each is read for its size */

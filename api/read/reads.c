@@ -48,8 +48,40 @@ static void send_or_fail(struct api *api, struct pending_read *pending, struct l
         reply_fail_read(api, pending, ERR_NOT_READY, "storage is starting");
 }
 
+static void reply_keys(struct api *api, struct pending_read *pending,
+                       const struct message_keys_are *keys)
+{
+    struct message reply;
+    uint64_t cpu_us =
+        cpu_limits_end_query(api, pending, keys->cpu_us, keys->count, keys->rows.size);
+    answer_keys(&api->state, pending->verb, keys, &api->texts, &reply);
+    if (reply.type == MESSAGE_SCAN_IS)
+        reply.scan_is.cpu_us = cpu_us;
+    downloads_finish_read(api, pending, keys->rows.size, &reply);
+}
+
+/* Storage can be ahead of the cache, so only a get that has waited for its own read index cannot go
+ * back in time by using it. */
+static bool uses_cache(const struct api *api, const struct pending_read *pending)
+{
+    return pending->verb == MESSAGE_GET && pending->query.by_key && pending->query.linearizable &&
+           pending->query.max_lag_ms == 0 && !pending->query.is_uncached && api->state.storage_up;
+}
+
+/* A hidden row is left to storage, because a fast "not found" would reveal that the key exists. */
+static bool reply_from_cache(struct api *api, struct pending_read *pending)
+{
+    struct span key = pending->query.keys.after, row = value_cache_find(&api->value_cache, key);
+    if (row.size == 0 || !requesters_may_see(api, &pending->route, key, row))
+        return false;
+    reply_keys(api, pending, &(struct message_keys_are){.count = 1, .rows = row});
+    return true;
+}
+
 static void send_query(struct api *api, struct pending_read *pending)
 {
+    if (uses_cache(api, pending) && reply_from_cache(api, pending))
+        return;
     struct message message = {.type = MESSAGE_READ, .read = pending->query.read};
     uint64_t needed = needed_index(api, pending);
     if (key_reads_has(pending->verb)) {
@@ -369,16 +401,14 @@ enum err reads_on_keys(void *owner, uint32_t neighbour, const struct message *me
     struct api *api = owner;
     struct pending_read *pending =
         pending_reads_find_query(&api->pending_reads, message->keys_are.ticket);
-    struct message reply;
+    const struct message_keys_are *keys = &message->keys_are;
     if (pending == NULL || !pending->query.by_key)
         return ERR_NONE;
-    const struct message_keys_are *keys = &message->keys_are;
-    uint64_t cpu_us =
-        cpu_limits_end_query(api, pending, keys->cpu_us, keys->count, keys->rows.size);
-    answer_keys(&api->state, pending->verb, keys, &api->texts, &reply);
-    if (reply.type == MESSAGE_SCAN_IS)
-        reply.scan_is.cpu_us = cpu_us;
-    downloads_finish_read(api, pending, keys->rows.size, &reply);
+    struct span key = pending->query.keys.after;
+    if (uses_cache(api, pending) && keys->count == 1 &&
+        requesters_may_see(api, &pending->route, key, keys->rows))
+        value_cache_add(&api->value_cache, key, keys->rows, keys->last_id, api->state.last_id);
+    reply_keys(api, pending, keys);
     return ERR_NONE;
 }
 

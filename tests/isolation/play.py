@@ -15,7 +15,7 @@ from consul_play import ConsulPlay
 from kit.gateway import EVENTS
 from kit.commands import cli
 from kit.credentials import Patient, expect_done
-from kit.harness import PATIENCE_S, Failed, check
+from kit.harness import PATIENCE_S, Failed, check, wait_for
 from neighbor import Neighbor, list_checkpoint
 from subscribers import check_subscribers
 from values import Draw, Probe
@@ -282,7 +282,9 @@ class Play:
             return
         for world in self.worlds:
             cli("authority", "sign", world.authority.dir, "client", names.B_GUEST, "--write-keys", "flags/")
-            expect_done(Patient(world, names.B_GUEST).put(key="flags/3", data="from B"))
+            guest = Patient(world, names.B_GUEST)
+            expect_done(wait_for("a leader", lambda: not (reply := guest.put(key="flags/3", data="from B")).get(
+                "retryable") and reply))
         self.follow_log()
         writer = self.worlds[0].rows[-1]["writer"]
         for world in self.worlds:

@@ -129,6 +129,8 @@ class Draw:
         fields = {name: find(FIELDS, verb, name)(self) for name in chosen}
         if "max_lag_ms" in fields:
             fields["consistency"] = "bounded"
+        elif verb == "get" and "key" in fields and wanted != "consistency" and self.chance.random() < 0.7:
+            fields["consistency"] = "linearizable"  # only these use the cache of the api
         return dict(fields, verb=verb)
 
     def http(self, route, wanted=None):
@@ -247,7 +249,7 @@ FIELDS = {
     "watch_keys.encodings": among(["zstd"], ["other", "deflate"]),
     "watch_keys.decoded_max": among(1),  # compressed bytes contain log times, which differ; see keys/downloads.py
     **each("hello.notices hello.parts", among(False)),  # as for push
-    **each("allow_stale hello.quiet", among(True)),
+    **each("allow_stale uncached hello.quiet", among(True)),
     **each("consumers.name consumer_page.after presence_page.after", Draw.consumer),
     **each("heartbeat.consumer watch_keys.consumer", Draw.consumer),
     "process": among(1, 2),
@@ -269,7 +271,7 @@ PARAMETERS = {
     **each("since until", Draw.id),
     **each("cursor before", Draw.cursor),
     **each("all-tag no-tag", lambda draw: draw.terms(0.4)),
-    **each("oldest last reverse linearizable write allow-unvalidated", among(1)),
+    **each("oldest last reverse linearizable write allow-unvalidated machines", among(1)),
     "private": among("true", "false"),
     **each("key_write.tag key_delete.tag", Draw.tags),
     "since-time": lambda draw: draw.one(draw.http_time(), "-1h"),

@@ -6,8 +6,8 @@ import signal
 import subprocess
 import time
 
-from kit.harness import (PATIENCE_S, ask, ask_until, check, has_long_form, must_stay, now_us, percentile, put_map,
-                         put_until_done, run_tool, status, tool, wait_for, wait_leader)
+from kit.harness import (PATIENCE_S, ask, ask_until, check, has_figures, has_long_form, must_stay, now_us, percentile,
+                         put_map, put_until_done, run_tool, status, tool, wait_for, wait_leader)
 from kit.nodes import LINEAR, readers_of
 
 
@@ -81,7 +81,7 @@ def check_cli_lag(endpoint, last):
         check(done.returncode == code and (code or json.loads(done.stdout)["id"] == last), "--max-lag %s: %r" % (lag, done))
 
 
-@has_long_form
+@has_figures
 def test_every_form_of_read_is_linearizable_at_the_other_nodes(sandbox):
     cluster = sandbox.cluster()
     wait_leader(cluster.nodes)
@@ -118,7 +118,7 @@ def test_every_form_of_read_is_linearizable_at_the_other_nodes(sandbox):
     check(ahead["error"] == "E_AHEAD", "%r" % ahead)
     check("change %d does not exist yet; the newest change is %d" % (done["id"] + 1, done["id"]) == ahead["detail"],
           "%r" % ahead)
-    check(not sandbox.long or time.monotonic() - begin < 1, "a position that nobody can have seen was waited for")
+    sandbox.figure("refusal of a position that nobody can have seen", time.monotonic() - begin, "s", 1)
 
 
 def test_what_a_page_leaves_out_is_read_page_by_page(sandbox):

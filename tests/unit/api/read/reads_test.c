@@ -1,11 +1,11 @@
-/* reads_test.c - what becomes of a read at its deadline. */
+/* reads_test.c - what becomes of a read that waits for a position. */
 #include "api/read/read.h"
 
 #include "tests/kit/test.h"
 
-/* Returns true if a watch that waits for change 7 is still pending after its deadline. Its read
- * index is 10. */
-static bool survives_deadline(uint64_t applied_index, uint64_t last_id)
+/* Returns true if a watch that waits for change 7 is still pending after `step`, at its deadline.
+ * Its read index is 10. */
+static bool survives(void (*step)(struct api *), uint64_t applied_index, uint64_t last_id)
 {
     const struct read_query query = {.wait_for_id = 7, .read.since = 7};
     struct api *api = bytes_zeroed(1, sizeof *api);
@@ -18,23 +18,29 @@ static bool survives_deadline(uint64_t applied_index, uint64_t last_id)
     pending->deadline_ms = api->base.loop.now_ms = PENDING_READS_BARRIER_MS;
     api->state.applied_index = applied_index;
     api->state.last_id = last_id;
-    reads_expire(api);
-    bool survives = pending_reads_is_busy(&api->pending_reads);
+    step(api);
+    bool is_pending = pending_reads_is_busy(&api->pending_reads);
     pending_reads_close(&api->pending_reads);
     bytes_free(api);
-    return survives;
+    return is_pending;
 }
 
 /* In a turn of the loop, timers run after the feed is read, and before reads_wake. */
 TEST(a_position_that_is_reached_in_the_turn_of_the_deadline_is_not_ahead)
 {
-    CHECK(survives_deadline(10, 7));
+    CHECK(survives(reads_expire, 10, 7));
 }
 
 TEST(a_position_that_is_not_reached_fails_at_the_deadline)
 {
-    CHECK(!survives_deadline(9, 6));
-    CHECK(!survives_deadline(10, 6));
+    CHECK(!survives(reads_expire, 9, 6));
+    CHECK(!survives(reads_expire, 10, 6));
+}
+
+TEST(a_position_beyond_the_applied_read_index_is_refused_without_waiting)
+{
+    CHECK(survives(reads_wake, 9, 6));
+    CHECK(!survives(reads_wake, 10, 6));
 }
 
 TEST_MAIN()
