@@ -61,7 +61,8 @@ struct ca_error {
     uint32_t unmet;    /* CA_CONFLICT: which condition does not hold; 1 is the first */
     const struct ca_checkpoint *checkpoint; /* CA_TRUNCATED: to start from, or NULL; lent by ca */
     uint64_t earliest_id; /* CA_TRUNCATED of a read at a point: the earliest point available */
-    char spare[CA_SPARE - 8];
+    uint64_t fork_id;     /* E_HISTORY: the last change that is known to have survived */
+    char spare[CA_SPARE - 16];
 };
 
 /* All zero is a good choice. */
@@ -522,7 +523,8 @@ enum ca_code ca_follow_open_keys(struct ca *ca, const struct ca_follow_options *
 
 /* Lends the next change until the next call. CA_AGAIN: none came within wait_ms; only then may you
  * wait on ca_fd. Any other code ends the follower: CA_TRUNCATED, CA_NOMEM, or CA_REFUSED, where
- * E_HISTORY means that the log was replaced by another one. */
+ * E_HISTORY means that a restore or failover may have lost changes that the program has seen. The
+ * follower continues through one that has provably lost none. */
 enum ca_code ca_follow_next(struct ca_follow *follow, uint32_t wait_ms, const struct ca_row **row);
 
 /* Lends, until its next call, the position after the last change: store it and start another

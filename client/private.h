@@ -21,6 +21,17 @@ bool error_is_temporary(const struct ca_error *error);
  * received such a reply. */
 uint64_t history_survey_delay_ms(const struct ca *ca);
 
+/* Moves `position` into the history of a node that has a leader, if it is provably valid there
+ * (client/c/follow/fork_check.h). The position is judged alone, regardless of what else the handle
+ * has seen. Otherwise it fails with E_HISTORY, and lowers the id to one that the node takes to be
+ * shared; `first_id` is set if the hash could not be compared after a trim. Other errors decide
+ * nothing. */
+struct cursor;
+enum ca_code fork_cross(struct ca *ca, struct cursor *position);
+
+/* Returns true if the follower has continued in a new history. */
+bool follow_has_crossed(const struct ca_follow *follow);
+
 /* Makes the handle's configured timeout behave like the default timeout: time spent transferring a
  * request or its reply does not count. */
 void timeout_restart_on_progress(struct ca *ca);
@@ -105,6 +116,11 @@ void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64
  * `limit_us` of 0 requests no limit. */
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 
+/* Like ca_get_key. If the caller may hide the result from its own client, the node bypasses its
+ * cache, so that a fast reply does not reveal that the key exists. */
+enum ca_code reads_get_key(struct ca *ca, const char *key, bool may_be_hidden,
+                           struct ca_page **page);
+
 /* Changes the option `linearizable` for later reads, and clears `max_lag_ms`. */
 void reads_set_linearizable(struct ca *ca, bool is_linearizable);
 
@@ -131,10 +147,12 @@ struct consumer_report;
 enum ca_code consumer_put_report(struct ca *ca, const struct consumer_report *report,
                                  struct ca_result *result);
 
-/* Orders all members to erase the history of changes from their disks, and does not wait for them.
+/* Sets the boundary, or orders all members to erase history, and does not wait for them.
  * A member has finished when its erased_ts in ca_members has reached result->ts. Returns the errors
  * of ca_settings_set. */
-enum ca_code erasure_request(struct ca *ca, struct ca_result *result);
+struct erasure_order;
+enum ca_code erasure_request(struct ca *ca, const struct erasure_order *order,
+                             struct ca_result *result);
 
 /* Like ca_backup, but reads at most `bytes` bytes of the backup. `bytes` may be up to 1 MiB. */
 struct ca_slice;

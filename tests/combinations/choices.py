@@ -115,7 +115,7 @@ LOGS = {
     "trimmed, with a checkpoint": events.trimmed_log_with_checkpoint,
 }
 
-NODES = {"one": 1, "three": 3}
+NODES = {"one": 1, "three": 3, "one and a replica": 2}
 
 EVENTS = {
     "writes": events.writes,
@@ -127,6 +127,8 @@ EVENTS = {
     "quiet trim": events.quiet_trim,
     "checkpoint": events.checkpoint,
     "restore": events.restore,
+    "lossless failover": events.lossless_failover,
+    "failover": events.failover,
     "renewed certificate": events.renewed_certificate,
     "new key": events.new_key,
     "killed node": events.killed_node,
@@ -152,7 +154,8 @@ EVENTS = {
 DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "credentials": CREDENTIALS, "writer": WRITERS,
               "validator": VALIDATORS, "log": LOGS, "nodes": NODES, "watcher": WATCHERS}
 # All others have the weight 1. Choices that need more processes are drawn less often.
-WEIGHTS = {("nodes", "three"): 0.15, ("writer", "protocol"): 3, ("writer", "command line"): 0.7,
+WEIGHTS = {("nodes", "one and a replica"): 0.4, ("event", "lossless failover"): 5, ("event", "failover"): 5,
+           ("nodes", "three"): 0.15, ("writer", "protocol"): 3, ("writer", "command line"): 0.7,
            ("writer", "command line, named"): 0.7, ("validator", "none"): 3, ("event", "gateway killed in flight"): 1.5,
            ("event", "trim"): 2, ("event", "killed consumer"): 2, ("watcher", "none"): 6,
            **{("watcher", name): 0.7 for name in ("Python, pages of 1", "C", "sync", "sync --sqlite")},
@@ -174,6 +177,10 @@ CONFLICTS = [
      lambda credentials, start: credentials == "by key" and "checkpoint" in start),
     ("without credentials there is no certificate", "credentials", "event",
      lambda credentials, event: credentials == "none" and event in ("renewed certificate", "new key")),
+    ("a failover needs a replica, and a restore is played without one", "nodes", "event",
+     lambda nodes, event: event == "restore" if "replica" in nodes else "failover" in event),
+    ("a scenario has only one new history", "event", "event",
+     lambda one, other: one != other and "failover" in one and ("failover" in other or other == "restore")),
     ("only a write with a name can be sent again", "writer", "event",
      lambda writer, event: event == "reused name" and writer != "protocol" and "named" not in writer),
     ("the writer uses no gateway", "writer", "event",
@@ -188,6 +195,8 @@ CONFLICTS = [
 def is_missing(product, choice):
     """Whether an older checkout lacks this choice."""
     dimension, name = choice
+    if "failover" in name:
+        return not product.has_crossings
     if dimension == "start":
         return "oldest" in name and "--oldest" not in product.follow_help
     if dimension == "watcher" and name in COPIES:

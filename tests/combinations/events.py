@@ -115,13 +115,14 @@ def checkpoint(play):
     play.world.checkpoint(scopes)
 
 
-def restore(play):
+def replace_log(play, keep, begin, loses):
+    """`keep()` saves the log and returns its head, and `begin(head)` continues from there."""
     if play.oracle.is_oldest and play.reader.process:  # it must be known in which log it looked for the oldest change
         play.write(1, matching=True)
         play.reader.catch_up()
-    fork_id = play.world.back_up()
-    play.note("a backup is made at %d" % fork_id)
-    if play.random.random() < 0.8:
+    fork_id = keep()
+    play.note("the log is saved at %d" % fork_id)
+    if loses:
         writes(play)
         play.write(1, matching=True)
     if play.random.random() < 0.6 and play.reader.process:
@@ -129,11 +130,30 @@ def restore(play):
         if play.random.random() < 0.4:
             play.note("it is killed")
             play.reader.end(signal.SIGKILL)
-    play.note("the backup is restored")
-    play.world.restore(fork_id)
+    play.note("a new history begins")
+    begin(fork_id)
     play.oracle.newest_log = play.world.log
     play.writing.forget_writes()
     writes(play)
+
+
+def restore(play):
+    replace_log(play, play.world.back_up, play.world.restore, play.random.random() < 0.8)
+
+
+def failover(play, is_lossless=False):
+    is_killed = not is_lossless and play.random.random() < 0.6
+    replace_log(play, lambda: play.world.stop_replica(is_killed), play.world.fail_over,
+                not is_lossless and play.random.random() < 0.8)
+    play.world.log.is_lossless, play.world.log.may_fork_earlier = is_lossless, is_killed
+    if play.random.random() < 0.5:
+        play.note("the old site returns")
+        play.world.start_old_site()
+        writes(play)
+
+
+def lossless_failover(play):
+    failover(play, is_lossless=True)
 
 
 # ---- credentials and nodes ----

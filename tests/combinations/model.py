@@ -76,6 +76,8 @@ class Log:
         self.times, self.ttls = {}, {}  # by id: the log time of each change, and its TTL in seconds
         self.forgotten_id = 0  # deletions up to this id count as absent
         self.parent, self.fork_id = None, 0  # after a restore: the replaced log, and the last id that both have
+        self.is_lossless = False  # the survivor of a failover had everything, and stopped cleanly
+        self.may_fork_earlier = False  # it was killed, and may not know that its last changes are committed
 
     @property
     def head(self):

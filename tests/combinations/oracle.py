@@ -102,7 +102,7 @@ class Oracle:
 
     def on_reset(self, position):
         is_trimmed = self.low + 1 < self.newest_log.first_id
-        is_replaced = self.first_log is not self.newest_log
+        is_replaced = self.may_have_lost()
         if self.scopes is None or not (self.may_reset or is_trimmed or is_replaced):
             raise Fault("unjustified reset", "reset to %d at position %d; the log starts at %d" % (
                 position, self.low, self.log.first_id))
@@ -121,7 +121,7 @@ class Oracle:
         """Returns if the error is justified."""
         if self.missing_rows:
             self.check_state_is_complete(name)
-        if name == "E_HISTORY" and self.first_log is not self.newest_log and self.scopes is None:
+        if name == "E_HISTORY" and self.may_have_lost() and self.scopes is None:
             return
         if name == "E_DENIED" and self.scopes == [] and not self.follows_reset:
             return
@@ -142,6 +142,9 @@ class Oracle:
 
     def is_replaced(self):
         return self.log is not self.newest_log
+
+    def may_have_lost(self):
+        return self.first_log is not self.newest_log and not self.newest_log.is_lossless
 
     def awaited(self):
         """What the consumer has yet to print, as (kind of fault, description); None if it has caught up."""

@@ -36,6 +36,7 @@ class Product:
                                 PYTHONPYCACHEPREFIX=os.path.join(directory, "bytecode"))
         self.follow_help = run(self.command, "follow", "--help")
         self.has_keys = os.path.exists(os.path.join(self.root, "protocol", "log", "watch_position.h"))  # watches, TTLs
+        self.has_crossings = os.path.exists(os.path.join(self.root, "client", "c", "follow", "fork_check.h"))
         self.has_copies = os.path.exists(os.path.join(self.root, "docs", "sync.md"))  # and mirrors
         sys.path.insert(0, self.environment["PYTHONPATH"])
         logging.getLogger("changeagent").addHandler(logging.NullHandler())

@@ -37,7 +37,8 @@ class WatchOracle:
         if self.log is newest:
             return False
         may_be_further = self.is_between or self.position + 1 < self.log.first_id  # a page of a scan can be empty
-        return self.position > newest.fork_id or may_be_further and self.log.head > newest.fork_id
+        return (newest.may_fork_earlier or self.position > newest.fork_id or
+                may_be_further and self.log.head > newest.fork_id)
 
     def on_reset(self):
         if not self.may_reset():

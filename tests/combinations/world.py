@@ -20,12 +20,13 @@ DELETED_S = 30 * 86400  # the default of retention.deleted_s
 
 class World:
     def __init__(self, product, sandbox, node_count, client, patience_s):
-        """`client`: the name in the consumer's certificate, or None."""
+        """`client`: the name in the consumer's certificate, or None. The second of two nodes is a replica."""
         self.product, self.sandbox, self.client, self.patience_s = product, sandbox, client, patience_s
         self.cluster = sandbox.cluster(node_count, start=False)
         self.nodes = list(self.cluster.nodes)  # those that run
         self.api = {node: node.places()["api"] for node in self.nodes}
         self.endpoints = [self.configure(node) for node in self.nodes]  # for the consumer
+        self.replicas = []  # they are not in `nodes`
         self.credentials, self.key, self.renewal = None, 0, 0
         self.gateway_port = self.validator = None
         if client:
@@ -33,8 +34,11 @@ class World:
         for node in self.nodes:
             node.launch()
         self.wait_ready()
-        level = 4 if product.has_keys else 2
+        level = 12 if product.has_crossings else 4 if product.has_keys else 2
         self.wait("the feature level", lambda: self.ask("settings")["settings"]["cluster.feature_level"] >= level)
+        if node_count == 2:
+            self.command("member", "set", self.nodes[1].places()["node"], "role=replica")
+            self.replicas = [self.nodes.pop()]
         hello = self.ask("hello")
         self.log, self.born = Log(hello["history"]), hello["born"]
 
@@ -100,7 +104,7 @@ class World:
         return listen if self.client else self.api[node]
 
     def wait_all(self, what, condition):
-        for node in self.nodes:
+        for node in self.nodes + self.replicas:
             self.wait("%s at %s" % (what, node.name), lambda node=node: condition(probe_status(node)))
 
     def wait_ready(self):
@@ -121,6 +125,7 @@ class World:
     def kill_node(self, node):
         node.kill()
         self.nodes.remove(node)
+        self.last_voter = node
 
     def start_node(self, node):
         node.launch()
@@ -187,6 +192,27 @@ class World:
         self.wait_ready()
         self.log = self.log.restored(self.ask("hello")["history"], fork_id)
         self.wait_applied()
+
+    def stop_replica(self, is_killed):
+        self.wait_applied()
+        replica = self.replicas.pop()
+        self.kept_hash = ask(self.api[replica], "head")["hash"]
+        replica.kill() if is_killed else replica.stop()
+        return self.log.head
+
+    def fail_over(self, head):
+        """The hash shows that the new log is the old one up to `head`."""
+        old, replica = self.cluster.nodes
+        self.kill_node(old)
+        run(self.product.command, "node", "force-new-cluster", "--data", replica.data, "--yes")
+        self.start_node(replica)
+        check(self.ask("head")["hash"] == self.kept_hash, "the survivor has another log")
+        self.log = self.log.restored(self.ask("hello")["history"], head)
+
+    def start_old_site(self):
+        old = self.cluster.nodes[0]
+        old.launch()
+        self.wait("its retirement", lambda: probe_status(old).get("role") == "retired")
 
     # ---- other programs ----
 

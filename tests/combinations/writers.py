@@ -64,7 +64,7 @@ class Protocol(Writer):
         replies = []
 
         def attempt():
-            nodes = list(self.world.nodes) or self.world.cluster.nodes[:1]
+            nodes = list(self.world.nodes) or [self.world.last_voter]
             reply = ask(self.world.api[nodes[(name.txid[0] + len(replies)) % len(nodes)]], verb, RETRY_S, **request())
             replies.append(reply)
             name.is_open |= answer_of(reply).outcome == UNKNOWN
@@ -130,7 +130,7 @@ class CommandLine(Writer):
 
     def run(self, words, text="", timeout_ms=120000):
         world, begin = self.world, time.monotonic()
-        endpoints = ",".join(world.api[node] for node in list(world.nodes) or world.cluster.nodes[:1])
+        endpoints = ",".join(world.api[node] for node in list(world.nodes) or [world.last_voter])
         argv = [world.product.command, *words, "-o", "json", "--timeout", str(timeout_ms), "--endpoints", endpoints]
         done = subprocess.run(argv, input=text, capture_output=True, text=True, check=False, timeout=300,
                               env=world.product.environment)

@@ -345,6 +345,7 @@ static void explain(const struct driver *driver, enum ca_code code, json_t *out)
     json_object_set_new(out, "name", json_string(error->name));
     json_object_set_new(out, "detail", json_string(error->detail));
     json_object_set_new(out, "first_id", json_integer((json_int_t)error->first_id));
+    json_object_set_new(out, "fork_id", json_integer((json_int_t)error->fork_id));
     json_object_set_new(out, "current", json_integer((json_int_t)error->current));
 }
 

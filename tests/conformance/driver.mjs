@@ -118,7 +118,8 @@ const commands = {
 
 function explain(error) {
   if (!(error instanceof ChangeagentError)) throw error;
-  return { result: results[error.name], name: error.code, detail: error.detail, first_id: error.firstId, current: error.current };
+  return { result: results[error.name], name: error.code, detail: error.detail, first_id: error.firstId, fork_id: error.forkId,
+    current: error.current };
 }
 
 for await (const line of createInterface({ input: process.stdin })) {

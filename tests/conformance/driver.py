@@ -182,6 +182,7 @@ class Driver:
 
 def explain(error):
     return {"result": RESULTS[type(error)], "name": error.name, "detail": error.detail, "first_id": error.first_id,
+            "fork_id": error.fork_id,
             "current": error.current}
 
 

@@ -43,7 +43,7 @@ def close_while_threads_wait(endpoint):
         time.sleep(0.01)
         client.close()
         for thread in threads:
-            thread.join(5)
+            thread.join(20)  # a call would time out after 30 s
             assert not thread.is_alive(), "a thread still waits"
     assert state() == before, (before, state())
     assert ended.count([]) == 60 and ended.count("E_CLOSED") == 60, ended

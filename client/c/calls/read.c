@@ -1,5 +1,6 @@
 /* read.c - get, scan, list, head and status. */
 #include "client/c/handle/client.h"
+#include "client/private.h"
 
 #include "common/text.h"
 #include "protocol/log/change.h"
@@ -39,6 +40,12 @@ static bool is_key(const char *key)
 
 enum ca_code ca_get_key(struct ca *ca, const char *key, struct ca_page **page)
 {
+    return reads_get_key(ca, key, false, page);
+}
+
+enum ca_code reads_get_key(struct ca *ca, const char *key, bool may_be_hidden,
+                           struct ca_page **page)
+{
     *page = NULL;
     if (key == NULL || key[0] == 0 || !is_key(key))
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "key: 1 to 1024 bytes");
@@ -46,6 +53,7 @@ enum ca_code ca_get_key(struct ca *ca, const char *key, struct ca_page **page)
     if (request == NULL)
         return client_no_memory(ca);
     request->message.get.key = SPAN_TEXT(key);
+    request->message.get.uncached = may_be_hidden;
     request->message.get.min_id = ca->seen;
     request->message.get.consistency = client_consistency(ca, &request->message.get.max_lag_ms);
     enum ca_code code = client_call(ca, request, copy_get, page);

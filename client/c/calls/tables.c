@@ -121,10 +121,11 @@ enum ca_code ca_settings_set(struct ca *ca, const struct ca_setting *settings, s
     return put_table(ca, NULL, &settings_table, &body, result);
 }
 
-enum ca_code erasure_request(struct ca *ca, struct ca_result *result)
+enum ca_code erasure_request(struct ca *ca, const struct erasure_order *order,
+                             struct ca_result *result)
 {
     SCOPED(bytes) body = {.soft = true};
-    bytes_append_span(&body, SPAN_TEXT(ERASURE_BODY));
+    erasure_order_encode(*order, &body);
     return put_table(ca, NULL, &erasure_table, &body, result);
 }
 

@@ -4,9 +4,11 @@
 #include "common/utf8.h"
 
 #include <limits.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <unistd.h>
 
 #define WHITESPACE " \t\r\n"
 
@@ -22,6 +24,11 @@ static FILE *open_file(const char *variable, const char *in_home)
     const char *home = unless_empty(secure_getenv("HOME"));
     if (named != NULL)
         return fopen(named, "re");
+    char strings[4096];
+    struct passwd user, *found = NULL;
+    if (home == NULL && getpwuid_r(geteuid(), &user, strings, sizeof strings, &found) == 0 &&
+        found != NULL)
+        home = unless_empty(user.pw_dir);
     return home != NULL ? fopen(path_join(path, sizeof path, home, in_home), "re") : NULL;
 }
 

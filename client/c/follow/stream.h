@@ -4,6 +4,7 @@
 #define CLIENT_C_FOLLOW_STREAM_H
 
 #include "client/c/handle/client.h"
+#include "client/c/follow/fork_check.h"
 #include "client/c/follow/position.h"
 #include "client/c/follow/topics.h"
 
@@ -49,6 +50,10 @@ struct ca_follow {
     /* A saved CA_TRUNCATED error. It is copied to `error` only if a trimmed change turns out to
      * match the follower's topics. */
     struct ca_error truncated;
+    struct fork_check fork; /* runs when a node has shown another history */
+    /* The history that the follower has left, or 0, and when a node with a leader first offered it
+     * again. */
+    uint64_t left_history, left_offered_ms;
     struct ca_row row; /* the current change from the live stream */
     struct ca_bytes row_tags[TEXTS_MAX];
     struct stream_state *state; /* set by ca_follow_state; NULL if only the log is followed */

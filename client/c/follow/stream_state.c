@@ -55,6 +55,7 @@ static void leave_log(struct ca_follow *follow)
 {
     if (follow->request != NULL)
         requests_cancel(follow->ca, follow->request);
+    fork_check_cancel(&follow->fork);
     ca_page_close(follow->page);
     sub_socket_close(&follow->socket);
     follow->page = NULL;

@@ -6,7 +6,7 @@
  * a page of another history, the handle asks its other endpoints for a linearizable read of the
  * log's head. This round of requests is the "survey". Only nodes that have a leader can answer it.
  * If a node that answers still has the watch's history, the watch continues at that node. All
- * watches of a handle share one survey. */
+ * watches and followers of a handle share one survey. */
 #ifndef CLIENT_C_NODES_HISTORY_SURVEY_H
 #define CLIENT_C_NODES_HISTORY_SURVEY_H
 
@@ -25,6 +25,12 @@ struct history_survey {
     /* The survey's result is reused for watch requests that were sent before this time. */
     uint64_t expires_ms;
 };
+
+/* The node in `slot` has a leader and the history `offered`, as it has told a request that was sent
+ * at `sent_ms`. Starts a survey if necessary, and returns true once it has a result: `*found` is
+ * then a node that serves `wanted`, or CLIENT_ANY. */
+bool history_survey_find(struct ca *ca, uint64_t wanted, uint32_t slot, uint64_t offered,
+                         uint64_t sent_ms, uint32_t *found);
 
 /* Looks at each reply before it is used. Returns true if the reply must be ignored, because the
  * request will be sent again. */

@@ -43,6 +43,19 @@ static bool has_other_node(const struct ca *ca, const struct client_request *req
     return false;
 }
 
+/* Returns true if a node that the request has not tried was seen with another history. The stale
+ * node may then be retired, and says nothing about how soon the new site will be back. */
+static bool has_other_history(const struct ca *ca, const struct client_request *request,
+                              const char *history)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count && history[0] != 0; slot++) {
+        const char *other = ca->nodes[slot].history;
+        if ((request->tried_nodes >> slot & 1) == 0 && other[0] != 0 && strcmp(other, history) != 0)
+            return true;
+    }
+    return false;
+}
+
 static void reject(struct ca *ca, struct client_request *request, uint32_t send,
                    const struct attempt_refusal *refusal, struct span detail)
 {
@@ -108,6 +121,7 @@ bool stale_nodes_on_reply(struct ca *ca, struct client_request *request, uint32_
         bool has_other = has_other_node(ca, request, now);
         if (type == MESSAGE_PUT)
             return reply->type == MESSAGE_FAILED &&
+                   !has_other_history(ca, request, ca->nodes[slot].history) &&
                    on_write(ca, request, send, &reply->failed, has_other);
         bool is_local = !ca->options.linearizable || request->is_for_follower;
         if (is_read && is_local && on_read(ca, request, send, reply, has_other))

@@ -2,7 +2,8 @@
  * off from its cluster.
  *
  * Such a node marks its replies as stale. A read goes to the other nodes first, and accepts stale
- * data only if none of them serves it. A write fails as soon as all reachable nodes are cut off. */
+ * data only if none of them serves it. A write fails as soon as all reachable nodes are cut off,
+ * unless an unreachable node has another history. */
 #ifndef CLIENT_C_NODES_STALE_NODES_H
 #define CLIENT_C_NODES_STALE_NODES_H
 

@@ -26,6 +26,8 @@ const GROWTH_BYTES = 64 << 10;
 const APPEND_KEYS_MAX = 20000;
 /** If the file's confirmation time is more than this far in the future, the age of its state is unknown. */
 const CLOCK_SLACK_MS = 5000;
+/** Erasing old private values pauses this many times as long as a rewrite has taken. */
+const REST_FACTOR = 9;
 const SYMLINKS_MAX = 40;
 /** The name of the change header that marks a value as private, as it appears in Entry.fields. */
 const PRIVATE_MARK = "changeagent-private";
@@ -59,6 +61,9 @@ function checkRegular(stats: Stats | undefined): void {
 
 /** A file that this process has created. */
 class OwnFile {
+  /** True if appended records have replaced a private value. The file is rewritten from the time `eraseAt` on. */
+  mustErase = false;
+  eraseAt = 0;
   #length = 0;
   #lengthMax = 0;
   readonly #hash: Hash = createHash("sha256");
@@ -103,9 +108,12 @@ export class MirrorFile {
   readonly #closing = new AbortController();
   readonly #sweeper = setInterval(() => void removeAbandoned(this.path, ABANDONED_MS), ABANDONED_MS).unref();
   #own: OwnFile | undefined;
-  #previous: Snapshot | undefined;
-  /** The newest state, if it still has to be written, and the id at which its keys last changed. */
+  /** The newest state, and the id at which its keys last changed. `#due` is set while it still has to be written. */
+  #newest: (SavedState & { changedAt: number }) | undefined;
   #due: (SavedState & { changedAt: number }) | undefined;
+  /** True if one of `#keys` has or had a private value. */
+  #hasPrivate = false;
+  #eraser: NodeJS.Timeout | undefined;
   #changedAt = 0;
   /** The keys that have changed since the last write to our own file; undefined if the file must be rewritten. */
   #keys: Set<string> | undefined;
@@ -169,18 +177,25 @@ export class MirrorFile {
     // Appending leaves old values in the file, so rewrite the file if the old or the new value of a changed key is
     // marked private. The new value's mark matters because the old value may have been a secret that was not marked.
     const hasPrivate = (snapshot?: Snapshot): boolean => keys.some((key) => snapshot?.entry(key)?.fields.includes(PRIVATE_MARK));
-    if (keys.length > APPEND_KEYS_MAX || hasPrivate(this.#previous) || hasPrivate(state.snapshot)) this.#keys = undefined;
-    this.#previous = state.snapshot;
+    this.#hasPrivate ||= hasPrivate(this.#newest?.snapshot) || hasPrivate(state.snapshot);
+    if (keys.length > APPEND_KEYS_MAX) this.#keys = undefined;
     if (this.#keys) for (const key of keys) this.#keys.add(key);
-    this.#due = { ...state, changedAt: this.#changedAt };
+    this.#due = this.#newest = { ...state, changedAt: this.#changedAt };
     this.#writing ??= this.#run();
   }
 
+  #eraseIfDue(): void {
+    if (this.#own?.mustErase && this.#newest) this.save(this.#newest, []);
+  }
+
   async #run(): Promise<void> {
+    clearTimeout(this.#eraser);
     while (this.#due) {
       const state = this.#due, keys = this.#keys, isLast = this.#closing.signal.aborted;
+      if (this.#own) this.#own.mustErase ||= this.#hasPrivate;
       this.#due = undefined;
       this.#keys = new Set();
+      this.#hasPrivate = false;
       try {
         await this.#write(state, keys);
         await this.#pause(PAUSE_MS);
@@ -188,17 +203,20 @@ export class MirrorFile {
         const { code, message } = error as NodeJS.ErrnoException;
         this.warn(`cannot write the mirror file ${this.path}:`, `${code ?? message}; the mirror stays current in memory, ` +
           "but check that the directory exists, is writable and has free space");
-        await this.#release();
+        if (this.#own?.mustErase) this.#own.eraseAt = 0; // the next attempt rewrites the file
+        else await this.#release();
         if (!isLast) this.#due ??= state;
         await this.#pause(RETRY_MS);
       }
     }
     this.#writing = undefined;
+    if (this.#own?.mustErase) this.#eraser = setTimeout(() => this.#eraseIfDue(), this.#own.eraseAt - performance.now()).unref();
   }
 
   async #write(state: SavedState & { changedAt: number }, keys: Set<string> | undefined): Promise<void> {
     if (this.#own && !(await this.#own.isAt(this.path))) await this.#release();
-    if (this.#own && keys && !this.#own.isFull) {
+    const erases = this.#own?.mustErase && (performance.now() >= this.#own.eraseAt || this.#closing.signal.aborted);
+    if (this.#own && keys && !this.#own.isFull && !erases) {
       await this.#own.append([...keys].map((key) => [key, state.snapshot.entry(key)]), state);
       return;
     }
@@ -211,18 +229,22 @@ export class MirrorFile {
   }
 
   async #replace(state: SavedState): Promise<void> {
-    const temporary = temporaryPath(this.path);
-    await this.#release();
-    this.#own = new OwnFile(await open(temporary, "wx", 0o600), this.#prefix);
+    const temporary = temporaryPath(this.path), began = performance.now();
+    const own = new OwnFile(await open(temporary, "wx", 0o600), this.#prefix);
     try {
-      await this.#own.append(state.snapshot.stored(), state);
+      await own.append(state.snapshot.stored(), state);
       await rename(temporary, this.path);
-    } finally {
+    } catch (error) {
+      await own.handle.close().catch(() => {});
       await rm(temporary, { force: true });
+      throw error;
     }
+    await this.#release();
+    this.#own = own;
     this.#rejected = undefined;
     const directory = await open(dirname(this.path)).catch(() => undefined); // not every system can sync a directory
     await directory?.sync().catch(() => {}).finally(() => directory.close());
+    own.eraseAt = performance.now() + REST_FACTOR * (performance.now() - began);
   }
 
   #pause(ms: number): Promise<void> {
@@ -239,6 +261,8 @@ export class MirrorFile {
   async close(): Promise<void> {
     this.#closing.abort();
     clearInterval(this.#sweeper);
+    await this.#writing;
+    this.#eraseIfDue();
     await this.#writing;
     await this.#release();
   }

@@ -26,7 +26,7 @@ const REPLY: { [name: string]: Kind } = {
   history: "text", cursor: "text", cluster: "text", stream: "text", ack: "text", changes: "list", change: "map",
   next: "text or number", prev: "text or number", at_start: "flag", at_end: "flag", scanned_to: "number", count: "number",
   bytes: "number", exact: "flag", stale: "flag", head: "number", contact_ms: "number", parent: "text",
-  fork_id: "number", unmet: "number", current: "number", verbs: "list", consumers: "list", endpoints: "list",
+  fork_id: "number", fork_committed: "flag", unmet: "number", current: "number", verbs: "list", consumers: "list", endpoints: "list",
   reset: "flag", synced: "flag", resume: "bytes", earliest_id: "number", checkpoints: "list", wait_ms: "number",
   size: "number", offset: "number", data: "bytes", encoding: "text", encoded: "bytes", decoded_size: "number",
 };

@@ -47,6 +47,12 @@ export class StaleNodes {
     return nodes.some((node, slot) => (node.state === "answers" || (waits && node.state === "unknown")) && !request.tried?.has(slot));
   }
 
+  /** If so, the stale node may be retired, and says nothing about how soon the new site will be back. */
+  #hasOtherHistory(request: Request, staleSlot: number): boolean {
+    const { nodes } = this.engine, { history } = nodes[staleSlot]!;
+    return Boolean(history) && nodes.some((node, slot) => node.history && node.history !== history && !request.tried?.has(slot));
+  }
+
   /** Returns the reply to use, or undefined if the request must be sent to the same node again. */
   check(request: Request, send: number, slot: number, reply: Fields): Fields | undefined {
     const { verb, fields } = request, isStale = Boolean(reply.stale), isResult = !reply.retryable;
@@ -59,7 +65,7 @@ export class StaleNodes {
     if (isResult && !isStale) this.#sinceMs = undefined;
     if (!isRead) {
       const givesUp = isStale && reply.error === "E_NO_LEADER" && !hasOther && !request.attempt.isOpenWithout(send);
-      return givesUp ? { ...reply, retryable: false } : reply;
+      return givesUp && !this.#hasOtherHistory(request, slot) ? { ...reply, retryable: false } : reply;
     }
     if (isStale && (request.isForFollower || !fields.consistency)) {
       // A long poll is not retried on other nodes, because it has used up its time.

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import math
+import os
 import threading
 import time
 from typing import FrozenSet, Optional, Set
@@ -13,6 +14,7 @@ from ._sockets import clock_ms
 from ._state import Rows, State, Update
 
 PAUSE_S, BUSY_S, RETRY_S = 0.2, 0.05, 1.0  # the pauses after a write, after finding the file locked, and after an error
+REST_FACTOR = 9                            # erasing pauses this many times as long as a rewrite has taken
 LAST_TRIES = 40                            # attempts at the final save if the file is locked
 # The file records when a node last confirmed its data. If that time is more than this many seconds in the future, the
 # age of the data is treated as unknown.
@@ -31,11 +33,13 @@ class Saver:
         self._dirty: Set[str] = set()
         self._is_due = False
         self._must_erase = False          # the file may have a private value that is no longer current
+        self._rest_s = self._erase_at = 0.0  # the pause after a rewrite, and the end of the current one
+        self._inode = 0                   # changes when any process rewrites the file
         self._wake, self._stop = threading.Event(), threading.Event()
 
     def load(self) -> None:
         """Loads the file into the mirror's in-memory state. A missing or unusable file is ignored."""
-        update = Update(True)
+        update, began = Update(True), time.monotonic()
         try:
             header, update.written, has_private = self._file.load()
         except FileNotFoundError:
@@ -45,6 +49,7 @@ class Saver:
             return
         cursor, age = cursor_parse(header.cursor), time.time() - header.confirmed
         assert cursor is not None
+        self._rest_s = REST_FACTOR * (time.monotonic() - began)  # an estimate, for the rewrites of other processes
         with State.lock:
             self._state.publish(update, frozenset(), cursor.id, header.cursor)
             self._state.confirmed_ms = clock_ms() - max(age, 0) * 1000 if age > -CLOCK_SLACK_S else -math.inf
@@ -75,10 +80,18 @@ class Saver:
         behind = distance(found.cursor, self._state.cursor) or 0
         if behind <= 0 and found.length == found.rewritten:  # another process has rewritten the file
             self._must_erase = False
-        return self._must_erase and behind >= 0
+        return self._must_erase and behind >= 0 and (time.monotonic() >= self._erase_at or self._stop.is_set())
+
+    def _note_rewrite(self) -> None:
+        """Begins a pause if any process has rewritten the file, so that those which share it also share the pause."""
+        inode = os.stat(self.path).st_ino
+        if inode != self._inode:
+            self._inode, self._erase_at = inode, time.monotonic() + self._rest_s
 
     def _save(self, found: Optional[Header]) -> None:
-        state = self._state
+        state, began = self._state, time.monotonic()
+        if found is not None:
+            self._note_rewrite()
         with State.lock:
             header = Header(state.cursor, time.time() - (clock_ms() - state.confirmed_ms) / 1000)
             if found is not None and self._erases(found):
@@ -93,6 +106,8 @@ class Saver:
                 *({key: own[key] for key in keys if key in own} for own in state.rows))
         if found is None:
             self._file.rewrite(header, rows)
+            self._rest_s, self._inode = REST_FACTOR * (time.monotonic() - began), 0
+            self._note_rewrite()
         elif (distance(found.cursor, header.cursor) or 0) >= 0:
             confirmed = max(header.confirmed, found.confirmed if found.confirmed <= time.time() else -math.inf)
             self._file.append(found._replace(cursor=header.cursor, confirmed=confirmed), keys, rows)
@@ -124,11 +139,12 @@ class Saver:
         while not self._stop.is_set():
             if self._is_due:
                 self._stop.wait(self._try_to_save())
-            else:
-                self._wake.wait()
+            elif self._wake.wait(max(self._erase_at - time.monotonic(), PAUSE_S) if self._must_erase else None):
                 self._wake.clear()
+            else:
+                self._is_due = True
         for _ in range(LAST_TRIES):
-            if not self._is_due or self._try_to_save() != BUSY_S:
+            if not (self._is_due or self._must_erase) or self._try_to_save() != BUSY_S:
                 return
             time.sleep(BUSY_S)
 

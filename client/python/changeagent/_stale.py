@@ -54,6 +54,11 @@ class StaleNodes:
         states = (ANSWERS, UNKNOWN) if waits else (ANSWERS,)
         return any(node.state in states and slot not in request.tried for slot, node in enumerate(self._nodes))
 
+    def _has_other_history(self, request: Request, history: str) -> bool:
+        """If so, the stale node may be retired, and says nothing about how soon the new site will be back."""
+        return bool(history) and any(node.history not in ("", history) and slot not in request.tried
+                                     for slot, node in enumerate(self._nodes))
+
     def check(self, request: Request, send: int, slot: int, reply: Reply, now_ms: int) -> Optional[Reply]:
         """Returns the reply to use, or None if the request must be sent to the same node again."""
         is_read, is_stale, fields = request.verb in READS, bool(reply.get("stale")), request.fields
@@ -70,6 +75,7 @@ class StaleNodes:
         if not is_read:
             is_open = request.attempt.stays_open or bool(request.attempt.unsettled - {send})
             gives_up = is_stale and reply.get("error") == "E_NO_LEADER" and not has_other and not is_open
+            gives_up = gives_up and not self._has_other_history(request, self._nodes[slot].history)
             return {**reply, "retryable": False} if gives_up else reply
         if is_stale and (request.is_for_follower or not fields.get("consistency")):
             # A long poll is not retried on other nodes, because its waiting time is already spent.

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from kit.backups import backup, restore_in_place, restored
 from kit.commands import CHANGEAGENT, endpoints_of, run_merged
+from kit.connections import begin_at
 from kit.files import text_of
 from kit.gateway import EVENTS, Gateway, send
 from kit.harness import check, status, wait_for, wait_leader
@@ -129,17 +130,17 @@ def test_a_watch_that_resumes_at_a_restored_node_finds_the_others(sandbox):
     model.put(leader, [("app/a", b"moved on")])
     live = os.path.join(sandbox.dir, "live")
 
-    def sync(*nodes):
-        code, text = run_merged([CHANGEAGENT, "-e", endpoints_of(nodes), "sync", "app/",
-                                 live, "--once"])
+    def sync(endpoints):
+        code, text = run_merged([CHANGEAGENT, "-e", endpoints, "sync", "app/", live, "--once"])
         check(code == 0, text)
         return text_of(os.path.join(live, "a"))
-    sync(leader)
+    sync(endpoints_of([leader]))
     restore_in_place(sandbox, leader, saved)
     wait_leader(others)
-    check(all(sync(leader, *others) == "moved on" for _ in range(5)), "it went back to the backup")
+    begin_at([endpoints_of([leader])], [endpoints_of([node]) for node in others],
+             lambda endpoints: check(sync(endpoints) == "moved on", "it went back to the backup"))
     others[0].kill()
-    wait_for("the restored state", lambda: sync(leader, *others) == "backed up")
+    wait_for("the restored state", lambda: sync(endpoints_of([leader, *others])) == "backed up")
 
 
 def test_lasting_clients_wait_for_a_node_to_repair_its_data(sandbox):

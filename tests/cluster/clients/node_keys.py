@@ -1,7 +1,7 @@
 """Watches, filters by key, reads of the past, TTLs and prefix conditions in the Node library."""
 from kit.harness import wait_leader
 from kit.node_library import need_library, plain_node, run_functions
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import PREVIOUS, older_programs, other_release, start_with
 
 PROGRAM = "clients/node_keys.mjs"
 
@@ -15,6 +15,7 @@ def test_node_watch_gets_the_difference_after_a_trim(sandbox):
     run_functions(sandbox, PROGRAM, "resumesAfterATrim", api=plain_node(sandbox).places()["api"])
 
 
+@other_release
 def test_node_library_names_the_upgrade_and_finds_a_newer_node(sandbox):
     need_library()
     old, new = sandbox.cluster(count=2, start=False).nodes

@@ -7,7 +7,7 @@ from kit.harness import ROOT, load_module, long_only, tool, wait_for, wait_leade
 from kit.members import make_node
 from kit.node_library import need_library, plain_node, run_functions
 from kit.nodes import wait_level
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import PREVIOUS, older_programs, other_release, start_with
 
 
 def run(sandbox, *names, **settings):
@@ -43,6 +43,7 @@ def test_node_mirror_reports_a_marker_that_stays_for_a_minute(sandbox):
     run(sandbox, "reportsAMarkerThatStays", api=plain_node(sandbox).places()["api"], limit_ms=240000)
 
 
+@other_release
 def test_node_mirror_names_the_upgrade_of_older_servers(sandbox):
     need_library()
     nodes = sandbox.cluster(count=1, start=False).nodes

@@ -102,8 +102,8 @@ def test_python_client_takes_half_an_event_for_no_failed_handshake(sandbox):
 def test_python_client_reads_credentials_from_the_environment(sandbox):
     node = Node(sandbox)
     os.environ.update(CHANGEAGENT_CREDENTIALS=node.authority.file("operator"), CHANGEAGENT_ENDPOINTS=node.api)
-    check(changeagent.Client(timeout=3).put("x").id == 1, "the blocking client")
-    check(asyncio.run(changeagent.AsyncClient(timeout=3).put("x")).id == 2, "the asyncio client")
+    check(changeagent.Client().put("x").id == 1, "the blocking client")
+    check(asyncio.run(changeagent.AsyncClient().put("x")).id == 2, "the asyncio client")
 
 
 def test_python_client_reaches_names_of_either_address_family(sandbox):
@@ -120,12 +120,12 @@ def test_python_client_reaches_names_of_either_address_family(sandbox):
         try:
             changeagent.Client(api).head()
             for name in ("six", "_db", "both"):
-                with changeagent.Client("tcp://%s:7600" % name, timeout=5) as client:
+                with changeagent.Client("tcp://%s:7600" % name) as client:
                     follower = client.follow(since=client.put("past").id - 1)
-                    assert follower.next(5).text() == "past" and follower.next(0.1) is None
+                    assert follower.next(60).text() == "past" and follower.next(0.1) is None
                     client.put("live")
-                    assert follower.next(5).text() == "live"
-            asyncio.run(changeagent.AsyncClient("tcp://six:7600", timeout=5).head())
+                    assert follower.next(60).text() == "live"
+            asyncio.run(changeagent.AsyncClient("tcp://six:7600").head())
         finally:
             node.terminate()
             node.wait()

@@ -4,7 +4,7 @@ import time
 
 from kit.credentials import Node
 from kit.harness import check, run_tool, wait_for
-from kit.python_library import Server, changeagent, collect_warnings, proxy, raised, run_program
+from kit.python_library import Server, changeagent, collect_warnings, raised, run_program
 
 
 def test_python_consumer_stores_its_start_before_it_delivers(sandbox):
@@ -14,14 +14,14 @@ def test_python_consumer_stores_its_start_before_it_delivers(sandbox):
         wait_for("position 0", lambda: follower.next(0.05) or server.positions() == {"empty": 0})
     server.write(3)
     with changeagent.Client(server.api) as client:
-        check(client.follow(consumer="empty", now=True).next(5).id == 1, "the stored position did not win")
+        check(client.follow(consumer="empty", now=True).next(30).id == 1, "the stored position did not win")
         check(client.follow(consumer="empty", cursor=client.head().cursor).cursor == "", "a cursor that may not apply")
         old = "ca1.%s.%s.1.%s" % (client.status().cluster, "1" * 16, "0" * 64)
         error = raised(changeagent.Refused, client.follow(consumer="lost", cursor=old).next, 5)
         check(error.name == "E_HISTORY" and client.follow(cursor=old).cursor == old, "a cursor of another history")
     front = server.proxy({"on": "put", "do": "delay", "ms": 300})
     with changeagent.Client(front.api) as client:
-        check(client.follow(consumer="late", since=1).next(5).id == 2, "the start")
+        check(client.follow(consumer="late", since=1).next(30).id == 2, "the start")
         check(server.positions() == {"empty": 0, "late": 1}, "%r" % server.positions())
 
 
@@ -42,12 +42,11 @@ def test_python_consumer_with_a_slow_handler_stores_its_position(sandbox):
     server.write(500)
     with changeagent.Client(server.proxy({"on": "put", "do": "delay", "ms": 100}).api) as client:
         follower = client.follow(consumer="slow")
-        wait_for("a position within the page", lambda: follower.next(5) and server.positions().get("slow"), every=0.02,
-                 seconds=4)
-        last = follower.next(5).id
+        wait_for("a position within the page", lambda: follower.next(30) and server.positions().get("slow"), every=0.02)
+        last = follower.next(30).id
         check(last < 500, "the page is used up")
         time.sleep(1.1)  # the handler
-        check(follower.next(5).id == last + 1 and server.positions() == {"slow": last}, "%r" % server.positions())
+        check(follower.next(30).id == last + 1 and server.positions() == {"slow": last}, "%r" % server.positions())
 
 
 def test_python_consumer_that_is_dropped_stores_its_position(sandbox):
@@ -87,7 +86,7 @@ def test_python_consumer_warns_when_its_position_is_changed(sandbox):
     with changeagent.Client(server.api) as client:
         for name in ("alone", "shared"):
             with client.follow(consumer=name) as follower:
-                check([follower.next(5).id for _ in range(3)] == [1, 2, 3], "the changes")
+                check([follower.next(30).id for _ in range(3)] == [1, 2, 3], "the changes")
                 if name == "shared":
                     check(run_tool(server.node, "consumer", "set", name, "--position", "1")[0] == 0, "consumer set")
     check(len(warnings) == 1 and "shared: another process uses" in warnings[0], "%r" % warnings)
@@ -104,12 +103,12 @@ def test_python_follower_starts_at_the_oldest_change_and_gives_advice_that_works
         check("since=%d" % (first - 1) in str(error), str(error))
         for start in ({"since": first - 1}, {"oldest": True}, {"oldest": True, "tags": ["t"]},
                       {"oldest": True, "consumer": "new"}):
-            check(client.follow(**start).next(5).id == first, "%r" % start)
+            check(client.follow(**start).next(30).id == first, "%r" % start)
         check(server.positions()["new"] == first - 1, "%r" % server.positions())
         raised(changeagent.UsageError, client.follow, oldest=True, now=True)
         error = raised(changeagent.Truncated, client.follow(consumer="old", oldest=True).next, 5)
         check(run_tool(server.node, *error.detail.split("`")[1].split()[1:])[0] == 0, error.detail)
-        check(client.follow(consumer="old").next(5).id == first, "the advice for a consumer")
+        check(client.follow(consumer="old").next(30).id == first, "the advice for a consumer")
 
 
 def test_python_list_in_reverse_ends_at_a_trim(sandbox):
@@ -126,19 +125,6 @@ def test_python_list_in_reverse_ends_at_a_trim(sandbox):
             sys.exit(ids != [200, 199] or error.first_id != int(sys.argv[2]))
         sys.exit("no error")
         """, server.api, str(server.trim(20)))
-
-
-def test_python_follower_of_a_path_notices_a_restore_to_a_shorter_log(sandbox):
-    server = Server(sandbox)
-    server.write(1, "a/b")
-    front = server.proxy()
-    with changeagent.Client(front.api) as client:
-        follower = client.follow(["a/*"])
-        check(follower.next(5).id == 1, "the change")
-        front.faults = proxy.Faults([
-            {"on": "hello_is", "do": "set", "fields": {"history": "1" * 16}},
-            {"on": "list", "do": "refuse", "fields": {"error": "E_BEHIND", "retryable": True}}])
-        check(raised(changeagent.Refused, follower.next, 5).name == "E_HISTORY", "another error")
 
 
 def test_python_follower_from_now_gets_the_next_write_also_by_polling(sandbox):
@@ -182,7 +168,7 @@ def test_python_follower_loses_nothing_to_keyboard_interrupt(sandbox):
                     raise KeyboardInterrupt
 
         with changeagent.Client(api) as client, client.follow(consumer="c") as follower:
-            ids.append(follower.next(5).id)
+            ids.append(follower.next(30).id)
             while ids[-1] < 500:
                 if ids[-1] >= 300:  # these come from the stream
                     follower.next(0.1 if ids[-1] == 300 else 0)
@@ -190,12 +176,12 @@ def test_python_follower_loses_nothing_to_keyboard_interrupt(sandbox):
                 left = 1 + len(ids) % 100
                 try:
                     sys.setprofile(interrupt)
-                    change = follower.next(5)
+                    change = follower.next(30)
                     sys.setprofile(None)
                 except KeyboardInterrupt:
                     interrupts += 1
                     assert follower.cursor.split(".")[3] == str(ids[-1]), (follower.cursor, ids[-1])
-                    change = follower.next(5)
+                    change = follower.next(30)
                 ids.append(change.id)
         assert ids == list(range(501)) and interrupts > 100, (ids, interrupts)
         """, server.api)

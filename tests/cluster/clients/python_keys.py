@@ -4,7 +4,7 @@ import datetime
 
 from kit.harness import check, wait_for, wait_leader
 from kit.python_library import Server, changeagent, raised
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import PREVIOUS, older_programs, other_release, start_with
 
 Change, Expect = changeagent.Change, changeagent.Expect
 
@@ -111,6 +111,7 @@ def test_python_rejects_bad_arguments_about_keys():
             check(word in error.detail, "%r: %s" % (options, error))
 
 
+@other_release
 def test_python_reads_by_key_only_from_upgraded_nodes(sandbox):
     programs, cluster = older_programs(PREVIOUS), sandbox.cluster(start=False)
     start_with(programs, cluster.nodes)

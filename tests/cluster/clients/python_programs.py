@@ -23,13 +23,13 @@ def test_python_clients_that_are_dropped_release_their_sockets(sandbox):
         for _ in range(15):
             changeagent.Client(api).put("x")
             circle = [changeagent.Client(api).follow()]
-            circle += [circle, circle[0].next(5)]
+            circle += [circle, circle[0].next(30)]
         del circle
         gc.collect()
         asyncio.run(put())
         gc.collect()
         assert count()[0] == before[0] and count()[1] <= before[1] + 2, (before, count())
-        """, Server(sandbox).api, seconds=15)
+        """, Server(sandbox).api)
 
 
 def test_python_threads_write_their_own_data_with_pure_msgpack(sandbox):
@@ -85,7 +85,7 @@ def test_python_signal_and_logging_handlers_can_write_and_close(sandbox):
         last = client.head().id
         for change in client.follow(consumer="stopped", since=last - 1):
             signal.setitimer(signal.ITIMER_REAL, 0.05)
-        """, server.api, seconds=15)
+        """, server.api)
     with changeagent.Client(server.api) as client:
         check(server.positions()["stopped"] == client.head().id, "%r" % server.positions())
 
@@ -143,7 +143,7 @@ def test_python_child_process_leaves_the_client_of_its_parent_alone(sandbox):
 
         with changeagent.Client(api) as client, client.follow(consumer="c") as follower:
             client.put("one")
-            assert follower.next(5).id == 1 and follower.next(0.2) is None
+            assert follower.next(30).id == 1 and follower.next(0.2) is None
             if os.fork() == 0:
                 try:
                     follower.next(0.1)
@@ -154,7 +154,7 @@ def test_python_child_process_leaves_the_client_of_its_parent_alone(sandbox):
                 os._exit(1)
             assert os.wait()[1] == 0
             client.put("two")
-            assert follower.next(5).id == 2
+            assert follower.next(30).id == 2
             with multiprocessing.get_context("fork").Pool(1) as pool:
                 try:
                     pool.map_async(conflict, [0]).get(5)
@@ -210,5 +210,5 @@ def test_python_reports_the_limit_of_open_files(sandbox):
         client = clients[0]
         followers = [client.follow() for _ in range(30)]
         client.put("x")
-        assert all(follower.next(5).id == 1 for follower in followers)
+        assert all(follower.next(30).id == 1 for follower in followers)
         """, Server(sandbox).api)

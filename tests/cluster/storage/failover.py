@@ -4,15 +4,17 @@ import os
 import re
 import shutil
 import sys
+import tempfile
 import textwrap
 
 from kit.commands import CHANGEAGENT
+from kit.connections import begin_at
 from kit.files import read_text, write_file
 from kit.gateway import Gateway
 from kit.harness import ROOT, Sandbox, check, long_only, must_stay, wait_for
 from kit.node_library import NODE_LIBRARY, need_library
 from kit.python_library import LIBRARY
-from kit.releases import LEVEL7, older_programs
+from kit.releases import LEVEL7, older_programs, other_release
 from kit.sites import VOTERS, Sites
 from kit.sync import read_tree
 
@@ -90,9 +92,12 @@ def check_commands(sites: Sites, program: str, label: str) -> None:
     for count in range(3):
         write_file(source + "/file", str(count))
         sites.run("publish", source, label + "/", program=program)
-        sites.run("sync", "app/", "%s/../%s-%d" % (source, label, count), "--once", program=program)
-        files = read_tree("%s-%d/" % (source, count))
-        check(sorted(files) == ["a", "b"], "a new machine has %r" % files)
+
+    def sync_new_machine(endpoints: str) -> None:
+        live = tempfile.mkdtemp(dir=sites.sandbox.dir) + "/live"
+        sites.run("sync", "app/", live, "--once", "-e", endpoints, program=program)
+        check(sorted(read_tree(live + "/")) == ["a", "b"], "a new machine has %r" % read_tree(live + "/"))
+    begin_at([sites.endpoint(name) for name in VOTERS], [sites.endpoint("n4")], sync_new_machine)
     check(sites.keys("n4") == before + [label + "/file"] * 3, "n4 has %r" % sites.keys("n4"))
     for words in ["follow", "--since", "1", "-n", "1"], ["scan", "--prefix", "app/"], ["get", "2"]:
         check("app/b" in sites.run(*words, "-o", "ndjson", program=program).stdout, "%r reads the old site" % words)
@@ -224,6 +229,7 @@ def test_a_node_is_not_forced_while_its_cluster_has_a_leader(sandbox: Sandbox) -
     check("has begun" in sites.run(*force).stdout, "a leader without a majority prevents the failover")
 
 
+@other_release
 def test_clients_of_level_7_move_to_the_new_site(sandbox: Sandbox) -> None:
     program = os.path.join(older_programs(LEVEL7), "changeagent")
     sites = with_replica(sandbox)
