@@ -23,7 +23,7 @@ static int compare(const void *a, const void *b)
     return one->id < other->id ? -1 : one->id > other->id;
 }
 
-uint64_t batch_choose(const struct batch_row *rows, uint32_t count, bool only_one,
+uint64_t batch_choose(const struct batch_row *rows, uint32_t count, uint32_t transactions_max,
                       struct batch *batch)
 {
     struct batch_row sorted[BATCH_ROWS_MAX];
@@ -39,8 +39,8 @@ uint64_t batch_choose(const struct batch_row *rows, uint32_t count, bool only_on
     for (uint32_t i = 0; i < count && sorted[i].last_id <= end; i++) {
         batch->transactions += sorted[i].xid != previous;
         previous = sorted[i].xid;
-        if (only_one && batch->transactions > 1) {
-            batch->transactions = 1;
+        if (batch->transactions > transactions_max) {
+            batch->transactions = transactions_max;
             break;
         }
         batch->ids[batch->count++] = sorted[i].id;

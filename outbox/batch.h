@@ -31,14 +31,14 @@ struct batch {
     uint64_t unfinished;
 };
 
-/* Fills `batch` from the first rows of the outbox, which must be sorted by id. With `only_one`,
- * takes a single transaction. Returns 0, unless the leading rows that fit into one put contain no
- * complete transaction.
+/* Fills `batch` from the first rows of the outbox, which must be sorted by id. Takes at most
+ * `transactions_max` transactions. Returns 0, unless the leading rows that fit into one put contain
+ * no complete transaction.
  *
  * In that case, leaves the batch empty and returns an xid: among the transactions of those rows,
  * the one with the lowest `last_id`. The caller must first send any transactions that end earlier,
  * and then use batch_take_alone for the returned transaction. */
-uint64_t batch_choose(const struct batch_row *rows, uint32_t count, bool only_one,
+uint64_t batch_choose(const struct batch_row *rows, uint32_t count, uint32_t transactions_max,
                       struct batch *batch);
 
 /* Fills `batch` with as many rows of a single transaction as fit into one put. */

@@ -60,15 +60,20 @@ static enum err run_text(struct database *database, const char *sql)
     return take_result(database, PQexec(database->connection, sql));
 }
 
+enum err database_run(struct database *database, const char *sql, int count,
+                      const char *const *values)
+{
+    return take_result(database,
+                       PQexecParams(database->connection, sql, count, NULL, values, NULL, NULL, 1));
+}
+
 static enum err run(struct database *database, enum statement statement, int count,
                     const char *const *values)
 {
-    PGconn *connection = database->connection;
     if (database->is_pooled)
-        return take_result(database, PQexecParams(connection, texts[statement], count, NULL, values,
-                                                  NULL, NULL, 1));
-    return take_result(database,
-                       PQexecPrepared(connection, names[statement], count, values, NULL, NULL, 1));
+        return database_run(database, texts[statement], count, values);
+    return take_result(database, PQexecPrepared(database->connection, names[statement], count,
+                                                values, NULL, NULL, 1));
 }
 
 static enum err run_with(struct database *database, enum statement statement, uint64_t number)
@@ -203,7 +208,7 @@ static enum err recheck_passed_rows(struct database *database)
 /* Begins a transaction and takes the relay's advisory locks, or returns ERR_LOCKED. The locks are
  * requested in every transaction, because one lock is identified by a table oid, which changes when
  * the database is restored. */
-static enum err begin(struct database *database)
+enum err database_begin(struct database *database)
 {
     enum { LOCKED, RELAY_OID, FILENODE, SERVER_START, SNAPSHOT };
     bool is_pooled = database->is_pooled;
@@ -276,11 +281,51 @@ static enum err write_note(struct database *database, const struct noted_put *pu
                (const char *const[]){txid, born, ids, unfinished});
 }
 
+/* ---- the cursor of the last put -------------------------------------------------------------- */
+
+enum err database_read_sent(struct database *database)
+{
+    struct ledger *ledger = &database->ledger;
+    if (!ledger->has_columns)
+        return ERR_NONE;
+    TRY(database_run(database, READ_SENT, 0, NULL));
+    bool has_row = PQntuples(database->result) == 1;
+    snprintf(ledger->sent, sizeof ledger->sent, "%s",
+             has_row ? PQgetvalue(database->result, 0, 0) : "");
+    ledger->is_lost = has_row && !PQgetisnull(database->result, 0, 1);
+    ledger->shared_id = has_row ? database_number(database->result, 0, 1) : 0;
+    return ERR_NONE;
+}
+
+static bool is_other_history(const char *one, const char *other)
+{
+    struct cursor a, b;
+    return cursor_parse(SPAN_TEXT(one), &a) == ERR_NONE &&
+           cursor_parse(SPAN_TEXT(other), &b) == ERR_NONE && a.history != b.history;
+}
+
+static enum err write_sent(struct database *database, const char *cursor, const char *ids)
+{
+    struct ledger *ledger = &database->ledger;
+    TRY(database_read_sent(database));
+    if (is_other_history(ledger->sent, cursor) &&
+        (strcmp(ledger->waiting, cursor) != 0 || strcmp(ledger->sent, ledger->judged) != 0)) {
+        snprintf(ledger->waiting, sizeof ledger->waiting, "%s", cursor);
+        ledger->judged[0] = '\0';
+        TRY(database_run(database, "ROLLBACK", 0, NULL));
+        return ERR_HISTORY;
+    }
+    if (ledger->has_columns)
+        TRY(database_run(database, WRITE_SENT, 1, &cursor));
+    snprintf(ledger->sent, sizeof ledger->sent, "%s", cursor);
+    return ledger->may_park ? database_run(database, SUPERSEDE, 1, &ids) : ERR_NONE;
+}
+
 /* ---- the rows ------------------------------------------------------------------------------ */
 
 enum err database_has_rows(struct database *database, bool *has)
 {
-    TRY(begin(database));
+    TRY(database_begin(database));
     TRY(run_where(database, STATEMENT_HAS_ROWS));
     *has = result_flag(database);
     if (!*has) {
@@ -310,7 +355,7 @@ static enum err choose_alone(struct database *database, uint64_t xid, struct bat
     return ERR_NONE;
 }
 
-static enum err choose(struct database *database, bool only_one, struct batch *batch)
+static enum err choose(struct database *database, uint32_t transactions_max, struct batch *batch)
 {
     struct batch_row rows[BATCH_ROWS_MAX];
     if (batch->unfinished != 0) {
@@ -325,7 +370,7 @@ static enum err choose(struct database *database, bool only_one, struct batch *b
      * transaction. Transaction `alone` may depend on other transactions whose rows have not been
      * fetched yet. Therefore, first send the transactions whose last row precedes the last row of
      * `alone`. Only if there is no such transaction is `alone` sent, in a put of its own. */
-    for (uint64_t alone; (alone = batch_choose(rows, count, only_one, batch)) != 0;) {
+    for (uint64_t alone; (alone = batch_choose(rows, count, transactions_max, batch)) != 0;) {
         TRY(run_with(database, STATEMENT_ROWS_ENDING_BEFORE, alone));
         count = copy_rows(database, rows);
         if (count == 0)
@@ -334,11 +379,14 @@ static enum err choose(struct database *database, bool only_one, struct batch *b
     return ERR_NONE;
 }
 
-static enum err remove_rows(struct database *database, const struct noted_put *put)
+/* `is_noted` is false if another relay has removed the rows already. */
+static enum err remove_rows(struct database *database, const struct noted_put *put, bool is_noted)
 {
     char ids[IDS_TEXT_MAX], xids[IDS_TEXT_MAX];
     print_array(put->batch.ids, put->batch.count, ids);
     print_array(put->xids, put->batch.count, xids);
+    if (is_noted)
+        TRY(write_sent(database, put->cursor, ids));
     return run(database, STATEMENT_REMOVE, 2, (const char *const[]){ids, xids});
 }
 
@@ -357,18 +405,18 @@ static enum err read_rows(struct database *database, struct noted_put *put)
     return ERR_NONE;
 }
 
-enum err database_next(struct database *database, const struct ca_write *write, bool only_one,
-                       struct noted_put *put)
+enum err database_next(struct database *database, const struct ca_write *write,
+                       uint32_t transactions_max, struct noted_put *put)
 {
     struct noted_put next;
-    TRY(begin(database));
-    if (put->arrived)
-        TRY(remove_rows(database, put));
+    TRY(database_begin(database));
     TRY(read_note(database, &next));
-    if (next.batch.count == 0 ||
-        memcmp(next.write.txid, put->write.txid, sizeof write->txid) == 0) {
+    bool is_noted = memcmp(next.write.txid, put->write.txid, sizeof write->txid) == 0;
+    if (put->cursor[0] != '\0')
+        TRY(remove_rows(database, put, is_noted));
+    if (next.batch.count == 0 || is_noted) {
         next.write = *write;
-        TRY(choose(database, only_one, &next.batch));
+        TRY(choose(database, transactions_max, &next.batch));
     }
     /* Record the put in changeagent.relay even if another relay has already recorded it, because
      * that relay's commit may not have reached the PostgreSQL standby yet. */
@@ -378,4 +426,15 @@ enum err database_next(struct database *database, const struct ca_write *write, 
     database->failure[0] = '\0';
     *put = next;
     return ERR_NONE;
+}
+
+uint64_t noted_put_only_xid(const struct noted_put *put)
+{
+    uint64_t xid = 0;
+    for (uint32_t i = 0; i < put->batch.count; i++) {
+        if (xid != 0 && put->xids[i] != 0 && put->xids[i] != xid)
+            return 0;
+        xid = max_u64(xid, put->xids[i]);
+    }
+    return xid;
 }

@@ -10,8 +10,20 @@
 #include "common/bytes.h"
 #include "common/err.h"
 #include "outbox/batch.h"
+#include "protocol/log/cursor.h"
 
 #include <libpq-fe.h>
+
+/* See ledger.h. */
+struct ledger {
+    bool is_known, has_columns, may_park; /* what the schema and the grants allow */
+    char sent[CURSOR_TEXT_MAX]; /* the cursor of the last put whose rows were removed, or empty */
+    /* `waiting` is a cursor of another history that is to replace `sent`. It may do so once a later
+     * review has judged `sent`, which is then copied to `judged`. */
+    char waiting[CURSOR_TEXT_MAX], judged[CURSOR_TEXT_MAX];
+    bool is_lost;               /* the changes after `shared_id` may be lost */
+    uint64_t shared_id, parked; /* `parked` does not count rows that are superseded */
+};
 
 struct database {
     PGconn *connection;
@@ -33,6 +45,7 @@ struct database {
     uint64_t filenode, server_start;
     struct bytes snapshot; /* taken at the start of the current transaction */
     uint64_t recheck_at_ms;
+    struct ledger ledger;
     char failure[256]; /* the last error message, kept so that it is not logged every second */
 };
 
@@ -44,8 +57,11 @@ struct noted_put {
     /* The xids of the rows that were read, in the order of batch.ids; 0 if the row was missing. An
      * id alone does not identify a row, because TRUNCATE can restart the sequence. */
     uint64_t xids[BATCH_ROWS_MAX];
-    bool arrived; /* set by the caller once the put is in the log */
+    char cursor[CURSOR_TEXT_MAX]; /* set by the caller once the put is in the log; else empty */
 };
+
+/* Returns the xid of the rows, or 0 if they belong to several transactions. */
+uint64_t noted_put_only_xid(const struct noted_put *put);
 
 /* Connects with the libpq connection string `postgres`. On failure, logs the details and returns
  * ERR_CLOSED. */
@@ -60,14 +76,23 @@ MUST_USE enum err database_has_rows(struct database *database, bool *has);
 
 /* Replaces `put`, whose outcome must be known, with the next put, and reads the new put's rows into
  * database->rows. One database transaction removes the old put's rows if they reached the log,
- * chooses the next rows, and records them under the write id `write`. With `only_one`, the chosen
- * rows all come from a single application transaction.
+ * chooses the next rows, and records them under the write id `write`. The chosen rows come from
+ * at most `transactions_max` application transactions.
  *
  * If another relay or an earlier process has already recorded a put, that put is returned instead,
  * and database->rows omits any rows that have since been deleted. After an error, `put` is
- * unchanged. */
+ * unchanged. ERR_HISTORY means that the cursor of the old put would replace one of another history,
+ * which has not been judged yet (ledger.h). */
 MUST_USE enum err database_next(struct database *database, const struct ca_write *write,
-                                bool only_one, struct noted_put *put);
+                                uint32_t transactions_max, struct noted_put *put);
+
+/* For ledger.h. `database_begin` starts a transaction, with the errors above. `database_run` runs a
+ * statement that is not prepared, and leaves its binary result in database->result.
+ * `database_read_sent` reads the columns `sent` and `lost` into database->ledger. */
+MUST_USE enum err database_read_sent(struct database *database);
+MUST_USE enum err database_begin(struct database *database);
+MUST_USE enum err database_run(struct database *database, const char *sql, int count,
+                               const char *const *values);
 
 /* Returns an 8-byte field of a binary result as a number, or 0 if the field has another size. */
 uint64_t database_number(const PGresult *result, int row, int column);

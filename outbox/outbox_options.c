@@ -14,6 +14,9 @@ const struct option outbox_option_table[] = {
     OPTION("poll_ms", poll_ms, OPTION_U64, "50", 10, 10000,
            "interval between checks for new rows; the relay does not pause while many rows are "
            "waiting"),
+    OPTION("on_rejection", on_rejection, OPTION_TEXT, "wait", 0, 0,
+           "what to do with a transaction that a validator rejects: wait, which stops all later "
+           "rows, or park, which moves its rows to changeagent.rejected"),
     OPTION_END,
 };
 
@@ -61,5 +64,8 @@ static enum err check_client(struct client_config *client)
 enum err outbox_options_check(struct outbox_options *options)
 {
     TRY(check_postgres(options->postgres));
+    options->parks = strcmp(options->on_rejection, "park") == 0;
+    if (!options->parks && strcmp(options->on_rejection, "wait") != 0)
+        return refuse("on_rejection", "must be wait or park");
     return check_client(&options->client);
 }

@@ -6,7 +6,8 @@
 
 struct outbox_options {
     struct client_config client;
-    const char *postgres;
+    const char *postgres, *on_rejection;
+    bool parks; /* from `on_rejection` */
     uint64_t poll_ms;
 };
 

@@ -1,6 +1,7 @@
 #include "outbox/put_outcome.h"
 
 #include "common/log.h"
+#include "common/text.h"
 
 #include <stdio.h>
 
@@ -13,6 +14,12 @@ static bool is_passing(const struct ca_error *error)
         if (strcmp(error->name, names[i]) == 0)
             return true;
     return false;
+}
+
+static enum put_outcome arrive(struct noted_put *put, const char *cursor)
+{
+    span_to_string(put->cursor, sizeof put->cursor, SPAN_TEXT(cursor));
+    return PUT_ARRIVED;
 }
 
 static bool has_id(const struct ca_row *row, const char *id)
@@ -35,7 +42,7 @@ static bool is_same(const struct ca_row *row, const struct ca_change *change, co
 
 /* Determines the outcome of a put by searching the log, because the cluster keeps outcomes only for
  * a week. A put is atomic, so it is enough to look for its first change. */
-static enum put_outcome search_log(struct ca *ca, const struct noted_put *put,
+static enum put_outcome search_log(struct ca *ca, struct noted_put *put,
                                    const struct ca_change *first, struct ca_error *error)
 {
     struct ca_query query = {.since_time = put->write.born, .headers_only = true, .limit = 10000};
@@ -60,35 +67,39 @@ static enum put_outcome search_log(struct ca *ca, const struct noted_put *put,
         query.since_time = 0;
         ca_page_close(page);
     }
-    return outcome;
+    return outcome == PUT_ARRIVED ? arrive(put, cursor) : outcome;
 }
 
 /* Asks the cluster for the outcome of a put, and aborts the put if it is not in the log. Aborting
  * ensures that an earlier attempt that is still in flight cannot take effect later. */
-static enum put_outcome settle(struct ca *ca, const struct noted_put *put,
+static enum put_outcome settle(struct ca *ca, struct noted_put *put,
                                const struct outbox_changes *changes, struct ca_error *error)
 {
-    enum ca_code code = ca_outcome(ca, &put->write, true, NULL);
+    struct ca_result result;
+    enum ca_code code = ca_outcome(ca, &put->write, true, &result);
     if (code == CA_OK)
-        return PUT_ARRIVED;
+        return arrive(put, result.cursor);
+    const char *name = ca_last_error(ca)->name;
+    bool is_settled = strcmp(name, "E_ABORTED") == 0 || strcmp(name, "E_REJECTED") == 0;
     if (code != CA_OPEN)
-        return PUT_REFUSED;
-    if (strcmp(ca_last_error(ca)->name, "E_OUTCOME_EXPIRED") != 0)
+        return is_settled && strcmp(error->name, "E_REJECTED") == 0 ? PUT_REJECTED : PUT_REFUSED;
+    if (strcmp(name, "E_OUTCOME_EXPIRED") != 0)
         return PUT_OPEN;
     /* The cluster no longer remembers the outcome, so search the log. If all rows of the put have
      * been deleted from the outbox, skip the search: there is nothing to remove or to resend. */
     return changes->count > 0 ? search_log(ca, put, &changes->at[0], error) : PUT_REFUSED;
 }
 
-enum put_outcome put_send(struct ca *ca, const struct noted_put *put,
+enum put_outcome put_send(struct ca *ca, struct noted_put *put,
                           const struct outbox_changes *changes, struct ca_error *error)
 {
     if (changes->count == 0) { /* all rows of the put were deleted from the outbox */
         *error = (struct ca_error){.code = CA_REFUSED, .name = "E_ABORTED"};
         return settle(ca, put, changes, error);
     }
-    if (ca_put_named(ca, &put->write, changes->at, changes->count, NULL) == CA_OK)
-        return PUT_ARRIVED;
+    struct ca_result result;
+    if (ca_put_named(ca, &put->write, changes->at, changes->count, &result) == CA_OK)
+        return arrive(put, result.cursor);
     *error = *ca_last_error(ca);
     return is_passing(error) ? PUT_OPEN : settle(ca, put, changes, error);
 }

@@ -7,14 +7,15 @@
 
 enum put_outcome {
     PUT_ARRIVED,
-    PUT_REFUSED, /* the put is not in the log, and never will be under this write id */
-    PUT_OPEN,    /* the outcome is not known yet; send the put again later */
-    PUT_LOST,    /* the outcome can no longer be determined */
+    PUT_REFUSED,  /* the put is not in the log, and never will be under this write id */
+    PUT_REJECTED, /* the same, because a validator has rejected it */
+    PUT_OPEN,     /* the outcome is not known yet; send the put again later */
+    PUT_LOST,     /* the outcome can no longer be determined */
 };
 
-/* Sends a put, which an earlier process may already have sent, and returns its outcome. For any
- * outcome other than PUT_ARRIVED, `error` holds the reason. */
-enum put_outcome put_send(struct ca *ca, const struct noted_put *put,
+/* Sends a put, which an earlier process may already have sent, and returns its outcome. For
+ * PUT_ARRIVED, it sets put->cursor. For any other outcome, `error` holds the reason. */
+enum put_outcome put_send(struct ca *ca, struct noted_put *put,
                           const struct outbox_changes *changes, struct ca_error *error);
 
 #endif

@@ -3,9 +3,11 @@
 #include "client/private.h"
 #include "common/log.h"
 #include "common/service.h"
+#include "outbox/ledger.h"
 #include "outbox/outbox_options.h"
 #include "outbox/outbox_schema.h"
 #include "outbox/put_outcome.h"
+#include "outbox/review.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -21,11 +23,12 @@ struct relay {
     struct ca *ca;
     struct noted_put put; /* the most recent put; empty if there were no rows */
     struct outbox_changes changes;
-    /* After the log rejects a put with several transactions, they are retried one transaction per
-     * put. This is the number of rows that remain to be retried in that way. */
-    uint32_t one_by_one;
+    /* For the next put. It is halved when the log rejects several transactions together, until the
+     * cause is alone, and doubled when a put arrives. */
+    uint32_t transactions_max;
     char waits_for[64]; /* the event that note_wait logged last */
     uint64_t stuck_id;  /* the first row of the transaction that the log rejects, or 0 */
+    struct review review;
 };
 
 static void pause_ms(uint64_t ms)
@@ -64,6 +67,7 @@ static void report_stuck(struct relay *relay, const struct ca_error *error)
                           "necessarily the first; correct or delete that row, or change "
                           "what rejects it; the relay retries every 5 s"));
     relay->stuck_id = batch->ids[0];
+    review_set_stuck(&relay->review, relay->put.xids[0], error->name);
     pause_ms(STUCK_MS);
 }
 
@@ -72,43 +76,68 @@ static void on_refused(struct relay *relay, const struct ca_error *error)
     const struct batch *batch = &relay->put.batch;
     bool is_aborted = strcmp(error->name, "E_ABORTED") == 0;
     if (batch->transactions > 1)
-        relay->one_by_one = batch->count;
+        relay->transactions_max = batch->transactions / 2;
     /* Do not report an aborted put as stuck. Its rows may be valid, because an earlier relay
      * process may have aborted the put only in order to choose other rows. */
     else if (!is_aborted)
         report_stuck(relay, error);
 }
 
-static void on_arrived(struct relay *relay)
+static void end_stuck(struct relay *relay)
 {
-    uint32_t count = relay->put.batch.count;
-    relay->one_by_one -= count < relay->one_by_one ? count : relay->one_by_one;
+    relay->stuck_id = 0;
+    review_set_stuck(&relay->review, 0, "");
+}
+
+/* The rows of the put have arrived, or were parked. */
+static void on_done(struct relay *relay)
+{
     if (relay->stuck_id != 0)
         log_info("outbox_resumed", kv_u64("id", relay->put.batch.ids[0]));
-    relay->stuck_id = 0;
+    end_stuck(relay);
     note_wait(relay, WORKS, "");
 }
 
-/* Sends relay->put, and retries until its outcome is known or can no longer be determined. Returns
- * true if the put reached the log. */
-static bool send_noted(struct relay *relay, enum put_outcome *outcome)
+static enum err park(struct relay *relay, const struct ca_error *error)
+{
+    uint64_t count;
+    TRY(ledger_park(&relay->database, &relay->put, error->detail, &count));
+    if (count > 0)
+        log_warn("outbox_parked", kv_u64("xid", noted_put_only_xid(&relay->put)),
+                 kv_u64("rows", count), kv_text("detail", error->detail));
+    on_done(relay);
+    relay->put = (struct noted_put){0};
+    return ERR_NONE;
+}
+
+/* Sends relay->put, and retries until its outcome is known. Returns ERR_NOT_FOUND if it can no
+ * longer be determined. */
+static enum err send_noted(struct relay *relay)
 {
     struct ca_error error = {0};
-    while ((*outcome = put_send(relay->ca, &relay->put, &relay->changes, &error)) == PUT_OPEN) {
+    enum put_outcome outcome;
+    while ((outcome = put_send(relay->ca, &relay->put, &relay->changes, &error)) == PUT_OPEN) {
         note_wait(relay, "log_waits", error.detail);
+        /* The cluster may be up, and wait for a validator that is down. */
+        review_set_stuck(&relay->review, relay->put.xids[0], error.name);
+        review_report(&relay->review, &relay->database, relay->ca);
         pause_ms(RETRY_MS);
     }
-    if (*outcome == PUT_ARRIVED)
-        on_arrived(relay);
-    else if (*outcome == PUT_REFUSED)
+    if (outcome == PUT_REJECTED && relay->options.parks && noted_put_only_xid(&relay->put) != 0)
+        return park(relay, &error);
+    if (outcome == PUT_ARRIVED) {
+        relay->transactions_max = (uint32_t)min_u64(2ull * relay->transactions_max, BATCH_ROWS_MAX);
+        on_done(relay);
+    } else if (outcome != PUT_LOST) {
         on_refused(relay, &error);
-    else
+    } else {
         log_error("outbox_outcome_lost", kv_u64("id", relay->put.batch.ids[0]),
                   kv_text("error", error.name),
                   kv_text("advice", "the log was trimmed past this put: check whether consumers "
                                     "received it; delete its rows if they did; then empty ids in "
                                     "changeagent.relay, and start the relay again"));
-    return *outcome == PUT_ARRIVED;
+    }
+    return outcome == PUT_LOST ? ERR_NOT_FOUND : ERR_NONE;
 }
 
 /* ---- the loop ------------------------------------------------------------------------------ */
@@ -127,18 +156,21 @@ static void new_write(struct relay *relay, struct ca_write *write)
 static bool is_behind(const struct relay *relay)
 {
     const struct batch *batch = &relay->put.batch;
-    return batch->count >= BATCH_ROWS_MAX / 2 || batch->unfinished != 0 || relay->one_by_one > 0;
+    return batch->count >= BATCH_ROWS_MAX / 2 || batch->unfinished != 0 ||
+           2 * batch->transactions >= relay->transactions_max;
 }
 
 /* Sends the next put, if there are rows. Returns ERR_CLOSED if the database connection was lost,
- * ERR_LOCKED if another relay is active, or ERR_NOT_FOUND if the outcome is PUT_LOST. */
+ * ERR_LOCKED if another relay is active, ERR_HISTORY if a review must come first, or ERR_NOT_FOUND
+ * if the relay cannot continue without the operator. */
 static enum err step(struct relay *relay)
 {
     struct noted_put *put = &relay->put;
     struct ca_write write;
-    enum put_outcome outcome;
+    TRY(review_run(&relay->review, &relay->database, relay->ca));
     if (put->batch.count == 0) {
         bool has_rows;
+        end_stuck(relay); /* the operator may have deleted the rows */
         TRY(database_has_rows(&relay->database, &has_rows));
         note_wait(relay, WORKS, "");
         if (!has_rows) {
@@ -147,20 +179,38 @@ static enum err step(struct relay *relay)
         }
     }
     new_write(relay, &write);
-    TRY(database_next(&relay->database, &write, relay->one_by_one > 0, put));
+    TRY(database_next(&relay->database, &write, relay->transactions_max, put));
     note_wait(relay, WORKS, "");
     if (put->batch.count == 0)
         return ERR_NONE;
     outbox_changes_read(&relay->database, &relay->changes);
-    put->arrived = send_noted(relay, &outcome);
-    if (put->arrived && !is_behind(relay))
+    TRY(send_noted(relay));
+    if (put->cursor[0] != '\0' && !is_behind(relay))
         pause_ms(relay->options.poll_ms);
-    return outcome == PUT_LOST ? ERR_NOT_FOUND : ERR_NONE;
+    return ERR_NONE;
+}
+
+/* Waits for the database, and returns false if it lacks what --on-rejection park needs. */
+static bool may_park(struct relay *relay)
+{
+    struct database *database = &relay->database;
+    while (!database->ledger.is_known)
+        if ((!database_is_open(database) &&
+             database_open(database, relay->options.postgres) != ERR_NONE) ||
+            ledger_read(database) == ERR_CLOSED)
+            pause_ms(RETRY_MS);
+    if (!database->ledger.may_park)
+        log_error("relay_cannot_park",
+                  kv_text("advice", "run the output of --schema, and grant the relay SELECT, "
+                                    "INSERT and UPDATE on changeagent.rejected"));
+    return database->ledger.may_park;
 }
 
 static int run(struct relay *relay)
 {
     struct database *database = &relay->database;
+    if (relay->options.parks && !may_park(relay))
+        return EXIT_CONFIG;
     for (;;) {
         enum err err = database_is_open(database)
                            ? step(relay)
@@ -169,8 +219,13 @@ static int run(struct relay *relay)
             return EXIT_CONFIG;
         if (err == ERR_LOCKED)
             note_wait(relay, "relay_waits", "another relay is active for this database");
-        if (err != ERR_NONE)
-            pause_ms(RETRY_MS);
+        if (err == ERR_NONE)
+            continue;
+        /* The schema may be another one, and another relay may have reported. */
+        relay->review.due_ms = 0;
+        if (err == ERR_LOCKED)
+            relay->review.renew_ms = 0;
+        pause_ms(RETRY_MS);
     }
 }
 
@@ -202,7 +257,7 @@ static int open_client(struct relay *relay)
 
 int relay_main(int argc, char **argv)
 {
-    static struct relay relay;
+    static struct relay relay = {.transactions_max = BATCH_ROWS_MAX};
     static const struct option *const tables[] = {outbox_option_table, NULL};
     bool done;
     service_fix_inherited();

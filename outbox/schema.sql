@@ -84,6 +84,20 @@ CREATE TABLE IF NOT EXISTS changeagent.relay (
 );
 INSERT INTO changeagent.relay DEFAULT VALUES ON CONFLICT DO NOTHING;
 
+-- `sent` is the cursor of the last put whose rows were deleted. If `lost` is not null, a restore or
+-- failover of the cluster may have lost the changes after that id. The operator clears it.
+ALTER TABLE changeagent.relay ADD COLUMN IF NOT EXISTS sent text, ADD COLUMN IF NOT EXISTS lost bigint;
+
+-- The rows that a relay with --on-rejection park has set aside. A row is superseded once a later row
+-- with its key has reached the log.
+CREATE TABLE IF NOT EXISTS changeagent.rejected (
+    LIKE changeagent.outbox,
+    reason      text NOT NULL,
+    rejected_at timestamptz NOT NULL DEFAULT now(),
+    superseded  boolean NOT NULL DEFAULT false
+);
+CREATE INDEX IF NOT EXISTS rejected_key ON changeagent.rejected (key) WHERE NOT superseded;
+
 -- After TRUNCATE ... RESTART IDENTITY the noted ids would name new rows, and a relay that starts then
 -- would remove them as already sent.
 CREATE OR REPLACE FUNCTION changeagent.forget_put() RETURNS trigger

@@ -108,6 +108,14 @@ enum statement {
     STATEMENT_COUNT
 };
 
+/* These are not prepared, because the schema may lack their columns and table (ledger.h). */
+#define READ_SENT "SELECT sent, lost FROM changeagent.relay WHERE only_row"
+#define WRITE_SENT "UPDATE changeagent.relay SET sent = $1 WHERE only_row"
+#define SUPERSEDE                                                                           \
+    "UPDATE changeagent.rejected SET superseded = true FROM changeagent.outbox "            \
+    "WHERE outbox.id = ANY ($1::bigint[]) AND rejected.key = outbox.key "                   \
+    "AND rejected.id < outbox.id AND NOT superseded"
+
 /* Applies the settings, skipping any that this version of PostgreSQL does not have. */
 #define SET_CONFIG(is_local, settings)                                                      \
     "SELECT pg_catalog.set_config(name, value, " is_local ") FROM (VALUES " settings ") "   \

@@ -5,23 +5,12 @@ import subprocess
 import time
 
 from kit import network
-from kit.files import write_file
-from kit.harness import PATIENCE_S, Skipped, check, long_only, must_stay, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, long_only, must_stay, tool, wait_for, wait_leader
 from kit.nodes import one_node
 from kit.outbox import (PROGRAMS, RELAY, ROW, ROWS, Postgres, Relay, Session, arrived, check_arrived, numbered,
-                        older_relay, schema_of)
+                        older_relay, schema_of, start_pgbouncer)
+from kit.releases import other_release
 
-PGBOUNCER = "/usr/sbin/pgbouncer"
-POOLS = """
-[databases]
-transaction = host={dir} dbname=shop user=postgres pool_mode=transaction pool_size=2
-session = host={dir} dbname=shop user=postgres pool_mode=session
-[pgbouncer]
-unix_socket_dir = {dir}
-listen_port = 6432
-auth_type = any
-server_round_robin = 1
-"""
 SESSION_STATE = """SELECT current_setting('search_path'), current_setting('enable_seqscan'),
     current_setting('synchronous_commit'), (SELECT count(*) FROM pg_prepared_statements),
     (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())"""
@@ -66,6 +55,7 @@ def test_outbox_continues_after_truncate(sandbox):
         check_arrived(node, wanted + ["sent", "new"])
 
 
+@other_release
 def test_outbox_keeps_new_rows_that_reuse_the_ids_of_a_put_in_flight(sandbox):
     """The older schema has no trigger that would clear the note."""
     node = one_node(sandbox)
@@ -110,6 +100,7 @@ def test_outbox_finds_rows_that_are_loaded_with_old_ids(sandbox):
         check_arrived(node, ["dumped", "a1", "a2", "a3", "dumped"])
 
 
+@other_release
 def test_outbox_is_upgraded_beside_an_older_relay(sandbox):
     node = one_node(sandbox)
     with Postgres(schema=older_relay()) as shop:
@@ -138,19 +129,6 @@ def test_outbox_is_upgraded_beside_an_older_relay(sandbox):
         newer.kill()
         wanted += ["waiting"] + relay_singly(shop, "newer schema ", 1)
         check_arrived(node, wanted)
-
-
-def start_pgbouncer(sandbox, shop):
-    """Returns the connection string of a pool, with %s for its mode."""
-    if not os.path.exists(PGBOUNCER):
-        raise Skipped("this needs pgbouncer")
-    path = write_file(os.path.join(shop.dir, "pgbouncer.ini"), POOLS.format(dir=shop.dir))
-    sandbox.run([*shop.prefix, PGBOUNCER, path], stderr=os.path.join(sandbox.dir, "pgbouncer.txt"),
-                stdin=subprocess.DEVNULL)
-    place = "host=%s port=6432 user=postgres dbname=%%s" % shop.dir
-    wait_for("PgBouncer", lambda: subprocess.run([PROGRAMS + "pg_isready", "-q", "-d", place % "session"],
-                                                 check=False).returncode == 0)
-    return place
 
 
 def test_outbox_works_behind_pgbouncer_and_leaves_its_sessions_alone(sandbox):

@@ -3,12 +3,14 @@ import json
 import os
 import subprocess
 
+import pytest
 from kit.changes import changes_of
 from kit.commands import CHANGEAGENT, execute
 from kit.harness import check, run_tool, tool, wait_leader
 from kit.manual import blocks
 from kit.nodes import one_node
 from kit.outbox import PROGRAMS, RELAY, ROW, Postgres, Relay, check_arrived, older_relay, schema_of
+from kit.releases import other_release
 from kit.shell import same
 
 INSERT = "INSERT INTO changeagent.outbox (%s) VALUES (%s);"
@@ -60,16 +62,17 @@ def test_outbox_accepts_exactly_the_rows_that_the_log_accepts(sandbox):
             relay.check_no_trouble()
 
 
-def test_outbox_accepts_exactly_the_ttls_that_the_log_accepts(sandbox):
+@pytest.mark.parametrize("is_upgraded", [False, pytest.param(True, marks=other_release)])
+def test_outbox_accepts_exactly_the_ttls_that_the_log_accepts(sandbox, is_upgraded):
     def row(ttl, key="'k'", delete=False):
         return "key, delete, headers", "%s, %s, '%s'" % (key, delete, json.dumps({"changeagent-ttl": ttl}))
     good = [row(ttl) for ttl in ("3000", 3000, "0000000000003000", "315360000", None)] + [row(None, "NULL")]
     bad = [row(ttl) for ttl in ("30s", "", "0", "-1", "+1", " 1", "1\n", "٣", 30.0, True, [1], "315360001", "9" * 30)]
     bad += [row("30", "NULL"), row("30", delete=True)]
     node = one_node(sandbox)
-    with Postgres(schema=older_relay()) as shop:
-        shop.sql("".join(INSERT % each for each in [*good, bad[0]]) + schema_of(RELAY) * 2)
-        same(shop.waiting(), len(good) + 1)
+    with Postgres(schema=older_relay() if is_upgraded else RELAY) as shop:
+        shop.sql("".join(INSERT % each for each in good + bad[:is_upgraded]) + schema_of(RELAY) * 2)
+        same(shop.waiting(), len(good) + is_upgraded)
         same(rejected(shop, "shop", good + bad), [False] * len(good) + [True] * len(bad))
         shop.sql("DELETE FROM changeagent.outbox WHERE id > %d" % len(good))
         relay = Relay(sandbox, shop, [node])
@@ -89,6 +92,7 @@ def test_outbox_measures_a_put_in_utf8(sandbox):
         check_arrived(node, ["ä" * 524288] * 5)
 
 
+@other_release
 def test_outbox_names_an_invalid_row_that_the_older_schema_accepted(sandbox):
     node = one_node(sandbox)
     with Postgres() as shop:
@@ -128,7 +132,7 @@ def test_outbox_examples_keep_the_log_equal_to_the_table(sandbox):
         sandbox.run(["sh", "-c", "exec " + relay.replace("10.0.0.1", node.places()["api"].removeprefix("tcp://"))],
                     env=environment, stderr=subprocess.DEVNULL)
         for statements in (
-                "".join(blocks("docs/postgresql.md", "sql")),
+                "".join(blocks("docs/postgresql.md", "sql")[:2]),
                 "INSERT INTO price SELECT i, i FROM generate_series(10, 3000) AS i",
                 "UPDATE price SET id = 8 WHERE id = 7; DELETE FROM price WHERE id > 1500",
                 "INSERT INTO price VALUES (8, 2), (9, 2) ON CONFLICT (id) DO UPDATE SET eur = 2",

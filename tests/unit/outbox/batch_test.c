@@ -7,7 +7,7 @@ static struct batch batch;
 
 static uint64_t choose(const struct batch_row *rows, uint32_t count)
 {
-    return batch_choose(rows, count, false, &batch);
+    return batch_choose(rows, count, BATCH_ROWS_MAX, &batch);
 }
 
 TEST(nothing_is_chosen_from_nothing)
@@ -40,10 +40,10 @@ TEST(if_none_is_whole_the_one_that_ends_first_goes_alone)
     CHECK(batch.count == 0);
 }
 
-TEST(after_a_refusal_transactions_go_one_by_one)
+TEST(the_number_of_transactions_can_be_limited)
 {
     const struct batch_row rows[] = {{1, 50, 2, 0}, {2, 50, 2, 0}, {3, 60, 3, 0}};
-    CHECK(batch_choose(rows, 3, true, &batch) == 0);
+    CHECK(batch_choose(rows, 3, 1, &batch) == 0);
     CHECK(batch.count == 2 && batch.transactions == 1 && batch.ids[1] == 2);
 }
 

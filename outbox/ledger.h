@@ -1,0 +1,25 @@
+/* ledger.h - what the database remembers of rows that have left the outbox: the cursor of the last
+ * put, a loss that the operator has not dealt with, and the parked rows.
+ *
+ * The schema of an earlier release lacks these columns and this table. The cursor is then kept only
+ * in memory. The functions return the errors of database.h. */
+#ifndef OUTBOX_LEDGER_H
+#define OUTBOX_LEDGER_H
+
+#include "outbox/database.h"
+
+/* Reads database->ledger, and first finds out what the schema and the grants allow. */
+MUST_USE enum err ledger_read(struct database *database);
+
+/* Replaces the cursor that ledger_read has found, unless another relay has done so. With `is_lost`,
+ * also records that the changes after `shared_id` may be lost. */
+MUST_USE enum err ledger_record_verdict(struct database *database, const char *cursor, bool is_lost,
+                                        uint64_t shared_id);
+
+/* Moves the remaining rows of the transaction of `put`, which must be rejected and settled, to
+ * changeagent.rejected. Does nothing if another relay has replaced the put, because that relay may
+ * be sending the same rows. `*count` is the number of rows that were moved. */
+MUST_USE enum err ledger_park(struct database *database, const struct noted_put *put,
+                              const char *reason, uint64_t *count);
+
+#endif

@@ -1,0 +1,37 @@
+/* review.h - looks for rows that a restore or failover of the cluster has lost, and reports them,
+ * stuck rows and parked rows to the cluster (protocol/tables/relay_reports.h).
+ *
+ * The relay resends nothing by itself. The lost rows alone would put old values over newer ones,
+ * and a restore may have been meant to remove them. */
+#ifndef OUTBOX_REVIEW_H
+#define OUTBOX_REVIEW_H
+
+#include "outbox/database.h"
+#include "protocol/tables/consumer_set.h"
+
+/* Zeroed is due. */
+struct review {
+    uint64_t due_ms;
+    /* The transaction that the cluster rejects, or 0, and the name of the error. A validator's
+     * reason can quote data, so it is not reported. */
+    uint64_t stuck_xid;
+    char stuck_error[40];
+
+    /* The report that the cluster has, which is empty if all is well. It is sent again at
+     * `renew_ms`; 0 means that it is not known what the cluster has. */
+    char reported[CONSUMER_FAILURE_MAX + 1];
+    uint64_t renew_ms, history;
+    bool has_advised_schema, has_logged_refusal;
+};
+
+/* Does nothing unless a review is due. Returns the errors of database.h. Whatever the cluster could
+ * not be asked or told is left for the next review. */
+MUST_USE enum err review_run(struct review *review, struct database *database, struct ca *ca);
+
+/* Only updates the report, and does not use the connection to the database. */
+void review_report(struct review *review, const struct database *database, struct ca *ca);
+
+/* Sets the stuck transaction, or clears it with 0. */
+void review_set_stuck(struct review *review, uint64_t xid, const char *error);
+
+#endif

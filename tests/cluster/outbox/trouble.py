@@ -1,0 +1,191 @@
+"""The relay reports stuck and lost rows, and parks rejected ones."""
+import json
+import random
+import shutil
+import signal
+
+import pytest
+from kit.backups import backup, restore_in_place
+from kit.changes import changes_of
+from kit.commands import CHANGEAGENT, command, endpoints_of, execute
+from kit.gateway import Gateway
+from kit.harness import PATIENCE_S, check, has_long_form, wait_for
+from kit.manual import blocks
+from kit.nodes import counter, one_node, wait_level
+from kit.outbox import RELAY, ROW, Postgres, Relay, arrived, check_arrived, start_pgbouncer
+from kit.releases import VERSION_1_1, older_programs
+from kit.validators import Validator, set_validator
+
+PARK = RELAY, "--on-rejection", "park"
+PRICE = "INSERT INTO changeagent.outbox (key, data) VALUES ('%s', '{\"eur\":%d}');"
+PRICES = "INSERT INTO changeagent.outbox (data) SELECT '{\"eur\":' || i || '}' FROM generate_series(%d, %d, %d) AS i;"
+
+
+def recipe(word):
+    return next(block for block in blocks("docs/postgresql.md", "sql") if word in block)
+
+
+def wait_finding(node, text, level="bad"):
+    """Waits for the finding about the relay, or with None for its end."""
+    def has_it():
+        report = execute(CHANGEAGENT, "doctor", "-o", "json", "-e", endpoints_of([node])).stdout.splitlines()
+        found = [row for row in map(json.loads, report) if row["subject"] == "outbox.shop"]
+        return report and (found and text in str(found) and found[0]["level"] == level if text else not found)
+    wait_for("the finding %r" % text, has_it, every=0.2)
+
+
+def with_validator(sandbox):
+    node = wait_level(one_node(sandbox))
+    set_validator(node, url=(validator := Validator()).url, prefix="")
+    return node, validator
+
+
+def test_a_stuck_relay_is_reported_but_is_no_machine(sandbox):
+    node, _ = with_validator(sandbox)
+    with Postgres() as shop:
+        Relay(sandbox, shop, [node])
+        xid = shop.sql(PRICE % ("secret", 0) + "SELECT xid FROM changeagent.outbox")
+        wait_finding(node, "stuck at the transaction %s with E_REJECTED" % xid)
+        check(json.loads(command(node, "machines", "-o", "json"))["machines"] == [], "it counts as a machine")
+        rollout = execute(CHANGEAGENT, "rollout", "", "--consumers", "*", "-e", endpoints_of([node]))
+        check("outbox.shop" not in rollout.stdout, rollout.stdout)
+        metrics = Gateway(sandbox, [node]).ask("GET", "/metrics")[2].decode()
+        check("changeagent_relays_failed 1\n" in metrics and 'group="outbox"' not in metrics, metrics)
+        shop.sql("DELETE FROM changeagent.outbox")
+        wait_finding(node, None)
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_lost_rows_are_reported_and_the_recipe_sends_them_again(sandbox, is_running):
+    """A relay that starts with waiting rows must judge the old cursor before it replaces it."""
+    node, saved = wait_level(one_node(sandbox)), sandbox.dir + "/backup"
+    with Postgres() as shop:
+        shop.sql(recipe("CREATE TABLE relayed") + ROW % "by hand" + "DELETE FROM changeagent.outbox")
+        relay = Relay(sandbox, shop, [node])
+
+        def relay_and_restore(kept, lost):
+            shutil.rmtree(saved, ignore_errors=True)
+            for rows in kept, lost:
+                shop.sql("".join(ROW % row for row in rows))
+                shop.wait_empty()
+                rows is kept and backup(node, saved)
+            is_running or relay.kill()
+            restore_in_place(sandbox, node, saved)
+            shop.sql(ROW % "after")
+            is_running or relay.start()
+            shop.wait_empty()
+        relay_and_restore(["a"], [])
+        relay.check_no_trouble()
+        relay_and_restore(["b"], ["c", "d"])
+        wait_finding(node, "rows after change 3 may be lost")
+        check_arrived(node, ["a", "after", "b", "after"])
+        relay.wait_for("outbox_rows_lost").kill()
+        shop.sql(recipe("OVERRIDING SYSTEM VALUE"))
+        relay.start()
+        shop.wait_empty()
+        check_arrived(node, ["a", "after", "b", "after", "c", "d", "after"])
+        wait_finding(node, None)
+
+
+def test_a_cursor_that_was_judged_before_the_restore_is_judged_again(sandbox):
+    """The relay is paused, so that its next put comes before its next review."""
+    node, saved = wait_level(one_node(sandbox)), sandbox.dir + "/backup"
+    with Postgres() as shop:
+        shop.sql(recipe("CREATE TABLE relayed"))
+        backup(node, saved)
+        relay = Relay(sandbox, shop, [node])
+        shop.sql(ROW % "discarded")
+        shop.wait_empty()
+        relay.kill()
+        relay.start()  # with a review
+        wait_for("the review", lambda: relay.said().count("relay_works") == 2)
+        relay.process.send_signal(signal.SIGSTOP)
+        restore_in_place(sandbox, node, saved)
+        shop.sql(ROW % "after")
+        relay.process.send_signal(signal.SIGCONT)
+        wait_finding(node, "rows after change 0 may be lost")
+        shop.sql(recipe("SET lost = NULL"))
+        wait_finding(node, None)
+        check("discarded" not in shop.sql("SELECT (content).data FROM relayed"), "a later loss would send it")
+
+
+def test_the_schema_and_the_relay_of_1_1_work_with_those_of_this_release(sandbox):
+    earlier = older_programs(VERSION_1_1) + "/changeagent-outbox"
+    node, saved = wait_level(one_node(sandbox)), sandbox.dir + "/backup"
+    with Postgres(schema=earlier) as shop:
+        shop.sql("CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA changeagent TO relay;"
+                 "GRANT SELECT, DELETE ON changeagent.outbox TO relay;"
+                 "GRANT SELECT, INSERT, UPDATE ON changeagent.relay TO relay;")
+        place = shop.place().replace("user=postgres", "user=relay")
+        backup(node, saved)
+        relay = Relay(sandbox, shop, [node], place=place).wait_for("relay_schema_is_older")
+        shop.sql(ROW % "lost")
+        shop.wait_empty()
+        restore_in_place(sandbox, node, saved)
+        relay.wait_for("outbox_rows_lost").kill()
+        for name in "no table", "no grant":
+            refused = Relay(sandbox, shop, [node], name, place=place, argv=PARK)
+            check(refused.process.wait(PATIENCE_S) != 0 and "relay_cannot_park" in refused.said(), refused.said())
+            shop.sql(execute(RELAY, "--schema").stdout)
+        for name, program in ("earlier", earlier), ("this", RELAY):
+            relay = Relay(sandbox, shop, [node], name, place=place, argv=[program])
+            shop.sql(ROW % name)
+            shop.wait_empty()
+            relay.check_no_trouble()
+            relay.kill()
+        check_arrived(node, ["earlier", "this"])
+
+
+def test_only_a_rejected_transaction_is_parked(sandbox):
+    node, validator = with_validator(sandbox)
+    with Postgres() as shop:
+        shop.sql(PRICE % ("a", 1) + "BEGIN;" + PRICE % ("b", 2) + PRICE % ("c", 0) + "COMMIT;" + PRICE % ("d", 3))
+        validator.status = 500
+        Relay(sandbox, shop, [node], argv=PARK)
+        wait_finding(node, "with E_OPEN")
+        validator.status = 0
+        shop.wait_empty()
+        check([change["key"] for change in changes_of(node)] == ["a", "d"], "%r" % changes_of(node))
+        wait_finding(node, "parked rows: 2", "warn")
+        shop.sql(PRICE % ("b", 4) + PRICE % ("c", 5))
+        wait_finding(node, None)
+        check(shop.sql("SELECT key, superseded, reason <> '' FROM changeagent.rejected ORDER BY id") == "b|t|t\nc|t|t",
+              "")
+        for first, last, parked in (0, 1024, 1025), (1024, 0, 1):  # the invalid row is in the first or the last put
+            before = len(arrived(node))
+            shop.sql("TRUNCATE changeagent.rejected;" + PRICES % (first, last, 1 if first < last else -1))
+            shop.wait_empty()
+            counts = int(shop.sql("SELECT count(*) FROM changeagent.rejected")), len(arrived(node)) - before
+            check(counts == (parked, 1025 - parked), "%d rows are parked, and %d in the log" % counts)
+
+
+def test_one_rejected_row_does_not_split_a_backlog_into_single_puts(sandbox):
+    node, _ = with_validator(sandbox)
+    with Postgres() as shop:
+        shop.sql("SET synchronous_commit = off;" + "".join(PRICE % (n, n) for n in [*range(1, 9), 0, *range(9, 500)]))
+        Relay(sandbox, shop, [node], argv=PARK)
+        shop.wait_empty()
+        check(len(arrived(node)) == 499 and counter(node, "api", "puts") < 100, counter(node, "api", "puts"))
+
+
+@has_long_form
+def test_each_row_is_logged_or_parked_once_while_pooled_relays_are_killed(sandbox):
+    (node, _), draw = with_validator(sandbox), random.Random(1)
+    with Postgres() as shop:
+        pool, good, bad = start_pgbouncer(sandbox, shop) % "transaction", [], []
+        relays = [Relay(sandbox, shop, [node], "relay%d" % number, place=pool, argv=PARK) for number in range(2)]
+        for _ in range(sandbox.times(40, 600)):
+            text = ""
+            for _ in range(draw.randint(1, 8)):
+                prices = [int(draw.random() > 0.15) for _ in range(draw.randint(1, 3))]
+                keys = ["k%d" % (len(good) + len(bad) + number) for number in range(len(prices))]
+                (good if all(prices) else bad).extend(keys)
+                text += "BEGIN;%sCOMMIT;" % "".join(PRICE % pair for pair in zip(keys, prices))
+            shop.sql(text + "SELECT pg_sleep(%f)" % (draw.random() / 10))
+            if draw.random() < 0.5:
+                relay = draw.choice(relays)
+                relay.kill()
+                relay.start()
+        shop.wait_empty()
+        check([change["key"] for change in changes_of(node)] == good, "the log has other rows")
+        check(shop.sql("SELECT key FROM changeagent.rejected ORDER BY id").split() == bad, "other rows are parked")
