@@ -54,7 +54,7 @@ LIBRARIES := $(foreach v,CC PKG_CONFIG PKG_CONFIG_PATH,$(if $($(v)),$(v)='$($(v)
 # The path of the checkout is kept out of the objects, so that all checkouts share the compiler cache.
 CFLAGS_ALL := -std=gnu17 -I. -D_GNU_SOURCE -pthread -Wall -Wextra $(if $(WERROR),-Werror) -Wshadow -Wvla \
 	-Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wno-unused-parameter \
-	-fno-common -ffile-prefix-map=$(CURDIR)=. -MD -MP $(FLAGS_$(VARIANT)) $(CPPFLAGS) $(CFLAGS) $(shell $(LIBRARIES) cflags)
+	-fno-common '-ffile-prefix-map=$(CURDIR)=.' -MD -MP $(FLAGS_$(VARIANT)) $(CPPFLAGS) $(CFLAGS) $(shell $(LIBRARIES) cflags)
 LINK = $(CC) $(FLAGS_$(VARIANT)) -pthread $(CFLAGS) $(LDFLAGS)
 # Each program is linked with those that it uses.
 LIBS := -Wl,--as-needed $(shell $(LIBRARIES) libs) -lm
@@ -74,7 +74,7 @@ FOLDERS_changeagent-checkpointer  := checkpointer client/sqlite client/config cl
 FOLDERS_changeagent-gateway       := gateway $(DELIVERY_SHARED) doctor client/config client/c protocol common
 FOLDERS_changeagent-validator     := validator protocol common
 FOLDERS_changeagent-outbox        := outbox client/config client/c protocol common
-FOLDERS_changeagent               := cmd/changeagent delivery doctor client/program client/sqlite client/config client/c protocol common
+FOLDERS_changeagent               := cmd/changeagent authority delivery doctor client/program client/sqlite client/config client/c protocol common
 
 PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-api changeagent-discovery changeagent \
 	changeagent-checkpointer changeagent-gateway changeagent-outbox changeagent-validator
@@ -111,7 +111,7 @@ $(OUT)/%.o: %.c | $(OUT)/libraries-found
 
 # What the tests link: the folders of all programs, and the verbs of the command line.
 ARCHIVE_FOLDERS := common protocol consensus storage api discovery supervisor client/c client/config client/sqlite \
-	client/program delivery doctor checkpointer gateway outbox validator
+	client/program delivery doctor authority checkpointer gateway outbox validator
 $(OUT)/libinternal.a: $(foreach f,$(ARCHIVE_FOLDERS),$(call objects,$(f)))
 	@mkdir -p $(@D) && rm -f $@ && $(AR) rcs $@ $^
 $(OUT)/libcommands.a: $(call objects,cmd/changeagent)

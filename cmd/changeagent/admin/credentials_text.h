@@ -2,7 +2,7 @@
 #ifndef CMD_CHANGEAGENT_ADMIN_CREDENTIALS_TEXT_H
 #define CMD_CHANGEAGENT_ADMIN_CREDENTIALS_TEXT_H
 
-#include "cmd/changeagent/admin/issued.h"
+#include "authority/issued.h"
 #include "cmd/changeagent/args.h"
 
 /* Returns true if the path names credentials (*.cred or a directory) rather than a key file. */

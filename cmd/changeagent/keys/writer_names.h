@@ -5,7 +5,7 @@
 #ifndef CMD_CHANGEAGENT_KEYS_WRITER_NAMES_H
 #define CMD_CHANGEAGENT_KEYS_WRITER_NAMES_H
 
-#include "cmd/changeagent/admin/issued.h"
+#include "authority/issued.h"
 #include "delivery/diff/writer.h"
 
 /* Set `cache.ca`, and zero the rest. */

@@ -7,7 +7,7 @@ from kit.commands import cli
 from kit.credentials import Client, fields_of, start_keyed_nodes
 from kit.harness import ask_until, check, must_stay, wait_for
 from kit.nodes import restart_node, wait_level
-from kit.releases import PREVIOUS, older_programs
+from kit.releases import PREVIOUS, older_programs, other_release
 from zmq.utils import z85
 
 YEAR = 365 * DAY
@@ -54,6 +54,7 @@ def test_certificates_work_again_when_the_clocks_are_corrected(sandbox):
     check(not may_read(nodes[0], "late"), "a new revocation has no effect")
 
 
+@other_release
 def test_a_revocation_that_the_previous_release_dropped_stays_in_force(sandbox):
     authority, (node,) = start_keyed_nodes(sandbox, 1, older_programs(PREVIOUS))
     for name in "dropped", "other":

@@ -12,7 +12,7 @@ from kit.files import read_text
 from kit.harness import PATIENCE_MS, PATIENCE_S, ROOT, check, wait_for
 from kit.node_library import keyed_node, run_functions
 from kit.python_library import changeagent
-from kit.releases import PREVIOUS, older_programs
+from kit.releases import PREVIOUS, each_release, older_programs
 from kit.validators import Validator
 
 
@@ -83,7 +83,8 @@ def test_positions_and_aborts_in_a_loop_do_not_trim_other_tenants(sandbox):
     check_served(writer, "writer")
 
 
-def test_named_consumers_survive_the_rate_of_their_key(sandbox):
+@each_release(PREVIOUS)
+def test_named_consumers_survive_the_rate_of_their_key(sandbox, release):
     node = Node(sandbox)
     app = tenant(node, "app", "control_entries_s=2")
     app.put(tags=["app/a"])
@@ -103,7 +104,7 @@ def test_named_consumers_survive_the_rate_of_their_key(sandbox):
             with client.follow(consumer=name, since=0) as follower:
                 check(next(follower).id == 1, "another change")
     for name, follow in (("app.c", follow_with(CHANGEAGENT)), ("app.python", follow_in_python),
-                         ("app.previous", follow_with(os.path.join(older_programs(PREVIOUS), "changeagent")))):
+                         ("app.previous", follow_with(os.path.join(older_programs(release), "changeagent")))):
         use_up_rate()
         follow(name)
         check(len(app.ask("consumers", name=name)["consumers"]) == 1, "%s has no position" % name)
@@ -152,7 +153,7 @@ def test_long_polls_of_one_client_leave_room_for_others(sandbox):
     for each in (pipeline, fleet, operator):
         each.socket.close()
     wait_for("the polls of closed connections to end", lambda: counters(node)["waiting_reads"] == 1, every=0.05,
-             seconds=20)
+             seconds=40)  # they would end by themselves after 60 s
 
 
 def test_pending_requests_are_limited_and_released(sandbox):

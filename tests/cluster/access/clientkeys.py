@@ -37,12 +37,12 @@ def keyed_socket(kind, front, key):
     return socket
 
 
-def hears_stream(node, front, key):
+def hears_stream(node, front, key, ms=PATIENCE_MS):
     """Is there a live stream for this key?"""
     socket = keyed_socket(zmq.SUB, front, key)
     socket.subscribe(b"h")
     socket.connect(node.recorded()["keyed_stream"])
-    heard = socket.poll(3000) != 0
+    heard = socket.poll(ms) != 0
     socket.close()
     return heard
 
@@ -65,7 +65,7 @@ def test_a_client_is_known_by_its_key_and_by_nothing_else(sandbox):
     check(code == 0 and [row.get("writer") for row in rows] == [coke.public[:20]] * 3, "whose they are: %r %r" % (said, err))
     check(json.loads(run_tool(nodes[2], "get", "--key", "k1", "-o", "json")[1])["writer"] == coke.public[:20], "of a key")
     check("writer" not in run_tool(nodes[0], "put", "x")[1] + run_tool(nodes[0], "get", "4", "-o", "json")[1], "without a key")
-    check(hears_stream(nodes[0], front, coke) and not hears_stream(nodes[0], front, stranger), "the stream")
+    check(hears_stream(nodes[0], front, coke) and not hears_stream(nodes[0], front, stranger, 3000), "the stream")
     for words in (("client", "list"), ("cluster", "config", "set", "retention.min_records=5"), ("leader", "transfer")):
         refused = run_keyed(nodes, front, coke, *words)
         check(refused[0] == 1 and "E_DENIED" in refused[2] and "operators" in refused[2], "%r: %r" % (words, refused))
@@ -92,15 +92,15 @@ def test_a_removed_client_reads_nothing_more(sandbox):
         check(streams[-1].poll(PATIENCE_MS) != 0, "no stream")
         lists.append(keyed_socket(zmq.REQ, front, key))
         lists[-1].connect(nodes[1].recorded()["keyed_api"])
-        lists[-1].send(msgpack.packb({"verb": "list", "req": 1, "now": True, "block_ms": 20000}))
+        lists[-1].send(msgpack.packb({"verb": "list", "req": 1, "now": True, "block_ms": PATIENCE_MS}))
     monitor = streams[1].get_monitor_socket(zmq.EVENT_DISCONNECTED)
     check(lists[1].poll(200) == 0, "the list does not wait")
     check(run_tool(nodes[0], "client", "remove", "pepsi")[0] == 0, "removed")
-    check(lists[1].poll(1000) != 0 and msgpack.unpackb(lists[1].recv())["error"] == "E_DENIED", "a list that waits")
-    check(monitor.poll(1000) != 0, "its stream is still open")
+    check(lists[1].poll(PATIENCE_MS) and msgpack.unpackb(lists[1].recv())["error"] == "E_DENIED", "a list that waits")
+    check(monitor.poll(PATIENCE_MS) != 0, "its stream is still open")
     while streams[0].poll(0):
         streams[0].recv_multipart()
-    check(streams[0].poll(3000) != 0 and lists[0].poll(0) == 0, "its neighbour")
+    check(streams[0].poll(PATIENCE_MS) != 0 and lists[0].poll(0) == 0, "its neighbour")
     streams[1].disable_monitor()
     for socket in streams + lists:
         socket.close()

@@ -7,7 +7,7 @@ import time
 
 from kit.clocks import DAY, start_with_clock
 from kit.credentials import certificate_of
-from kit.enrollment import RIGHTS, TICKET, Machine, Site, enrolled, stop, wait_text
+from kit.enrollment import RIGHTS, TICKET, Machine, Site, enrolled, request_for, stop, wait_text
 from kit.files import read_text, text_of, write_file
 from kit.harness import PATIENCE_S, Sandbox, check, has_long_form, wait_for, wait_leader
 from kit.node_library import NODE_LIBRARY, need_library
@@ -149,6 +149,18 @@ def test_an_enrolled_fleet_keeps_its_names_when_the_authority_is_replaced(sandbo
         site.publish("step %d" % step, *machines)
     check(all(read_text(each.file) == read_text("ca2", each.name + ".cred") for each in machines), "an old file")
     enrolled(site, "new", "ca2/edge-ticket.cred")
+
+
+def test_a_key_that_only_the_other_authority_has_revoked_is_not_renewed(sandbox: Sandbox) -> None:
+    site = Site(sandbox)
+    signer, machine = site.serve(), enrolled(site, "web1")
+    stop(signer)
+    site.run("authority", "new", "ca2", "--from", "ca")
+    # This is what `authority revoke` leaves if the cluster's list is full. Otherwise, the cluster tells the signer.
+    line = " client " + machine.name
+    write_file("ca2/issued", read_text("ca2/issued").replace("valid" + line, "revoked" + line))
+    site.serve("--also", "ca2")
+    check("was revoked" in site.reply(site.send(request_for("web1", machine.public_key))), "the key was renewed")
 
 
 def test_a_machine_leaves_the_shared_certificate_without_a_reload(sandbox: Sandbox) -> None:

@@ -6,7 +6,7 @@ from kit.commands import CHANGEAGENT, check_exit, cli, execute
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.harness import check, put_map, run_tool, wait_for, wait_leader
 from kit.nodes import wait_level
-from kit.releases import PREVIOUS, older_programs
+from kit.releases import PREVIOUS, older_programs, other_release
 from kit.validators import Validator
 
 ZEROS = "0" * 64
@@ -99,6 +99,7 @@ def test_sign_checks_and_keeps_key_prefixes(sandbox):
     check((shown["read"], shown["read_keys"], shown["write_keys"]) == (["a"], ["flags"], ["jobs/"]), "%r" % shown)
 
 
+@other_release
 def test_the_previous_release_rejects_only_certificates_with_key_prefixes(sandbox):
     older, folder = os.path.join(older_programs(PREVIOUS), "changeagent"), os.path.join(sandbox.dir, "ca")
     cli("authority", "new", folder)

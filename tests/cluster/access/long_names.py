@@ -10,7 +10,7 @@ from kit.files import write_file
 from kit.harness import ROOT, check, tool, wait_for, wait_leader
 from kit.node_library import NODE_LIBRARY, need_library
 from kit.nodes import feature_level, restart_node, wait_level
-from kit.releases import LEVEL7, older_programs, run_older
+from kit.releases import LEVEL7, older_programs, other_release, run_older
 
 LONGEST = "edge." + "h" * 95
 
@@ -92,6 +92,7 @@ def test_each_machine_has_its_own_limit_of_consumers(sandbox):
     check("web.a may report in the name of web.a.b" in said, said)
 
 
+@other_release
 def test_a_long_name_waits_for_the_upgrade_of_all_nodes(sandbox):
     older = older_programs(LEVEL7)
     authority, nodes = start_keyed_nodes(sandbox, 3, older)
@@ -134,6 +135,7 @@ def test_a_long_name_waits_for_the_upgrade_of_all_nodes(sandbox):
     run("history", "web/long", program=older + "/changeagent")
 
 
+@other_release
 def test_authorities_and_short_names_pass_between_releases(sandbox):
     older = older_programs(LEVEL7)
     os.chdir(sandbox.dir)

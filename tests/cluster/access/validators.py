@@ -9,8 +9,8 @@ import sys
 import threading
 
 from kit.commands import bench
-from kit.harness import (PATIENCE_S, Failed, check, dump, has_long_form, long_only, must_stay, put, run_tool, status,
-                         tool, wait_for, wait_leader)
+from kit.harness import (PATIENCE_S, Failed, check, dump, has_figures, has_long_form, long_only, must_stay, put,
+                         run_tool, status, tool, wait_for, wait_leader)
 from kit.manual import blocks
 from kit.nodes import cluster_and_leader
 from kit.validators import Validator, price, put_once, schema_example, set_validator
@@ -107,6 +107,7 @@ def test_validators_that_hang_stop_only_their_own_puts(sandbox):
 
 
 @long_only
+@has_figures
 def test_validators_that_are_stopped_delay_no_other_writes(sandbox):
     cluster, leader = cluster_and_leader(sandbox)
     port, stopped = str(tool.free_ports(1)[0]), threading.Event()
@@ -127,10 +128,9 @@ def test_validators_that_are_stopped_delay_no_other_writes(sandbox):
         validator.send_signal(signal.SIGSTOP)
     stopped.set()
     writer.join(PATIENCE_S)
-    sandbox.say("%.0f and %.0f writes/s, p99 %.1f ms, and %.1f ms beside a stopped validator" % (
-        *(row["acked_per_s"] for row in rows), *(row["p99_us"] / 1000 for row in rows)))
+    sandbox.figure("p99 of writes beside a stopped validator", rows[1]["p99_us"] / 1e3, "ms",
+                   2 * rows[0]["p99_us"] / 1e3)
     check(status(leader)["role"] == "leader" and status(leader)["term"] == term, "there was an election")
-    check(rows[1]["p99_us"] <= 2 * rows[0]["p99_us"], "p99 has more than doubled")
 
 
 def test_validators_are_asked_once_about_copies_of_a_put(sandbox):

@@ -9,7 +9,7 @@ from kit.gateway import JSON, Gateway
 from kit.harness import check, run_tool, wait_for
 from kit.nodes import leader_and_others, restart_node, wait_level
 from kit.outbox import RELAY, Postgres, Relay
-from kit.releases import PREVIOUS, older_programs
+from kit.releases import PREVIOUS, each_release, older_programs, other_release
 from kit.validators import StatusValidator, priced_change, validate
 import msgpack
 
@@ -68,8 +68,9 @@ def test_a_pending_write_of_another_tenant_with_the_same_name_has_no_effect(sand
         check(pending.result()["verb"] == "put_done", "north: %r" % pending.result())
 
 
-def test_the_writes_of_a_tenant_are_not_repeated_after_an_upgrade_or_a_restart(sandbox):
-    authority, (node,) = start_keyed_nodes(sandbox, 1, older_programs(PREVIOUS))
+@each_release(PREVIOUS)
+def test_the_writes_of_a_tenant_are_not_repeated_after_an_upgrade_or_a_restart(sandbox, release):
+    authority, (node,) = start_keyed_nodes(sandbox, 1, older_programs(release))
     for name in "north", "south":
         authority.client(name, [name + "/*"], [name + "/*"])
     before, after = os.urandom(16), os.urandom(16)
@@ -180,6 +181,7 @@ def test_a_rejection_is_not_definite_if_it_cannot_end_other_copies(sandbox):
     check("too cheap" in error and (code, is_written) == (5, True), "%d, written: %r; %s" % (code, is_written, error))
 
 
+@other_release
 def test_an_older_gateway_repeats_a_request_that_a_newer_one_saw_rejected(sandbox):
     server, node, _ = rejecting(sandbox)
     old, new = Gateway(sandbox, [node], name="old", programs=older_programs(PREVIOUS)), Gateway(sandbox, [node])

@@ -7,10 +7,10 @@
  *   public/NAME.cred  a copy of NAME.cred for publishing, if the file contains no secret
  *
  * A function that fails prints the reason on stderr. */
-#ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_FOLDER_H
-#define CMD_CHANGEAGENT_ADMIN_AUTHORITY_FOLDER_H
+#ifndef AUTHORITY_AUTHORITY_FOLDER_H
+#define AUTHORITY_AUTHORITY_FOLDER_H
 
-#include "cmd/changeagent/admin/issued.h"
+#include "authority/issued.h"
 #include "common/credentials.h"
 
 enum { AUTHORITY_PATH_MAX = 3072 };

@@ -1,6 +1,6 @@
-#include "cmd/changeagent/admin/authority_sign.h"
+#include "authority/authority_sign.h"
 
-#include "cmd/changeagent/admin/authority_rights.h"
+#include "authority/authority_rights.h"
 #include "client/program/print_text.h"
 #include "common/clock.h"
 #include "common/text.h"
@@ -39,7 +39,7 @@ static bool set_given_key(const struct signing *signing, struct span name, struc
             ? "this key was revoked; create a new one with changeagent key new"
             : NULL;
     if (fault != NULL)
-        authority_refuse_name(signing->args, fault, name);
+        authority_refuse_name(signing->options, fault, name);
     return fault == NULL;
 }
 
@@ -54,8 +54,8 @@ static bool set_keys(const struct signing *signing, struct span name,
         return false;
     bool is_moved =
         !exists && former != NULL && keys_parse(former->key, old.public_key) == ERR_NONE;
-    if ((!exists && !is_moved) || (former != NULL && former->revoked) || signing->args->new_key ||
-        issued_is_revoked(&signing->from->issued, old.public_key)) {
+    if ((!exists && !is_moved) || (former != NULL && former->revoked) ||
+        signing->options->new_key || issued_is_revoked(&signing->from->issued, old.public_key)) {
         curve_keys_new(to->public_key, to->secret_key);
         to->has_secret = true;
         return true;
@@ -155,8 +155,8 @@ static void set_end(const struct signing *signing, uint64_t lifetime_s,
 /* Signs a certificate and adds it to the batch. `former` supplies the previous permissions: it is
  * the name's newest line in `issued`, or NULL for a new name. `key` is NULL unless the key was
  * generated elsewhere. */
-static int sign(const struct signing *signing, enum certificate_role role, struct span name,
-                const struct span *key, const struct issued_line *former)
+static enum err sign(const struct signing *signing, enum certificate_role role, struct span name,
+                     const struct span *key, const struct issued_line *former)
 {
     SCOPED(bytes) old_body = {0};
     SCOPED(credentials) credentials = {0};
@@ -164,10 +164,10 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
     const char *reason;
     if (former != NULL && !span_is(former->role, certificate_role_name(role)))
         return authority_refuse_name(
-            signing->args, "this name is already in use with another role; choose another name",
+            signing->options, "this name is already in use with another role; choose another name",
             name);
     if (!certificate_name_is_valid(name, role))
-        return authority_refuse_name(signing->args, certificate_name_rule, name);
+        return authority_refuse_name(signing->options, certificate_name_rule, name);
     if (former != NULL &&
         certificate_read_text(former->certificate, &old_body, &certificate, &reason) != ERR_NONE)
         certificate = (struct certificate){0};
@@ -177,43 +177,44 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
     bool revoked = former != NULL && former->revoked;
     uint64_t former_until = certificate.until;
     set_end(signing, lifetime_s, &certificate);
-    if (role == CERTIFICATE_CLIENT && !authority_rights_set(signing->args, revoked, &certificate))
-        return EXIT_USAGE;
+    if (role == CERTIFICATE_CLIENT &&
+        !authority_rights_set(signing->options, revoked, &certificate))
+        return ERR_CONFIG;
     if (key != NULL ? !set_given_key(signing, name, *key, &credentials)
                     : !set_keys(signing, name, former, &credentials))
-        return EXIT_USAGE;
+        return ERR_CONFIG;
     signing->batch->shortened_count +=
         role != CERTIFICATE_SERVER && !credentials.has_secret && certificate.until < former_until &&
         memcmp(certificate.key, credentials.public_key, KEY_SIZE) == 0;
     memcpy(certificate.key, credentials.public_key, KEY_SIZE);
     reason = authority_sign_certificate(signing, &certificate, &credentials);
     if (reason != NULL)
-        return authority_refuse_name(signing->args, reason, name);
+        return authority_refuse_name(signing->options, reason, name);
     compare_trust(signing, &credentials);
     authority_batch_add(signing->batch, &credentials);
     issued_add(&signing->authority->issued, &certificate, SPAN_TEXT(credentials.certificate),
                lifetime_s);
-    return EXIT_OK;
+    return ERR_NONE;
 }
 
-int authority_sign_name(const struct signing *signing, enum certificate_role role, struct span name,
-                        const struct span *key)
+enum err authority_sign_name(const struct signing *signing, enum certificate_role role,
+                             struct span name, const struct span *key)
 {
     return sign(signing, role, name, key, issued_find(&signing->authority->issued, name));
 }
 
-int authority_sign_all(const struct signing *signing)
+enum err authority_sign_all(const struct signing *signing)
 {
     const struct issued *issued = &signing->from->issued;
     enum certificate_role role;
-    int code = EXIT_OK;
-    for (size_t i = 0; i < issued->line_count && code == EXIT_OK; i++) {
+    enum err err = ERR_NONE;
+    for (size_t i = 0; i < issued->line_count && err == ERR_NONE; i++) {
         const struct issued_line *line = &issued->lines[i];
         if (!line->revoked && issued_find(issued, line->name) == line &&
             certificate_role_parse(line->role, &role))
-            code = sign(signing, role, line->name, NULL, line);
+            err = sign(signing, role, line->name, NULL, line);
     }
-    return code;
+    return err;
 }
 
 const char *authority_sign_certificate(const struct signing *signing,
@@ -227,9 +228,4 @@ const char *authority_sign_certificate(const struct signing *signing,
     memcpy(to->public_key, certificate->key, KEY_SIZE);
     complete(signing, certificate, bytes_span(&text), to);
     return NULL;
-}
-
-int authority_refuse_name(const struct args *args, const char *why, struct span name)
-{
-    return args_usage(args, "%.*s: %s", (int)name.size, (const char *)name.data, why);
 }

@@ -1,10 +1,12 @@
 /* enroll.c - the command enroll: gets or renews the certificate of this machine. */
+#include "client/operate.h"
 #include "client/private.h"
 #include "client/program/print_text.h"
-#include "cmd/changeagent/enroll/enroll_hook.h"
+#include "authority/enroll_hook.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/credentials.h"
+#include "common/err.h"
 #include "common/file.h"
 #include "common/text.h"
 
@@ -14,6 +16,8 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { DEFAULT_WAIT_MS = 300000, RESEND_MS = ENROLL_TTL_S * 1000 / 2 };
@@ -149,7 +153,36 @@ static const char *find_objection(const struct enrollment *enrollment,
     return credentials_objection(&trusted, next);
 }
 
-static int accept_reply(const struct enrollment *enrollment, struct span reply)
+/* Returns true if a node rejects the credentials. It is asked only if they have expired by the time
+ * of the log. That time alone proves nothing, because it can be far ahead. */
+static bool is_expired(const struct enrollment *enrollment, struct ca *ca,
+                       const struct credentials *next)
+{
+    if (certificate_until(SPAN_TEXT(next->certificate)) > ca_log_time(ca) / 1000000000)
+        return false;
+    SCOPED(credentials) whole = *next;
+    SCOPED(bytes) text = {0};
+    char path[32], wrong[CREDENTIALS_WRONG_MAX];
+    struct args args = *enrollment->args;
+    struct ca *probe = NULL;
+    int fd = memfd_create("credentials", MFD_CLOEXEC);
+    snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    args.credentials = path;
+    args.key_file = "";
+    whole.has_secret =
+        credentials_read_key(whole.secret_key, enrollment->key_file, wrong) == ERR_NONE;
+    credentials_print(&whole, &text);
+    bool is_denied = fchmod(fd, 0600) == 0 && file_write_all(fd, bytes_span(&text)) &&
+                     args_open(&args, NULL, &probe) == CA_OK &&
+                     ca_head(probe, &(struct ca_head){0}) != CA_OK &&
+                     strcmp(ca_last_error(probe)->name, err_name(ERR_DENIED)) == 0;
+    file_wipe(&text);
+    ca_close(probe);
+    close(fd);
+    return is_denied;
+}
+
+static int accept_reply(const struct enrollment *enrollment, struct ca *ca, struct span reply)
 {
     SCOPED(credentials) next = {0};
     char group[CERTIFICATE_NAME_MAX + 1];
@@ -167,11 +200,16 @@ static int accept_reply(const struct enrollment *enrollment, struct span reply)
                      objection);
         return EXIT_REFUSED;
     }
+    if (is_expired(enrollment, ca, &next)) {
+        print_stderr("enroll: the new certificate has already expired; correct the signer's clock");
+        return EXIT_REFUSED;
+    }
     if (!save(enrollment, &next))
         return EXIT_SYSTEM;
     const char *former = enrollment->own.credentials.name;
     if (former[0] != '\0' && strcmp(former, next.name) != 0)
-        print_stderr("enroll: warning: this machine was named %s; restart the programs that use "
+        print_stderr("enroll: warning: this machine was named %s; restart the programs other than "
+                     "sync that use "
                      "its certificate, and remove the consumers of that name",
                      former);
     puts(next.name);
@@ -216,7 +254,7 @@ static int request_certificate(const struct enrollment *enrollment, const struct
         code = exchange(enrollment, ca, identity->group, &reply);
     while (code == CA_AGAIN && remaining_ms(enrollment) > 0);
     if (code == CA_OK)
-        return accept_reply(enrollment, bytes_span(&reply));
+        return accept_reply(enrollment, ca, bytes_span(&reply));
     if (code == CA_AGAIN) {
         print_stderr("enroll: no signer has replied; check that `changeagent authority serve` is "
                      "running for the group %s",
@@ -270,6 +308,8 @@ static int enroll(struct enrollment *enrollment)
         (has_ticket && strcmp(own->group, ticket->group) != 0))
         own->group[0] = '\0';
     if (own->group[0] != '\0') {
+        bytes_append_span(&enrollment->request.certificate,
+                          SPAN_TEXT(own->credentials.certificate));
         code = ask(enrollment, own, remaining_ms(enrollment) / (has_ticket ? 2 : 1));
         if (code == EXIT_OK || code == EXIT_SYSTEM || remaining_ms(enrollment) == 0)
             return code;

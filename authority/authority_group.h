@@ -6,15 +6,16 @@
  *
  * The directory is read again for each operation and locked only during that operation, so other
  * commands can use it in between. A function that fails has reported the reason on stderr. */
-#ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_GROUP_H
-#define CMD_CHANGEAGENT_ADMIN_AUTHORITY_GROUP_H
+#ifndef AUTHORITY_AUTHORITY_GROUP_H
+#define AUTHORITY_AUTHORITY_GROUP_H
 
-#include "cmd/changeagent/args.h"
-#include "cmd/changeagent/enroll/signer_rules.h"
+#include "authority/authority_options.h"
+#include "authority/signer_rules.h"
+#include "client/operate.h"
 
 /* This struct must not be moved, because `rights` points into `prefixes`. */
 struct authority_group {
-    const struct args *args;
+    const struct authority_options *options;
     struct span name;
     char ticket[CERTIFICATE_NAME_MAX + 1];
     struct enroll_keys prefixes;
@@ -22,6 +23,7 @@ struct authority_group {
     uint64_t for_s, per_day;
     /* A warning that the ticket or operator.cred expires soon or has expired; otherwise empty. */
     char warning[256];
+    const struct ca_revocations *revoked; /* those of the cluster; the caller keeps them current */
 };
 
 enum group_check { GROUP_CHECK_NONE, GROUP_CHECK_WANTED, GROUP_CHECK_PASSED };
@@ -33,11 +35,13 @@ struct group_request {
     uint8_t writer[KEY_SIZE];
     enum group_check check;
     struct bytes reply; /* empty until the request is decided */
+    char notice[256];   /* describes a refusal or an adoption; otherwise empty */
+    bool is_adopted;
 };
 
-/* Reads the arguments of `authority serve`, and creates the group's ticket if none has been issued
- * yet. Returns an exit code. */
-int authority_group_open(struct authority_group *group, const struct args *args);
+/* Checks the options, and creates the group's ticket if none has been issued yet. */
+MUST_USE enum err authority_group_open(struct authority_group *group,
+                                       const struct authority_options *options);
 
 /* Sets the reply of each request that has none yet. A request is left for a later call if it must
  * first pass the --check command, or if this call has already signed its public key. `log_time_s`
@@ -49,9 +53,10 @@ bool authority_group_answer(const struct authority_group *group, struct group_re
 /* Sets the reply to a refusal, and logs it. */
 void authority_group_refuse(struct group_request *request, const char *reason);
 
-/* Updates `group->warning`, and removes the records of machines whose certificates expired long
- * ago. Both the local clock and `log_time_s`, the time according to the cluster's log, must confirm
- * the expiry, so that a single wrong clock cannot cause a removal. */
+/* Updates `group->warning`, records the cluster's revocations, and removes the records of machines
+ * whose certificates expired long ago. Both the local clock and `log_time_s`, the time according to
+ * the cluster's log, must confirm the expiry, so that a single wrong clock cannot cause a removal.
+ */
 bool authority_group_maintain(struct authority_group *group, uint64_t log_time_s);
 
 #endif

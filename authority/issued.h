@@ -4,9 +4,10 @@
  * in seconds, and may be missing. Keys are compared by their first 16 bytes, because a revocation
  * covers all keys that begin with these bytes. A function that fails has reported the reason on
  * stderr. */
-#ifndef CMD_CHANGEAGENT_ADMIN_ISSUED_H
-#define CMD_CHANGEAGENT_ADMIN_ISSUED_H
+#ifndef AUTHORITY_ISSUED_H
+#define AUTHORITY_ISSUED_H
 
+#include "client/operate.h"
 #include "common/string_table.h"
 #include "protocol/log/certificate.h"
 
@@ -62,6 +63,10 @@ void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[
 
 /* Marks one of the lines as revoked. */
 void issued_revoke(struct issued *issued, const struct issued_line *line);
+
+/* Marks the lines of the keys that a cluster has revoked, and adds a placeholder line for each key
+ * that is not on record. Invalidates all pointers to lines. */
+void issued_revoke_all(struct issued *issued, const struct ca_revocations *revoked);
 
 /* Marks all lines with this name as removed, so that issued_save omits them. */
 void issued_remove(struct issued *issued, struct span name);

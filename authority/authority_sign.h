@@ -1,13 +1,12 @@
 /* authority_sign.h - signs certificates, and decides which public key and which expiry time each
  * certificate gets.
  *
- * This module writes no files; it collects the new credentials in a batch (authority_batch.h).
- * Unless stated otherwise, functions return an exit code. */
-#ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_SIGN_H
-#define CMD_CHANGEAGENT_ADMIN_AUTHORITY_SIGN_H
+ * This module writes no files; it collects the new credentials in a batch (authority_batch.h). */
+#ifndef AUTHORITY_AUTHORITY_SIGN_H
+#define AUTHORITY_AUTHORITY_SIGN_H
 
-#include "cmd/changeagent/admin/authority_batch.h"
-#include "cmd/changeagent/args.h"
+#include "authority/authority_batch.h"
+#include "authority/authority_options.h"
 
 enum {
     AUTHORITY_FOR_MIN_S = 3600,
@@ -17,7 +16,7 @@ enum {
 
 /* The parameters of one signing command. */
 struct signing {
-    const struct args *args;
+    const struct authority_options *options;
     struct authority *authority;
     const struct authority *also; /* a second authority that the new credentials trust, or NULL */
     /* The source of the existing keys and permissions; often the same as `authority`. */
@@ -31,12 +30,12 @@ struct signing {
 
 /* Signs a certificate for one name. `key` is a public key that was generated elsewhere, or NULL to
  * keep the name's key or generate a new one. */
-int authority_sign_name(const struct signing *signing, enum certificate_role role, struct span name,
-                        const struct span *key);
+MUST_USE enum err authority_sign_name(const struct signing *signing, enum certificate_role role,
+                                      struct span name, const struct span *key);
 
 /* Signs a new certificate for every name that the authority `signing->from` has certified and not
  * revoked. */
-int authority_sign_all(const struct signing *signing);
+MUST_USE enum err authority_sign_all(const struct signing *signing);
 
 /* Signs `certificate`, whose fields must all be set, and fills in the credentials `to`, except for
  * their secret key. It adds nothing to the batch. Returns NULL, or a constant string that says what
@@ -44,8 +43,5 @@ int authority_sign_all(const struct signing *signing);
 const char *authority_sign_certificate(const struct signing *signing,
                                        const struct certificate *certificate,
                                        struct credentials *to);
-
-/* Reports a usage error about a name. */
-int authority_refuse_name(const struct args *args, const char *why, struct span name);
 
 #endif

@@ -1,11 +1,12 @@
-#include "cmd/changeagent/admin/authority_rights.h"
+#include "authority/authority_rights.h"
 
 #include "client/program/print_text.h"
 #include "common/text.h"
 
 /* If the flag (--read or --write) was given, replaces `terms` with its values. Empty values are
  * skipped. */
-static bool set_terms(const struct args *args, const struct args_list *list, struct terms *terms)
+static bool set_terms(const struct authority_options *options, const struct authority_words *list,
+                      struct terms *terms)
 {
     const char *reason;
     if (list->count > 0)
@@ -13,13 +14,14 @@ static bool set_terms(const struct args *args, const struct args_list *list, str
     for (uint32_t i = 0; i < list->count; i++) {
         if (list->at[i][0] == '\0' || terms_add(terms, SPAN_TEXT(list->at[i]), &reason))
             continue;
-        return ARGS_REJECT(args, "'%s': %s; use * alone to allow everything", list->at[i], reason);
+        return AUTHORITY_REJECT(options, "'%s': %s; use * alone to allow everything", list->at[i],
+                                reason);
     }
     return true;
 }
 
-static bool set_prefixes(const struct args *args, const struct args_list *list,
-                         struct key_prefixes *prefixes)
+static bool set_prefixes(const struct authority_options *options,
+                         const struct authority_words *list, struct key_prefixes *prefixes)
 {
     const char *reason;
     if (list->count > 0)
@@ -27,12 +29,12 @@ static bool set_prefixes(const struct args *args, const struct args_list *list,
     for (uint32_t i = 0; i < list->count; i++) {
         if (key_prefixes_add(prefixes, SPAN_TEXT(list->at[i]), &reason))
             continue;
-        return ARGS_REJECT(args, "'%s': %s", list->at[i], reason);
+        return AUTHORITY_REJECT(options, "'%s': %s", list->at[i], reason);
     }
     return true;
 }
 
-static void warn_about_prefixes(const struct args_list *list)
+static void warn_about_prefixes(const struct authority_words *list)
 {
     for (uint32_t i = 0; i < list->count; i++)
         if (strchr(list->at[i], ',') != NULL)
@@ -45,13 +47,13 @@ static void warn_about_prefixes(const struct args_list *list)
                          list->at[i], list->at[i]);
 }
 
-static bool set_limits(const struct args *args, struct client_limits *limits)
+static bool set_limits(const struct authority_options *options, struct client_limits *limits)
 {
     const char *reason;
-    for (uint32_t i = 0; i < args->limits.count; i++) {
-        if (client_limits_parse(limits, SPAN_TEXT(args->limits.at[i]), &reason))
+    for (uint32_t i = 0; i < options->limits.count; i++) {
+        if (client_limits_parse(limits, SPAN_TEXT(options->limits.at[i]), &reason))
             continue;
-        return ARGS_REJECT(args, "--limit '%s': %s", args->limits.at[i], reason);
+        return AUTHORITY_REJECT(options, "--limit '%s': %s", options->limits.at[i], reason);
     }
     return true;
 }
@@ -92,41 +94,42 @@ static void warn_of_lost_rights(const struct certificate *former, const struct c
     warn_of_lost_prefixes(next->name, "--write-keys", &former->write_keys, &next->write_keys);
 }
 
-bool authority_rights_has_key_flags(const struct args *args)
+bool authority_rights_has_key_flags(const struct authority_options *options)
 {
-    return args->read_keys.count + args->write_keys.count > 0;
+    return options->read_keys.count + options->write_keys.count > 0;
 }
 
 /* Settings without a flag keep their previous values. The exception is a name whose certificate was
  * revoked: if any permission flag is given, all its previous permissions are dropped, because the
  * purpose of signing such a name again is to reduce its permissions. */
-bool authority_rights_set(const struct args *args, bool revoked, struct certificate *certificate)
+bool authority_rights_set(const struct authority_options *options, bool revoked,
+                          struct certificate *certificate)
 {
-    if (revoked && (args->read_terms.count + args->write_terms.count > 0 ||
-                    authority_rights_has_key_flags(args))) {
+    if (revoked && (options->read_terms.count + options->write_terms.count > 0 ||
+                    authority_rights_has_key_flags(options))) {
         certificate->read = certificate->write = (struct terms){0};
         certificate->read_keys = certificate->write_keys = (struct key_prefixes){0};
     }
     const struct certificate former = *certificate;
-    if (!set_terms(args, &args->read_terms, &certificate->read) ||
-        !set_terms(args, &args->write_terms, &certificate->write) ||
-        !set_prefixes(args, &args->read_keys, &certificate->read_keys) ||
-        !set_prefixes(args, &args->write_keys, &certificate->write_keys) ||
-        !set_limits(args, &certificate->limits))
+    if (!set_terms(options, &options->read_terms, &certificate->read) ||
+        !set_terms(options, &options->write_terms, &certificate->write) ||
+        !set_prefixes(options, &options->read_keys, &certificate->read_keys) ||
+        !set_prefixes(options, &options->write_keys, &certificate->write_keys) ||
+        !set_limits(options, &certificate->limits))
         return false;
-    certificate->changes_s = args->has_changes_s ? args->changes_s : certificate->changes_s;
-    certificate->bytes_s = args->has_bytes_s ? args->bytes_s : certificate->bytes_s;
+    certificate->changes_s = options->has_changes_s ? options->changes_s : certificate->changes_s;
+    certificate->bytes_s = options->has_bytes_s ? options->bytes_s : certificate->bytes_s;
     bool has_any = certificate_may_read(certificate) || certificate_may_write(certificate);
     if (!has_any)
-        args_usage(args, "a client needs permissions; give --read TAG and --write TAG, or "
-                         "--read-keys PREFIX and --write-keys PREFIX");
+        authority_reject(options, "a client needs permissions; give --read TAG and --write TAG, or "
+                                  "--read-keys PREFIX and --write-keys PREFIX");
     else
         warn_of_lost_rights(&former, certificate);
     return has_any;
 }
 
-void authority_rights_warn(const struct args *args)
+void authority_rights_warn(const struct authority_options *options)
 {
-    warn_about_prefixes(&args->read_keys);
-    warn_about_prefixes(&args->write_keys);
+    warn_about_prefixes(&options->read_keys);
+    warn_about_prefixes(&options->write_keys);
 }

@@ -3,10 +3,10 @@
  *
  * A machine is named GROUP.HOST.RANDOM, and that name is never given to a second public key. A
  * request has no influence on the role or the permissions of a certificate. */
-#ifndef CMD_CHANGEAGENT_ENROLL_SIGNER_RULES_H
-#define CMD_CHANGEAGENT_ENROLL_SIGNER_RULES_H
+#ifndef AUTHORITY_SIGNER_RULES_H
+#define AUTHORITY_SIGNER_RULES_H
 
-#include "cmd/changeagent/enroll/enroll_message.h"
+#include "authority/enroll_message.h"
 
 enum { SIGNER_RANDOM_SIZE = 3, SIGNER_DAY_S = 86400 };
 
@@ -58,6 +58,11 @@ struct signer_decision {
 };
 
 enum signer_kind signer_rules_kind(struct span group, const struct certificate *certificate);
+
+/* Returns true if `shown`, the certificate in the request, may stand in for records that a restore
+ * has lost. The caller checks its signature, and that its name is free. A ticket is never adopted,
+ * because `authority revoke` could then succeed and miss a ticket that works afterwards. */
+bool signer_rules_adopts(const struct signer_facts *facts, const struct certificate *shown);
 
 struct signer_decision signer_rules_decide(const struct signer_facts *facts);
 

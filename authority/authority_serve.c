@@ -1,12 +1,11 @@
-#include "cmd/changeagent/admin/authority_serve.h"
+#include "authority/authority_serve.h"
 
 #include "client/private.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
-#include "cmd/changeagent/admin/authority_group.h"
-#include "cmd/changeagent/admin/authority_revoke.h"
-#include "cmd/changeagent/enroll/enroll_hook.h"
+#include "authority/enroll_hook.h"
 #include "common/clock.h"
+#include "common/err.h"
 #include "common/text.h"
 
 enum {
@@ -18,6 +17,7 @@ enum {
     /* How often an expiry warning is rechecked, so that it clears soon after the certificate is
      * renewed. */
     WARNING_REVIEW_S = 60,
+    NOTICE_MS = 15 * 60 * 1000, /* how long a refusal or an adoption stays in the report */
 };
 
 struct batch {
@@ -29,11 +29,14 @@ struct batch {
 };
 
 struct signer {
-    struct authority_group group;
+    struct authority_group *group;
     struct ca *ca;
     struct ca_watch *watch;
-    uint64_t maintained_s;
-    char failure[300];
+    struct ca_revocations revoked;
+    bool is_denied; /* it may not list the revocations, and has said so */
+    uint64_t maintained_s, notice_end_ms;
+    char failure[300], notice[256];
+    bool is_adoption; /* the notice */
 };
 
 static void batch_close(struct batch *batch)
@@ -54,8 +57,21 @@ static bool fail_in_cluster(struct signer *signer)
 static bool fail_in_folder(struct signer *signer)
 {
     snprintf(signer->failure, sizeof signer->failure, "the signer cannot update %s",
-             signer->group.args->words[1]);
+             signer->group->options->dir);
     return false;
+}
+
+static bool read_revocations(struct signer *signer)
+{
+    if (ca_revocations(signer->ca, &signer->revoked) == CA_OK)
+        return true;
+    if (strcmp(ca_last_error(signer->ca)->name, err_name(ERR_DENIED)) != 0)
+        return fail_in_cluster(signer);
+    if (!signer->is_denied)
+        print_stderr("warning: only an operator may list the revocations; if the directory is "
+                     "restored, the signer may renew a revoked key");
+    signer->is_denied = true;
+    return true;
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -65,12 +81,12 @@ static bool fail_in_folder(struct signer *signer)
 static void add_request(const struct signer *signer, struct batch *batch, const struct ca_row *row)
 {
     struct span key = SPAN_OF(row->key);
-    size_t start = min_u64(strlen(signer->group.prefixes.request), key.size);
+    size_t start = min_u64(strlen(signer->group->prefixes.request), key.size);
     uint8_t id[ENROLL_ID_SIZE];
     if (!hex_decode_lowercase(SPAN(key.data + start, key.size - start), id, sizeof id))
         return;
     struct group_request *request = &batch->requests[batch->count];
-    batch->keys[batch->count++] = enroll_keys_of(signer->group.name, id);
+    batch->keys[batch->count++] = enroll_keys_of(signer->group->name, id);
     batch->newest_s = max_u64(batch->newest_s, row->ts / 1000000000);
     request->is_malformed = !enroll_request_decode(&request->content, SPAN_OF(row->data));
     if (row->writer.size > 0)
@@ -107,7 +123,7 @@ static void run_checks(const struct signer *signer, struct batch *batch)
         checked[count] = request;
         hooks[count] =
             (struct enroll_hook){.request = &request->content, .end_ms = clock_now_ms() + CHECK_MS};
-        enroll_hook_start(&hooks[count++], signer->group.args->serve.check);
+        enroll_hook_start(&hooks[count++], signer->group->options->check);
     }
     for (size_t i = 0; i < count; i++) {
         const char *failure = enroll_hook_finish(&hooks[i], signer->ca);
@@ -137,6 +153,14 @@ static bool send_replies(struct signer *signer, struct batch *batch)
             (struct ca_change){.key = batch->keys[i].reply, .data = {reply->data, reply->size}};
         batch->is_sent[i] = true;
         batch->sent_count++;
+        /* Anyone with a ticket can cause a refusal, which must not hide an adoption. */
+        bool shows_adoption = signer->is_adoption && clock_now_ms() < signer->notice_end_ms;
+        if (batch->requests[i].notice[0] != '\0' &&
+            (batch->requests[i].is_adopted || !shows_adoption)) {
+            signer->is_adoption = batch->requests[i].is_adopted;
+            memcpy(signer->notice, batch->requests[i].notice, sizeof signer->notice);
+            signer->notice_end_ms = clock_now_ms() + NOTICE_MS;
+        }
     }
     return count == 0 ||
            ca_put_keys(signer->ca, NULL, NULL, &options, changes, count, NULL) == CA_OK ||
@@ -146,7 +170,9 @@ static bool send_replies(struct signer *signer, struct batch *batch)
 static bool answer(struct signer *signer, struct batch *batch)
 {
     while (batch->sent_count < batch->count && !stop_signal_received()) {
-        if (!authority_group_answer(&signer->group, batch->requests, batch->count, batch->newest_s))
+        if (!read_revocations(signer))
+            return false;
+        if (!authority_group_answer(signer->group, batch->requests, batch->count, batch->newest_s))
             return fail_in_folder(signer);
         if (!send_replies(signer, batch))
             return false;
@@ -159,7 +185,7 @@ static bool answer(struct signer *signer, struct batch *batch)
 
 static bool maintain(struct signer *signer)
 {
-    const char *warning = signer->group.warning;
+    const char *warning = signer->group->warning;
     bool had_warning = warning[0] != '\0';
     uint64_t now_s = clock_wall_ns(NULL) / 1000000000;
     struct ca_head head;
@@ -169,7 +195,9 @@ static bool maintain(struct signer *signer)
     seen_forget(signer->ca);
     if (ca_head(signer->ca, &head) != CA_OK)
         return fail_in_cluster(signer);
-    if (!authority_group_maintain(&signer->group, head.ts / 1000000000))
+    if (!read_revocations(signer))
+        return false;
+    if (!authority_group_maintain(signer->group, head.ts / 1000000000))
         return fail_in_folder(signer);
     bool is_new_day = now_s / SIGNER_DAY_S != signer->maintained_s / SIGNER_DAY_S;
     if (warning[0] != '\0' && is_new_day)
@@ -178,10 +206,21 @@ static bool maintain(struct signer *signer)
     return true;
 }
 
+/* A notice sets no flag, because anyone with a ticket can cause a refusal, and a flag would make
+ * `changeagent machines` fail. */
+static void set_status(const struct signer *signer)
+{
+    const char *warning = signer->group->warning;
+    const char *notice = clock_now_ms() < signer->notice_end_ms ? signer->notice : "";
+    char detail[sizeof signer->group->warning + sizeof signer->notice + 2];
+    snprintf(detail, sizeof detail, "%s%s%s", warning,
+             warning[0] != '\0' && notice[0] != '\0' ? "; " : "", notice);
+    ca_watch_set_status(signer->watch, warning[0] != '\0' ? CA_REPORT_UNHEALTHY : 0, detail);
+}
+
 static bool take_step(struct signer *signer)
 {
     SCOPED(batch) batch = {0};
-    const char *warning = signer->group.warning;
     bool is_synced = false;
     if (!receive(signer, &batch, &is_synced) || !answer(signer, &batch))
         return false;
@@ -189,7 +228,7 @@ static bool take_step(struct signer *signer)
         return true;
     if (!maintain(signer))
         return false;
-    ca_watch_set_status(signer->watch, warning[0] != '\0' ? CA_REPORT_UNHEALTHY : 0, warning);
+    set_status(signer);
     ca_watch_ack(signer->watch);
     return true;
 }
@@ -211,34 +250,28 @@ static void report_and_pause(struct signer *signer)
 
 /* Answers requests until a stop signal arrives. After a failure, the watch is reopened, so that it
  * delivers all unanswered requests again. */
-static int serve(struct signer *signer)
+static enum err serve(struct signer *signer)
 {
     char name[CERTIFICATE_NAME_MAX + 1];
-    const struct ca_watch_options options = {.prefix = signer->group.prefixes.request,
+    const struct ca_watch_options options = {.prefix = signer->group->prefixes.request,
                                              .consumer = name};
-    snprintf(name, sizeof name, "%s-signer", signer->group.args->words[2]);
+    snprintf(name, sizeof name, "%s-signer", signer->group->options->group);
     while (!stop_signal_received()) {
         if (signer->watch == NULL && ca_watch_open(signer->ca, &options, &signer->watch) != CA_OK)
-            return args_fail(ca_last_error(signer->ca));
+            return ERR_CLOSED;
         if (take_step(signer))
             continue;
         report_and_pause(signer);
         ca_watch_close(signer->watch);
         signer->watch = NULL;
     }
-    return EXIT_OK;
+    return ERR_NONE;
 }
 
-int authority_serve(const struct args *args)
+enum err authority_serve(struct authority_group *group, struct ca *ca)
 {
-    struct signer signer = {0};
-    int code = authority_group_open(&signer.group, args);
-    if (code != EXIT_OK)
-        return code;
-    if (!stop_signal_install(true))
-        return EXIT_SYSTEM;
-    if (!authority_connect(args, &(struct ca_options){.log = args_log_waits}, &signer.ca))
-        return EXIT_USAGE;
-    print_stderr("signing for the group %s", args->words[2]);
-    return args_finish(signer.ca, serve(&signer));
+    struct signer signer = {.group = group, .ca = ca};
+    group->revoked = &signer.revoked;
+    print_stderr("signing for the group %s", group->options->group);
+    return serve(&signer);
 }

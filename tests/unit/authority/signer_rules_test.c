@@ -1,5 +1,5 @@
 /* signer_rules_test.c - who gets a certificate, and when. */
-#include "cmd/changeagent/enroll/signer_rules.h"
+#include "authority/signer_rules.h"
 
 #include "tests/kit/test.h"
 
@@ -57,6 +57,11 @@ TEST(a_member_of_the_group_has_both_its_name_and_its_permission)
     CHECK_NUMBER(kind_of("edge.a", ".enroll/edge/requests/"), SIGNER_KIND_OTHER);
     CHECK_NUMBER(kind_of("edge", ".enroll/edge/requests/"), SIGNER_KIND_OTHER);
     CHECK_NUMBER(kind_of("edge2-ticket", ".enroll/edge2/requests/"), SIGNER_KIND_OTHER);
+    const struct certificate server = {
+        .role = CERTIFICATE_SERVER,
+        .name = SPAN_TEXT("edge-ticket"),
+        .write_keys.list = {.at = {SPAN_TEXT(".enroll/edge/requests/")}, .count = 1}};
+    CHECK_NUMBER(signer_rules_kind(SPAN_TEXT("edge"), &server), SIGNER_KIND_OTHER);
 }
 
 TEST(only_a_valid_ticket_enrolls_a_new_key)
@@ -72,6 +77,39 @@ TEST(only_a_valid_ticket_enrolls_a_new_key)
     CHECK(is_refused(&facts, "neither"));
     facts.request = NULL;
     CHECK(is_refused(&facts, "malformed"));
+}
+
+TEST(a_machine_asks_only_for_its_own_certificate)
+{
+    struct signer_facts facts[3] = {daily_request(), daily_request(), daily_request()};
+    facts[0].writer.name = SPAN_TEXT("edge.web2.3f9a2c");
+    facts[1].writer.kind = SIGNER_KIND_OTHER;
+    facts[2].writer.is_revoked = true;
+    for (size_t i = 0; i < COUNT_OF(facts); i++)
+        CHECK(is_refused(&facts[i], i < 2 ? "neither" : "wrote the request was revoked"));
+}
+
+TEST(only_a_valid_certificate_of_an_unknown_machine_is_adopted)
+{
+    struct signer_facts facts = first_request();
+    struct certificate shown[5];
+    for (size_t i = 0; i < COUNT_OF(shown); i++)
+        shown[i] = (struct certificate){
+            .role = CERTIFICATE_CLIENT,
+            .name = SPAN_TEXT("edge.web1.3f9a2c"),
+            .key = {7},
+            .until = NOW_S + 1,
+            .write_keys.list = {.at = {SPAN_TEXT(".enroll/edge/requests/")}, .count = 1}};
+    shown[1].until = NOW_S;
+    shown[2].name = SPAN_TEXT("edge-ticket");
+    shown[3].key[KEY_SIZE - 1] = 1;
+    shown[4].write_keys.list.count = 0;
+    for (size_t i = 0; i < COUNT_OF(shown); i++)
+        CHECK(signer_rules_adopts(&facts, &shown[i]) == (i == 0));
+    facts.holder.kind = SIGNER_KIND_OTHER;
+    CHECK(!signer_rules_adopts(&facts, &shown[0]));
+    facts.holder = (struct signer_holder){.is_revoked = true};
+    CHECK(is_refused(&facts, "revoked"));
 }
 
 TEST(a_known_key_must_match_its_name_in_full)

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/admin/issued.h"
+#include "authority/issued.h"
 
 #include "client/program/print_text.h"
 #include "common/clock.h"
@@ -242,10 +242,9 @@ void issued_merge(struct issued *issued)
     index_lines(issued);
 }
 
-/* The line is inserted at the start of the file, so that it does not supersede the name's newest
- * line. Its placeholder certificate is signed with a key that no node trusts. */
-void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[KEY_SIZE],
-                     uint64_t until)
+/* Its certificate is signed with a key that no node trusts. */
+static void add_placeholder(struct issued *issued, struct span name, const uint8_t key[KEY_SIZE],
+                            uint64_t until)
 {
     SCOPED(bytes) text = {0};
     struct signing_keys untrusted;
@@ -255,10 +254,17 @@ void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[
         certificate.role = CERTIFICATE_OPERATOR;
     memcpy(certificate.key, key, KEY_SIZE);
     signing_keys_new(&untrusted);
-    if (certificate_sign(&certificate, &untrusted, &text, &reason) != ERR_NONE)
-        return;
+    if (certificate_sign(&certificate, &untrusted, &text, &reason) == ERR_NONE)
+        issued_add(issued, &certificate, bytes_span(&text), 0);
+}
+
+/* The line is inserted at the start of the file, so that it does not supersede the name's newest
+ * line. */
+void issued_add_lost(struct issued *issued, struct span name, const uint8_t key[KEY_SIZE],
+                     uint64_t until)
+{
     update_text(issued);
-    issued_add(issued, &certificate, bytes_span(&text), 0);
+    add_placeholder(issued, name, key, until);
     bytes_append_span(&issued->added, bytes_span(&issued->text));
     bytes_clear(&issued->text);
     issued_merge(issued);
@@ -269,6 +275,32 @@ void issued_revoke(struct issued *issued, const struct issued_line *line)
     issued->lines[line - issued->lines].revoked = true;
     key_at(issued, string_table_find(&issued->keys, id_of(line->key)))->is_revoked = true;
     issued->has_marks = true;
+}
+
+/* The cluster lists only the start of a key, which is all that a revocation needs. */
+static void add_if_unknown(struct issued *issued, const struct ca_revocation *revocation)
+{
+    char text[KEY_TEXT_SIZE];
+    uint8_t key[KEY_SIZE];
+    snprintf(text, sizeof text, "%.20s%020d", revocation->key, 0);
+    if (find_key(issued, SPAN_TEXT(text)) == NULL && keys_parse(SPAN_TEXT(text), key) == ERR_NONE)
+        add_placeholder(issued, SPAN_TEXT("unknown-key"), key, revocation->until_s);
+}
+
+void issued_revoke_all(struct issued *issued, const struct ca_revocations *revoked)
+{
+    for (uint32_t i = 0; i < revoked->count; i++)
+        add_if_unknown(issued, &revoked->at[i]);
+    issued_merge(issued);
+    for (uint32_t i = 0; i < revoked->count; i++) {
+        struct key_entry *entry = find_key(issued, SPAN_TEXT(revoked->at[i].key));
+        if (entry != NULL)
+            entry->is_revoked = true;
+    }
+    for (const struct issued_line *line = issued->lines; line < issued->lines + issued->line_count;
+         line++)
+        if (!line->revoked && find_key(issued, line->key)->is_revoked)
+            issued_revoke(issued, line);
 }
 
 void issued_remove(struct issued *issued, struct span name)

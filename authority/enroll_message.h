@@ -1,14 +1,15 @@
 /* enroll_message.h - PURE: the keys and values through which a machine asks for a certificate.
  *
- *   .enroll/GROUP/requests/ID   {"host": "web1", "key": "<Z85>", "evidence": "<Base64>"}
+ *   .enroll/GROUP/requests/ID   {"host": "web1", "key": "<Z85>", "evidence": "<Base64>",
+ *                                "certificate": "<the one that the machine has, if any>"}
  *   .enroll/GROUP/replies/ID    a credentials file without a secret, or "refused: REASON"
  *
  * The machine chooses ID at random. It authenticates with its own certificate or with a ticket, a
  * credentials file that its group shares for enrollment. Both allow writing requests and reading
  * replies, but not reading requests, so a machine cannot find or replace the pending request of
  * another machine. */
-#ifndef CMD_CHANGEAGENT_ENROLL_ENROLL_MESSAGE_H
-#define CMD_CHANGEAGENT_ENROLL_ENROLL_MESSAGE_H
+#ifndef AUTHORITY_ENROLL_MESSAGE_H
+#define AUTHORITY_ENROLL_MESSAGE_H
 
 #include "protocol/log/certificate.h"
 
@@ -26,7 +27,7 @@ enum {
 struct enroll_request {
     char host[ENROLL_HOST_MAX + 1];
     uint8_t key[KEY_SIZE];
-    struct bytes evidence;
+    struct bytes evidence, certificate;
 };
 
 struct enroll_keys {

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/admin/authority_names.h"
+#include "authority/authority_names.h"
 
 #include "client/program/print_text.h"
 #include "common/file.h"
@@ -43,35 +43,37 @@ static bool check_line(const struct signing *signing, enum certificate_role role
     const struct issued_line *former = issued_find(&signing->authority->issued, name);
     struct span other = find_other_holder(signing, name, key);
     if (other.size > 0)
-        return ARGS_REJECT(
-            signing->args,
+        return AUTHORITY_REJECT(
+            signing->options,
             "%.*s: this is the key of %.*s, or begins like it; each name needs its own key, so run "
             "changeagent key new on each machine",
             (int)name.size, (const char *)name.data, (int)other.size, (const char *)other.data);
-    if (signing->args->new_key || former == NULL || former->revoked ||
+    if (signing->options->new_key || former == NULL || former->revoked ||
         span_equal(former->key, key) || !span_is(former->role, certificate_role_name(role)))
         return true;
-    return ARGS_REJECT(signing->args,
-                       "%.*s: this name already has another key; choose another name, revoke it "
-                       "first, or give --new-key to pass its permissions to the new key",
-                       (int)name.size, (const char *)name.data);
+    return AUTHORITY_REJECT(
+        signing->options,
+        "%.*s: this name already has another key; choose another name, revoke it "
+        "first, or give --new-key to pass its permissions to the new key",
+        (int)name.size, (const char *)name.data);
 }
 
 /* Signs a certificate for one line of the input file. A name without a key is an error, because a
  * script produces such a line when it fails to fetch the key. */
-static int sign_line(const struct signing *signing, enum certificate_role role, struct span line)
+static enum err sign_line(const struct signing *signing, enum certificate_role role,
+                          struct span line)
 {
     struct span name = take_word(&line), key = take_word(&line);
     if (name.size == 0 || name.data[0] == '#')
-        return EXIT_OK;
+        return ERR_NONE;
     if (key.size == 0 || take_word(&line).size > 0)
-        return authority_refuse_name(signing->args, "each line of --file must be NAME PUBLICKEY",
+        return authority_refuse_name(signing->options, "each line of --file must be NAME PUBLICKEY",
                                      name);
     if (authority_batch_has(signing->batch, name))
-        return authority_refuse_name(signing->args, "this name appears twice; remove one of them",
-                                     name);
+        return authority_refuse_name(signing->options,
+                                     "this name appears twice; remove one of them", name);
     return check_line(signing, role, name, key) ? authority_sign_name(signing, role, name, &key)
-                                                : EXIT_USAGE;
+                                                : ERR_CONFIG;
 }
 
 /* Warns if one name in the batch, followed by a dot, is a prefix of another. A client may use any
@@ -94,24 +96,25 @@ static void warn_about_owners(const struct signing *signing)
     }
 }
 
-bool authority_names_read(const struct args *args, struct bytes *lines)
+bool authority_names_read(const struct authority_options *options, struct bytes *lines)
 {
-    const char *reason, *path = strcmp(args->file, "-") == 0 ? "/dev/stdin" : args->file;
+    const char *reason, *path = strcmp(options->file, "-") == 0 ? "/dev/stdin" : options->file;
     if (file_read(path, NAMES_BYTES_MAX, 0, lines, &reason) != ERR_NONE)
-        return ARGS_REJECT(args, "%s: %s", args->file, reason);
+        return AUTHORITY_REJECT(options, "%s: %s", options->file, reason);
     return memchr(lines->data, 0, lines->size) == NULL ||
-           ARGS_REJECT(args, "%s: it is UTF-16 or has a zero byte; save it as UTF-8", args->file);
+           AUTHORITY_REJECT(options, "%s: it is UTF-16 or has a zero byte; save it as UTF-8",
+                            options->file);
 }
 
-int authority_names_sign(const struct signing *signing, enum certificate_role role,
-                         struct span lines)
+enum err authority_names_sign(const struct signing *signing, enum certificate_role role,
+                              struct span lines)
 {
-    int code = EXIT_OK;
-    while (code == EXIT_OK && lines.size > 0)
-        code = sign_line(signing, role, span_take_line(&lines));
-    if (code == EXIT_OK && signing->batch->names.count == 0)
-        return args_usage(signing->args, "%s contains no names", signing->args->file);
-    if (code == EXIT_OK && role == CERTIFICATE_CLIENT)
+    enum err err = ERR_NONE;
+    while (err == ERR_NONE && lines.size > 0)
+        err = sign_line(signing, role, span_take_line(&lines));
+    if (err == ERR_NONE && signing->batch->names.count == 0)
+        return authority_reject(signing->options, "%s contains no names", signing->options->file);
+    if (err == ERR_NONE && role == CERTIFICATE_CLIENT)
         warn_about_owners(signing);
-    return code;
+    return err;
 }

@@ -1,11 +1,12 @@
-#include "cmd/changeagent/admin/authority_group.h"
+#include "authority/authority_group.h"
 
 #include "client/program/print_text.h"
-#include "cmd/changeagent/admin/authority_rights.h"
-#include "cmd/changeagent/admin/authority_sign.h"
+#include "authority/authority_rights.h"
+#include "authority/authority_sign.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "protocol/tables/revocations.h"
 
 #include <assert.h>
 #include <unistd.h>
@@ -33,13 +34,13 @@ struct folder {
 
 static bool folder_open(struct folder *folder, const struct authority_group *group)
 {
-    const struct args *args = group->args;
-    bool is_open = authority_open(&folder->own, args->words[1], true) &&
-                   (args->also == NULL || authority_open(&folder->also, args->also, false));
+    const struct authority_options *options = group->options;
+    bool is_open = authority_open(&folder->own, options->dir, true) &&
+                   (options->also == NULL || authority_open(&folder->also, options->also, false));
     folder->group = group;
     folder->now_s = clock_wall_ns(NULL) / 1000000000;
     folder->signing = (struct signing){.authority = &folder->own,
-                                       .also = args->also != NULL ? &folder->also : NULL,
+                                       .also = options->also != NULL ? &folder->also : NULL,
                                        .from = &folder->own,
                                        .batch = &folder->batch};
     return is_open;
@@ -91,6 +92,16 @@ static struct signer_holder find_in(const struct folder *folder, const struct is
     return holder_of(folder, line != NULL ? issued_find(issued, line->name) : NULL);
 }
 
+static bool is_revoked_in_cluster(const struct authority_group *group, const uint8_t key[KEY_SIZE])
+{
+    char text[KEY_TEXT_SIZE];
+    keys_print(key, text);
+    for (uint32_t i = 0; i < group->revoked->count; i++)
+        if (string_starts_with(text, group->revoked->at[i].key))
+            return true;
+    return false;
+}
+
 /* Looks up a public key in both authorities, and merges their records. While one authority is
  * replacing the other, a key may have been enrolled or revoked in only one of them. */
 static struct signer_holder find_holder(const struct folder *folder, const uint8_t key[KEY_SIZE])
@@ -100,7 +111,8 @@ static struct signer_holder find_holder(const struct folder *folder, const uint8
     if (holder.kind == SIGNER_KIND_UNKNOWN)
         holder = other;
     holder.until_s = max_u64(holder.until_s, other.until_s);
-    holder.is_revoked = issued_is_revoked(own, key) || issued_is_revoked(also, key);
+    holder.is_revoked = issued_is_revoked(own, key) || issued_is_revoked(also, key) ||
+                        is_revoked_in_cluster(folder->group, key);
     return holder;
 }
 
@@ -182,16 +194,53 @@ static void sign_new_name(struct folder *folder, uint64_t until_s, struct group_
     do {
         random_fill(suffix, sizeof suffix);
         hex_encode(suffix, sizeof suffix, digits);
-        snprintf(name, sizeof name, "%s.%s.%s", folder->group->args->words[2],
+        snprintf(name, sizeof name, "%s.%s.%s", folder->group->options->group,
                  request->content.host, digits);
     } while (is_taken(folder, SPAN_TEXT(name)));
     sign(folder, SPAN_TEXT(name), until_s, request);
     folder->new_today++;
 }
 
+/* If the request has a certificate that may be adopted, reads it into `shown`, which borrows from
+ * `body`, completes the facts as if it were on record, and returns true. Nothing is adopted while
+ * the authority is replaced, because the reason may be that a thief can sign with the old one. */
+static bool adopt(const struct folder *folder, const struct group_request *request,
+                  struct bytes *body, struct certificate *shown, struct signer_facts *facts)
+{
+    struct authorities trusted = {.count = 1};
+    struct span text = bytes_span(&request->content.certificate);
+    const char *reason;
+    memcpy(trusted.at[0], folder->own.keys.public_key, SIGNING_KEY_SIZE);
+    if (request->is_malformed || folder->signing.also != NULL ||
+        certificate_verify(text, &trusted, body, &reason) != ERR_NONE ||
+        certificate_read(bytes_span(body), shown, &reason) != ERR_NONE ||
+        !signer_rules_adopts(facts, shown) || is_taken(folder, shown->name))
+        return false;
+    facts->holder.kind = SIGNER_KIND_MACHINE;
+    facts->holder.name = shown->name;
+    facts->holder.until_s = shown->until;
+    memcpy(facts->holder.key, shown->key, KEY_SIZE);
+    if (memcmp(request->writer, shown->key, REVOCATION_WRITER_SIZE) == 0)
+        facts->writer = facts->holder;
+    return true;
+}
+
+/* The old certificate is recorded too, so that the machine does not count toward --per-day. */
+static void record_adoption(struct folder *folder, const struct certificate *shown,
+                            struct group_request *request)
+{
+    issued_add(&folder->own.issued, shown, bytes_span(&request->content.certificate),
+               folder->group->for_s);
+    request->is_adopted = true;
+    snprintf(request->notice, sizeof request->notice, "adopted %.*s, which was not on record",
+             (int)shown->name.size, (const char *)shown->name.data);
+    print_stderr("%s", request->notice);
+}
+
 static void answer(struct folder *folder, struct group_request *request)
 {
-    SCOPED(bytes) file = {0};
+    SCOPED(bytes) file = {0}, body = {0};
+    struct certificate shown;
     const struct authority_group *group = folder->group;
     struct signer_facts facts = {.group = group->name,
                                  .for_s = group->for_s,
@@ -199,11 +248,12 @@ static void answer(struct folder *folder, struct group_request *request)
                                  .request = request->is_malformed ? NULL : &request->content,
                                  .writer = find_holder(folder, request->writer),
                                  .holder = find_holder(folder, request->content.key),
-                                 .needs_check = group->args->serve.check != NULL &&
+                                 .needs_check = group->options->check != NULL &&
                                                 request->check != GROUP_CHECK_PASSED,
                                  .is_day_full = folder->new_today >= group->per_day};
     facts.is_up_to_date =
         facts.holder.kind == SIGNER_KIND_MACHINE && is_up_to_date(folder, &facts.holder, &file);
+    bool is_adopted = adopt(folder, request, &body, &shown, &facts);
     const struct signer_decision decision = signer_rules_decide(&facts);
     switch (decision.step) {
     case SIGNER_STEP_REFUSE:
@@ -216,6 +266,8 @@ static void answer(struct folder *folder, struct group_request *request)
         sign_new_name(folder, decision.until_s, request);
         break;
     case SIGNER_STEP_RENEW:
+        if (is_adopted)
+            record_adoption(folder, &shown, request);
         sign(folder, facts.holder.name, decision.until_s, request);
         break;
     case SIGNER_STEP_REPEAT:
@@ -229,16 +281,16 @@ static void answer(struct folder *folder, struct group_request *request)
 static bool read_rights(struct authority_group *group, const struct folder *folder)
 {
     SCOPED(credentials) largest = {0};
-    const struct args *args = group->args;
+    const struct authority_options *options = group->options;
     struct certificate *rights = &group->rights;
     char longest[CERTIFICATE_NAME_MAX];
     const char *fault;
     rights->role = CERTIFICATE_CLIENT;
-    if (!authority_rights_set(args, false, rights))
+    if (!authority_rights_set(options, false, rights))
         return false;
     if (!certificate_may_write(rights)) {
-        rights->changes_s = args->has_changes_s ? args->changes_s : MACHINE_CHANGES_S;
-        rights->bytes_s = args->has_bytes_s ? args->bytes_s : MACHINE_BYTES_S;
+        rights->changes_s = options->has_changes_s ? options->changes_s : MACHINE_CHANGES_S;
+        rights->bytes_s = options->has_bytes_s ? options->bytes_s : MACHINE_BYTES_S;
     }
     if (key_prefixes_add(&rights->write_keys, SPAN_TEXT(group->prefixes.request), &fault) &&
         key_prefixes_add(&rights->read_keys, SPAN_TEXT(group->prefixes.reply), &fault)) {
@@ -247,26 +299,30 @@ static bool read_rights(struct authority_group *group, const struct folder *fold
         sample.until = UINT32_MAX + UINT64_C(1);
         fault = authority_sign_certificate(&folder->signing, &sample, &largest);
     }
-    return fault == NULL || ARGS_REJECT(args, "with the permissions for renewals: %s", fault);
+    return fault == NULL ||
+           AUTHORITY_REJECT(options, "with the permissions for renewals: %s", fault);
 }
 
-static int sign_ticket(struct folder *folder)
+static enum err sign_ticket(struct folder *folder)
 {
     const struct authority_group *group = folder->group;
-    const struct args flags = {.write_keys = {{group->prefixes.request}, 1},
-                               .read_keys = {{group->prefixes.reply}, 1},
-                               .limits = {{"consumers=1"}, 1},
-                               .has_changes_s = true,
-                               .changes_s = TICKET_CHANGES_S,
-                               .has_bytes_s = true,
-                               .bytes_s = TICKET_BYTES_S};
+    const struct authority_options flags = {
+        .mistake = group->options->mistake,
+        .write_keys = {(const char *[]){group->prefixes.request}, 1},
+        .read_keys = {(const char *[]){group->prefixes.reply}, 1},
+        .limits = {(const char *[]){"consumers=1"}, 1},
+        .has_changes_s = true,
+        .changes_s = TICKET_CHANGES_S,
+        .has_bytes_s = true,
+        .bytes_s = TICKET_BYTES_S};
     struct signing signing = folder->signing;
-    signing.args = &flags;
-    int code = authority_sign_name(&signing, CERTIFICATE_CLIENT, SPAN_TEXT(group->ticket), NULL);
-    return code != EXIT_OK || folder_save(folder) ? code : EXIT_SYSTEM;
+    signing.options = &flags;
+    enum err err =
+        authority_sign_name(&signing, CERTIFICATE_CLIENT, SPAN_TEXT(group->ticket), NULL);
+    return err != ERR_NONE || folder_save(folder) ? err : ERR_IO;
 }
 
-static int provide_ticket(struct folder *folder)
+static enum err provide_ticket(struct folder *folder)
 {
     const char *name = folder->group->ticket;
     const struct issued_line *line = issued_find(&folder->own.issued, SPAN_TEXT(name));
@@ -274,16 +330,17 @@ static int provide_ticket(struct folder *folder)
     if (line == NULL)
         return sign_ticket(folder);
     if (holder_of(folder, line).kind != SIGNER_KIND_TICKET)
-        return args_usage(folder->group->args,
-                          "%s exists, but is not a client with --write-keys %s; sign it again, or "
-                          "choose another group",
-                          name, folder->group->prefixes.request);
+        return authority_reject(
+            folder->group->options,
+            "%s exists, but is not a client with --write-keys %s; sign it again, or "
+            "choose another group",
+            name, folder->group->prefixes.request);
     authority_path(&folder->own, line->name, path);
     if (line->revoked || access(path, F_OK) != 0)
         print_stderr("note: %s is %s; for a new ticket, run: changeagent authority sign %s client "
                      "%s --new-key",
                      path, line->revoked ? "revoked" : "missing", folder->own.dir, name);
-    return EXIT_OK;
+    return ERR_NONE;
 }
 
 static void print_warnings(const struct folder *folder)
@@ -291,14 +348,14 @@ static void print_warnings(const struct folder *folder)
     const struct authority_group *group = folder->group;
     const struct signer_holder shared =
         holder_of(folder, issued_find(&folder->own.issued, group->name));
-    authority_rights_warn(group->args);
+    authority_rights_warn(group->options);
     if (group->for_s < FOR_QUIET_S)
         print_stderr("warning: with a --for below 62d, doctor and sync warn about certificates "
                      "that are not yet due for renewal");
     if (!shared.is_revoked && shared.until_s > folder->now_s)
         print_stderr("warning: the certificate %s may report in the name of every machine of the "
                      "group; revoke it when no machine uses it any more",
-                     group->args->words[2]);
+                     group->options->group);
 }
 
 static void note_expiry(struct authority_group *group, const struct folder *folder,
@@ -319,24 +376,26 @@ static void note_expiry(struct authority_group *group, const struct folder *fold
 
 /* ---- the public functions -------------------------------------------------------------------- */
 
-int authority_group_open(struct authority_group *group, const struct args *args)
+enum err authority_group_open(struct authority_group *group,
+                              const struct authority_options *options)
 {
     SCOPED(folder) folder = {0};
-    *group = (struct authority_group){.args = args,
-                                      .name = SPAN_TEXT(args->words[2]),
-                                      .prefixes = enroll_keys_of(SPAN_TEXT(args->words[2]), NULL),
+    *group = (struct authority_group){.options = options,
+                                      .name = SPAN_TEXT(options->group),
+                                      .prefixes = enroll_keys_of(SPAN_TEXT(options->group), NULL),
                                       .for_s = DEFAULT_FOR_S};
-    group->per_day = args->serve.per_day > 0 ? args->serve.per_day : DEFAULT_PER_DAY;
-    snprintf(group->ticket, sizeof group->ticket, "%s" ENROLL_TICKET_SUFFIX, args->words[2]);
+    group->per_day = options->per_day > 0 ? options->per_day : DEFAULT_PER_DAY;
+    snprintf(group->ticket, sizeof group->ticket, "%s" ENROLL_TICKET_SUFFIX, options->group);
     if (!enroll_label_is_valid(group->name))
-        return args_usage(args, "the group must have " ENROLL_LABEL_RULE);
-    if (args->for_time != NULL && (!duration_parse(args->for_time, &group->for_s) ||
-                                   group->for_s < FOR_MIN_S || group->for_s > AUTHORITY_FOR_MAX_S))
-        return args_usage(args, "--for takes 7d to 3650d, not '%s'", args->for_time);
+        return authority_reject(options, "the group must have " ENROLL_LABEL_RULE);
+    if (options->for_time != NULL &&
+        (!duration_parse(options->for_time, &group->for_s) || group->for_s < FOR_MIN_S ||
+         group->for_s > AUTHORITY_FOR_MAX_S))
+        return authority_reject(options, "--for takes 7d to 3650d, not '%s'", options->for_time);
     if (!folder_open(&folder, group))
-        return EXIT_SYSTEM;
+        return ERR_IO;
     if (!read_rights(group, &folder))
-        return EXIT_USAGE;
+        return ERR_CONFIG;
     print_warnings(&folder);
     return provide_ticket(&folder);
 }
@@ -361,8 +420,9 @@ bool authority_group_answer(const struct authority_group *group, struct group_re
 
 void authority_group_refuse(struct group_request *request, const char *reason)
 {
-    print_stderr("refused %s: %s", request->is_malformed ? "a request" : request->content.host,
-                 reason);
+    snprintf(request->notice, sizeof request->notice, "refused %s: %s",
+             request->is_malformed ? "a request" : request->content.host, reason);
+    print_stderr("%s", request->notice);
     bytes_append_span(&request->reply, SPAN_TEXT(ENROLL_REFUSAL));
     bytes_append_span(&request->reply, SPAN_TEXT(reason));
 }
@@ -374,6 +434,7 @@ bool authority_group_maintain(struct authority_group *group, uint64_t log_time_s
     if (!folder_open(&folder, group))
         return false;
     group->warning[0] = '\0';
+    issued_revoke_all(issued, group->revoked);
     note_expiry(group, &folder, group->ticket);
     note_expiry(group, &folder, "operator");
     for (uint32_t i = 0; i < issued->names.count; i++) {

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/enroll/enroll_hook.h"
+#include "authority/enroll_hook.h"
 
 #include "client/program/exec.h"
 #include "client/program/stop_signal.h"

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/admin/authority_folder.h"
+#include "authority/authority_folder.h"
 
 #include "client/program/print_text.h"
 #include "common/file.h"

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/enroll/signer_rules.h"
+#include "authority/signer_rules.h"
 
 #include "common/text.h"
 #include "protocol/tables/revocations.h"
@@ -22,6 +22,9 @@ static const char *check_writer(const struct signer_facts *facts)
     const struct signer_holder *writer = &facts->writer;
     bool is_holder =
         writer->kind == SIGNER_KIND_MACHINE && span_equal(writer->name, facts->holder.name);
+    if (writer->kind == SIGNER_KIND_UNKNOWN)
+        return "it was written neither with a ticket nor with a key that is on record; if the "
+               "authority was restored, copy the ticket into its directory";
     if (writer->kind != SIGNER_KIND_TICKET && !is_holder)
         return "the request was written neither with a ticket of the group nor with its own key";
     return writer->is_revoked ? "the key that wrote the request was revoked" : NULL;
@@ -30,8 +33,6 @@ static const char *check_writer(const struct signer_facts *facts)
 static const char *check_known_key(const struct signer_facts *facts)
 {
     const struct signer_holder *holder = &facts->holder;
-    if (holder->is_revoked)
-        return "the key of this machine was revoked";
     if (holder->kind != SIGNER_KIND_MACHINE ||
         memcmp(holder->key, facts->request->key, KEY_SIZE) != 0 ||
         !span_is(host_of(holder->name), facts->request->host))
@@ -57,6 +58,8 @@ static const char *find_refusal(const struct signer_facts *facts)
 {
     if (facts->request == NULL)
         return "the request is malformed or too large";
+    if (facts->holder.is_revoked)
+        return "the key of this machine was revoked";
     const char *reason = check_writer(facts);
     if (reason != NULL)
         return reason;
@@ -82,6 +85,13 @@ enum signer_kind signer_rules_kind(struct span group, const struct certificate *
     if (span_is(SPAN(name.data + group.size, name.size - group.size), ENROLL_TICKET_SUFFIX))
         return SIGNER_KIND_TICKET;
     return host_of(name).size > 0 ? SIGNER_KIND_MACHINE : SIGNER_KIND_OTHER;
+}
+
+bool signer_rules_adopts(const struct signer_facts *facts, const struct certificate *shown)
+{
+    return facts->holder.kind == SIGNER_KIND_UNKNOWN && shown->until > facts->now_s &&
+           signer_rules_kind(facts->group, shown) == SIGNER_KIND_MACHINE &&
+           memcmp(shown->key, facts->request->key, KEY_SIZE) == 0;
 }
 
 /* A renewed certificate always expires later than the previous certificate, even if --for has been

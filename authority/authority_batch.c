@@ -1,4 +1,4 @@
-#include "cmd/changeagent/admin/authority_batch.h"
+#include "authority/authority_batch.h"
 
 #include "client/program/print_text.h"
 #include "common/clock.h"

@@ -4,11 +4,11 @@
  * command prints it, and the --check command reads it on stdin. Both commands get the machine's
  * host name and public key in the environment variables CHANGEAGENT_HOST and
  * CHANGEAGENT_PUBLIC_KEY. Nothing from a request becomes part of the command's text. */
-#ifndef CMD_CHANGEAGENT_ENROLL_ENROLL_HOOK_H
-#define CMD_CHANGEAGENT_ENROLL_ENROLL_HOOK_H
+#ifndef AUTHORITY_ENROLL_HOOK_H
+#define AUTHORITY_ENROLL_HOOK_H
 
 #include "client/changeagent.h"
-#include "cmd/changeagent/enroll/enroll_message.h"
+#include "authority/enroll_message.h"
 
 #include <sys/types.h>
 

@@ -1,9 +1,9 @@
 /* authority_batch.h - holds the credentials files that one command has signed until they are
  * written to disk. */
-#ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_BATCH_H
-#define CMD_CHANGEAGENT_ADMIN_AUTHORITY_BATCH_H
+#ifndef AUTHORITY_AUTHORITY_BATCH_H
+#define AUTHORITY_AUTHORITY_BATCH_H
 
-#include "cmd/changeagent/admin/authority_folder.h"
+#include "authority/authority_folder.h"
 
 /* A zeroed struct is an empty batch. authority_batch_write prints a warning for each counter that
  * is not zero. */

@@ -1,8 +1,9 @@
-#include "cmd/changeagent/enroll/enroll_message.h"
+#include "authority/enroll_message.h"
 
 #include "common/json_out.h"
 #include "common/json_scan.h"
 #include "common/text.h"
+#include "delivery/format/internal_keys.h"
 
 #include <stdio.h>
 
@@ -25,8 +26,8 @@ struct enroll_keys enroll_keys_of(struct span group, const uint8_t *id)
     span_to_string(name, sizeof name, group);
     if (id != NULL)
         hex_encode(id, ENROLL_ID_SIZE, digits);
-    snprintf(keys.request, sizeof keys.request, ".enroll/%s/requests/%s", name, digits);
-    snprintf(keys.reply, sizeof keys.reply, ".enroll/%s/replies/%s", name, digits);
+    snprintf(keys.request, sizeof keys.request, ENROLL_ROOT "%s/requests/%s", name, digits);
+    snprintf(keys.reply, sizeof keys.reply, ENROLL_ROOT "%s/replies/%s", name, digits);
     return keys;
 }
 
@@ -61,6 +62,8 @@ void enroll_request_encode(const struct enroll_request *request, struct bytes *o
     json_out_string(&json, "key", key);
     if (request->evidence.size > 0)
         json_out_base64(&json, "evidence", bytes_span(&request->evidence));
+    if (request->certificate.size > 0)
+        json_out_text(&json, "certificate", bytes_span(&request->certificate));
     json_out_end(&json, '}');
 }
 
@@ -72,7 +75,8 @@ bool enroll_request_decode(struct enroll_request *request, struct span text)
         return false;
     struct span object = json_trim(text);
     if (object.data[0] != '{' || !read_member(object, "\"host\"", &host) ||
-        !read_member(object, "\"key\"", &key) || !read_member(object, "\"evidence\"", &evidence))
+        !read_member(object, "\"key\"", &key) || !read_member(object, "\"evidence\"", &evidence) ||
+        !read_member(object, "\"certificate\"", &request->certificate))
         return false;
     return enroll_label_is_valid(bytes_span(&host)) &&
            span_to_string(request->host, sizeof request->host, bytes_span(&host)) &&
@@ -84,4 +88,5 @@ bool enroll_request_decode(struct enroll_request *request, struct span text)
 void enroll_request_close(struct enroll_request *request)
 {
     bytes_close(&request->evidence);
+    bytes_close(&request->certificate);
 }

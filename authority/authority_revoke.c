@@ -1,15 +1,14 @@
-#include "cmd/changeagent/admin/authority_revoke.h"
+#include "authority/authority_revoke.h"
 
-#include "cmd/changeagent/admin/authority_sign.h"
+#include "authority/authority_sign.h"
 #include "client/operate.h"
 #include "client/program/print_text.h"
 #include "common/clock.h"
+#include "common/err.h"
 #include "common/text.h"
 #include "delivery/format/release_plan.h"
 #include "delivery/rollout/consumer_list.h"
 #include "protocol/tables/consumer_expiry.h"
-
-#include <stdlib.h>
 
 /* The distinct keys to revoke. A key has a line in `issued` for each renewal, but needs only one
  * revocation, which lasts until all its certificates have expired. */
@@ -49,15 +48,15 @@ static void add_line(struct revoked_keys *revoked, const struct issued_line *lin
     *end_at(revoked, number) = max_u64(*end_at(revoked, number), certificate.until);
 }
 
-static int send_all(struct ca *ca, const struct revoked_keys *revoked)
+static enum err send_all(struct ca *ca, const struct revoked_keys *revoked)
 {
     char key[KEY_TEXT_SIZE];
     for (uint32_t i = 0; i < revoked->keys.count; i++) {
         keys_print(string_table_text(&revoked->keys, i).data, key);
         if (ca_revoke(ca, key, *end_at(revoked, i), NULL) != CA_OK)
-            return args_fail(ca_last_error(ca));
+            return ERR_CLOSED;
     }
-    return EXIT_OK;
+    return ERR_NONE;
 }
 
 /* Adds a placeholder line to `issued` if the public key `text` is not recorded there, so that the
@@ -88,11 +87,12 @@ static const struct issued_line *with_key(const struct issued_line *line, struct
 
 /* Revokes all keys that were certified for the name, or only the key given by --public-key. Older
  * certificates are included, because they may have another key and still be valid. */
-static int revoke_name(struct ca *ca, const struct args *args, struct authority *authority,
-                       struct span name)
+static enum err revoke_name(struct ca *ca, const struct authority_options *options,
+                            struct authority *authority, struct span name)
 {
     SCOPED(revoked_keys) revoked = {0};
-    struct span only = args->public_key != NULL ? SPAN_TEXT(args->public_key) : (struct span){0};
+    struct span only =
+        options->public_key != NULL ? SPAN_TEXT(options->public_key) : (struct span){0};
     revoked_keys_open(&revoked);
     add_if_lost(authority, name, only);
     const struct issued_line *line, *newest = with_key(issued_find(&authority->issued, name), only);
@@ -100,14 +100,23 @@ static int revoke_name(struct ca *ca, const struct args *args, struct authority 
         add_line(&revoked, line);
     if (revoked.keys.count == 0)
         return authority_refuse_name(
-            args,
+            options,
             "no certificate was issued to this name, or none for this key; to "
             "revoke a key that is not recorded, give --public-key",
             name);
-    int code = send_all(ca, &revoked);
-    for (line = newest; code == EXIT_OK && line != NULL; line = with_key(line->older, only))
+    enum err err = send_all(ca, &revoked);
+    bool is_full = err != ERR_NONE && strcmp(ca_last_error(ca)->name, err_name(ERR_LIMIT)) == 0;
+    if (err != ERR_NONE && !is_full)
+        return err;
+    for (line = newest; line != NULL; line = with_key(line->older, only))
         issued_revoke(&authority->issued, line);
-    return code;
+    if (!is_full)
+        return ERR_NONE;
+    print_stderr(
+        "%.*s still has access, because the cluster's list of revocations is full. It will "
+        "not be renewed; to lock it out, replace the authority (see docs/limits.md)",
+        (int)name.size, (const char *)name.data);
+    return ERR_LIMIT;
 }
 
 /* Warns about each consumer whose key is revoked. NAME.release consumers are skipped, because
@@ -129,54 +138,35 @@ static void warn_of_revoked_consumers(struct ca *ca)
     }
 }
 
-/* Revokes the names in order, and stops at the first failure. `issued` is saved even after a
- * failure, because the preceding names are already revoked. */
-static int revoke_names(struct ca *ca, const struct args *args, struct authority *authority)
+enum err authority_revoke(struct ca *ca, const struct authority_options *options,
+                          struct authority *authority, struct authority_words names)
 {
-    int code = EXIT_OK;
-    for (uint32_t i = 2; i < args->word_count && code == EXIT_OK; i++)
-        code = revoke_name(ca, args, authority, SPAN_TEXT(args->words[i]));
+    enum err err = ERR_NONE;
+    for (uint32_t i = 0; i < names.count && (err == ERR_NONE || err == ERR_LIMIT); i++) {
+        enum err next = revoke_name(ca, options, authority, SPAN_TEXT(names.at[i]));
+        err = next != ERR_NONE ? next : err;
+    }
     if (authority->issued.has_marks && !issued_save(&authority->issued, authority->dir))
-        return EXIT_SYSTEM;
-    if (code == EXIT_OK)
+        return ERR_IO;
+    if (err == ERR_NONE)
         warn_of_revoked_consumers(ca);
-    return code;
+    return err;
 }
 
-static int resend_revocations(struct ca *ca, const struct authority *authority)
+enum err authority_resend(struct ca *ca, struct authority *authority)
 {
     SCOPED(revoked_keys) revoked = {0};
+    struct ca_revocations known;
     revoked_keys_open(&revoked);
+    if (ca_revocations(ca, &known) != CA_OK)
+        return ERR_CLOSED;
+    issued_revoke_all(&authority->issued, &known);
     for (size_t i = 0; i < authority->issued.line_count; i++)
         if (authority->issued.lines[i].revoked)
             add_line(&revoked, &authority->issued.lines[i]);
-    int code = send_all(ca, &revoked);
-    if (code == EXIT_OK)
+    enum err err = send_all(ca, &revoked);
+    if (err == ERR_NONE)
         printf("revocations sent: %u\n", revoked.keys.count);
-    return code;
-}
-
-bool authority_connect(const struct args *args, const struct ca_options *base, struct ca **ca)
-{
-    struct args by_operator = *args;
-    char path[AUTHORITY_PATH_MAX];
-    if (args->credentials == NULL && getenv("CHANGEAGENT_CREDENTIALS") == NULL &&
-        args->key_file == NULL)
-        by_operator.credentials = path_join(path, sizeof path, args->words[1], "operator.cred");
-    return args_open(&by_operator, base, ca) == CA_OK;
-}
-
-int authority_revoke(const struct args *args, bool resends)
-{
-    const struct ca_options reads_own_writes = {.linearizable = true};
-    struct authority authority = {0};
-    struct ca *ca = NULL;
-    int code = EXIT_SYSTEM;
-    if (authority_open(&authority, args->words[1], !resends))
-        code = authority_connect(args, &reads_own_writes, &ca) ? EXIT_OK : EXIT_USAGE;
-    if (code == EXIT_OK)
-        code = resends ? resend_revocations(ca, &authority) : revoke_names(ca, args, &authority);
-    ca_close(ca);
-    authority_close(&authority);
-    return code;
+    return !authority->issued.has_marks || issued_save(&authority->issued, authority->dir) ? err
+                                                                                           : ERR_IO;
 }

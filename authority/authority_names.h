@@ -1,0 +1,15 @@
+/* authority_names.h - reads and signs the input file of `authority sign --file`, which has a name
+ * and a public key on each line. */
+#ifndef AUTHORITY_AUTHORITY_NAMES_H
+#define AUTHORITY_AUTHORITY_NAMES_H
+
+#include "authority/authority_sign.h"
+
+/* Reads the file. Returns false after a mistake. */
+bool authority_names_read(const struct authority_options *options, struct bytes *lines);
+
+/* Signs a certificate for each line. */
+MUST_USE enum err authority_names_sign(const struct signing *signing, enum certificate_role role,
+                                       struct span lines);
+
+#endif

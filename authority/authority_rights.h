@@ -1,0 +1,20 @@
+/* authority_rights.h - turns the options of `authority sign` into the permissions of a client. */
+#ifndef AUTHORITY_AUTHORITY_RIGHTS_H
+#define AUTHORITY_AUTHORITY_RIGHTS_H
+
+#include "authority/authority_options.h"
+#include "protocol/log/certificate.h"
+
+bool authority_rights_has_key_flags(const struct authority_options *options);
+
+/* Applies the permissions, rates and limits from the flags to `certificate`, and warns about each
+ * permission that the client loses as a result. The certificate borrows from `options`. Returns
+ * false after a mistake. */
+bool authority_rights_set(const struct authority_options *options, bool revoked,
+                          struct certificate *certificate);
+
+/* Warns about values of --read-keys and --write-keys that look like mistakes, such as a prefix that
+ * contains a comma or does not end in a slash. */
+void authority_rights_warn(const struct authority_options *options);
+
+#endif
