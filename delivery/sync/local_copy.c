@@ -63,6 +63,7 @@ static const char put_about_sql[] =
     "lower(hex(?3))),"
     " ('history', printf('%016x', ?4)), ('id', ?5), ('hash', lower(hex(?6))), ('rows', ?7),"
     " ('checksum', ?8), ('scope', '*'),"
+    " ('secure_delete', iif(" OLD_VALUES_ARE_OVERWRITTEN ", ?2, '')),"
     " ('ts', coalesce((SELECT ts FROM changes ORDER BY id DESC LIMIT 1), 0))";
 
 /* ---- opening --------------------------------------------------------------------------------- */
@@ -165,6 +166,21 @@ static enum err count_tables(struct sqlite_file *database, const char *path, uin
     return err;
 }
 
+/* Schedules the erasure that the previous process has left undone, or that a file with a private
+ * value needs if it may have been written without secure_delete. The database of a directory has no
+ * other reader, so a start rewrites it at any size. */
+static enum err plan_first_erasure(struct local_copy *copy)
+{
+    static const char sql[] =
+        "SELECT iif(" OLD_VALUES_ARE_OVERWRITTEN ", 0, (" DATABASE_HAS_PRIVATE("changes") "))";
+    uint64_t is_unsafe;
+    bool has_record = old_values_take_record(copy->options.state, copy->cursor);
+    TRY(sqlite_file_number(&copy->database, sql, &is_unsafe));
+    copy->must_rewrite = is_unsafe != 0 || (copy->options.is_private && !has_record);
+    copy->is_erased = has_record && !copy->must_rewrite;
+    return ERR_NONE;
+}
+
 static enum err open_existing(struct local_copy *copy, struct failure *failure)
 {
     uint64_t tables;
@@ -177,7 +193,7 @@ static enum err open_existing(struct local_copy *copy, struct failure *failure)
         return open_draft(copy, failure);
     }
     TRY(read_about(copy, failure));
-    copy->is_erased = old_values_take_record(options->state, copy->cursor);
+    TRY(plan_first_erasure(copy));
     TRY(options->is_private
             ? copy_mode_set(&copy->database, options->mode)
             : copy_mode_update(&copy->database, options->mode, &copy->is_restricted));
@@ -232,12 +248,16 @@ static enum err note_old_values(struct local_copy *copy)
 {
     static const char sql[] =
         DATABASE_HAS_PRIVATE("(SELECT headers FROM changes WHERE key IN (SELECT key FROM staged))");
-    uint64_t drops_private;
-    if (copy->is_draft || !copy->is_erased)
+    uint64_t drops_private, is_overwritten;
+    if (copy->is_draft)
         return ERR_NONE;
     TRY(sqlite_file_number(&copy->database, copy->has_reset ? DATABASE_HAS_PRIVATE("changes") : sql,
                            &drops_private));
-    copy->is_erased = !copy->has_private && drops_private == 0;
+    if (!copy->has_private && drops_private == 0)
+        return ERR_NONE;
+    TRY(sqlite_file_number(&copy->database, "SELECT " OLD_VALUES_ARE_OVERWRITTEN, &is_overwritten));
+    copy->must_rewrite |= is_overwritten == 0;
+    copy->is_erased = false;
     return ERR_NONE;
 }
 
@@ -363,7 +383,8 @@ enum err local_copy_open(struct local_copy *copy, const struct local_copy_option
 
 void local_copy_close(struct local_copy *copy)
 {
-    if (copy->is_erased && copy->cursor[0] != '\0' && state_dir_is_intact(copy->options.state))
+    if (copy->is_erased && !copy->has_skipped && copy->cursor[0] != '\0' &&
+        state_dir_is_intact(copy->options.state))
         old_values_write_record(copy->options.state, copy->cursor);
     sqlite_file_close(&copy->database);
     bytes_close(&copy->tags);
@@ -443,8 +464,10 @@ enum err local_copy_erase(struct local_copy *copy)
     struct sqlite_file *database = &copy->database;
     if (!sqlite3_get_autocommit(database->db))
         TRY(sqlite_file_run(database, "COMMIT"));
-    TRY(old_values_erase(database));
+    copy->has_skipped = !copy->must_rewrite && !old_values_is_small(database);
+    TRY(copy->has_skipped ? old_values_empty_wal(database) : old_values_erase(database));
     copy->is_erased = true;
+    copy->must_rewrite = false;
     return copy->is_restricted
                ? copy_mode_update(database, copy->options.mode, &copy->is_restricted)
                : ERR_NONE;

@@ -53,7 +53,9 @@ struct local_copy {
     bool has_staged;    /* there are staged, uncommitted events */
     bool has_reset;     /* the staged events include a reset */
     bool has_private;   /* the staged events include a private value */
-    bool is_erased;     /* the file has no remains of deleted private values (old_values.h) */
+    bool is_erased;     /* no erasure of old private values is due (old_values.h) */
+    bool must_rewrite;  /* the next erasure rewrites the file even if it is large */
+    bool has_skipped;   /* the last erasure did not rewrite the file, because it is large */
     bool is_restricted; /* permissions are restricted to protect private values (copy_mode.h) */
     /* If true, every key counts as changed. Otherwise the changed keys are in the table
      * temp.changed. */

@@ -9,14 +9,12 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-static const char record_name[] = "erased";
+enum { SMALL_BYTES_MAX = 16000000 };
 
-static enum err empty_wal(struct sqlite_file *database)
-{
-    uint64_t is_busy;
-    TRY(sqlite_file_number(database, "PRAGMA main.wal_checkpoint(TRUNCATE)", &is_busy));
-    return sqlite_file_check(database, is_busy != 0 ? SQLITE_BUSY : SQLITE_OK);
-}
+static const char record_name[] = "erased";
+static const char rewrite_sql[] =
+    "VACUUM main;"
+    "REPLACE INTO about SELECT 'secure_delete', value FROM about WHERE name = 'cursor'";
 
 /* Fails if the free disk space is less than twice the size of the file. This keeps a VACUUM that
  * would run out of space from filling the disk for other programs. */
@@ -32,15 +30,34 @@ static enum err check_room(const struct sqlite_file *database)
                        "the disk needs free space of twice the size of %s", path);
 }
 
-enum err old_values_erase(struct sqlite_file *database)
+bool old_values_is_small(const struct sqlite_file *database)
+{
+    struct sqlite_file borrowed = *database;
+    uint64_t used;
+    return sqlite_file_number(&borrowed,
+                              "SELECT (page_count - freelist_count) * page_size FROM "
+                              "pragma_page_count, pragma_freelist_count, pragma_page_size",
+                              &used) != ERR_NONE ||
+           used <= SMALL_BYTES_MAX;
+}
+
+enum err old_values_empty_wal(const struct sqlite_file *database)
 {
     struct sqlite_file borrowed = *database; /* an error must not set the caller's `has_failed` */
+    uint64_t is_busy;
+    TRY(sqlite_file_number(&borrowed, "PRAGMA main.wal_checkpoint(TRUNCATE)", &is_busy));
+    return sqlite_file_check(&borrowed, is_busy != 0 ? SQLITE_BUSY : SQLITE_OK);
+}
+
+enum err old_values_erase(const struct sqlite_file *database)
+{
+    struct sqlite_file borrowed = *database;
     /* Truncate the WAL first, and give up if a reader prevents that. Otherwise each attempt would
      * add another VACUUM to a WAL that cannot be truncated. */
-    TRY(empty_wal(&borrowed));
-    TRY(check_room(&borrowed));
-    TRY(sqlite_file_run(&borrowed, "VACUUM main"));
-    return empty_wal(&borrowed);
+    TRY(old_values_empty_wal(database));
+    TRY(check_room(database));
+    TRY(sqlite_file_run(&borrowed, rewrite_sql));
+    return old_values_empty_wal(database);
 }
 
 void old_values_write_record(const struct state_dir *state, const char *cursor)

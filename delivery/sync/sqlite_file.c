@@ -43,7 +43,8 @@ enum err sqlite_file_open(struct sqlite_file *database, const char *path, const 
     TRY(sqlite_file_check(database, sqlite3_create_function(database->db, "row_checksum", -1,
                                                             SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL,
                                                             row_checksum, NULL, NULL)));
-    return sqlite_file_check(database, sqlite3_busy_timeout(database->db, BUSY_WAIT_MS));
+    TRY(sqlite_file_check(database, sqlite3_busy_timeout(database->db, BUSY_WAIT_MS)));
+    return sqlite_file_run(database, "PRAGMA main.secure_delete = ON");
 }
 
 void sqlite_file_close(struct sqlite_file *database)

@@ -33,7 +33,8 @@ struct sqlite_file {
     bool has_failed; /* an error other than ERR_BUSY has occurred */
 };
 
-/* Opens a file that exists. SQLite keeps its temporary files in the directory `temporary`. */
+/* Opens a file that exists, with secure_delete. SQLite keeps its temporary files in the directory
+ * `temporary`. */
 MUST_USE enum err sqlite_file_open(struct sqlite_file *database, const char *path,
                                    const char *temporary, struct failure *failure);
 

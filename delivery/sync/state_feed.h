@@ -13,7 +13,10 @@
 #include "delivery/sync/retry.h"
 #include "delivery/sync/sync_options.h"
 
-enum { SYNC_RUNNING = -1 }; /* the value of `exit` while there is no exit code yet */
+enum {
+    SYNC_RUNNING = -1, /* the value of `exit` while there is no exit code yet */
+    SYNC_RENAMED = -2, /* the certificate has another name, so `sync` must start again */
+};
 
 /* To initialize a feed, set the members from `options` to `open`, and zero the rest. */
 struct state_feed {

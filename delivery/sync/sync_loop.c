@@ -5,12 +5,14 @@
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
 #include "delivery/sync/audit.h"
-#include "delivery/sync/crash_restart.h"
+#include "delivery/sync/self_restart.h"
 #include "delivery/sync/file_times.h"
 #include "delivery/sync/state_feed.h"
 #include "delivery/sync/sync_rules.h"
 #include "delivery/sync/trial.h"
 #include "common/clock.h"
+#include "protocol/log/certificate.h"
+#include "protocol/tables/consumers.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -372,7 +374,7 @@ static void prune(struct sync_loop *loop)
 static void take_trial_step(struct sync_loop *loop, enum trial_step step)
 {
     if (step == STEP_SWITCH)
-        crash_restart_enable(true);
+        self_restart_on_crash(true);
     trial_perform(&loop->trial, step, loop->feed.stored.id);
     (void)note_switch(loop);
     if (loop->feed.copy.database.has_failed)
@@ -386,7 +388,7 @@ static void take_trial_step(struct sync_loop *loop, enum trial_step step)
     loop->has_reverted = step == STEP_REVERT;
     loop->has_trial_ended = owes_reload(loop);
     if (!loop->has_trial_ended)
-        crash_restart_enable(false);
+        self_restart_on_crash(false);
     if (loop->has_wanted)
         want_update(loop);
 }
@@ -425,7 +427,7 @@ static void perform(struct sync_loop *loop, enum sync_step step, const struct sy
      * that was on trial. */
     case SYNC_STEP_RELOAD_AFTER_TRIAL:
         reload(loop, stop_signal_received() ? stop_signal_count() : 1);
-        crash_restart_enable(false);
+        self_restart_on_crash(false);
         break;
     case SYNC_STEP_RELOAD:
     case SYNC_STEP_UPDATE:
@@ -484,6 +486,23 @@ static void note_stop(struct sync_loop *loop)
                       (!loop->options->is_unit || hook_run(&question, &call, &unused) == ERR_NONE);
 }
 
+/* The consumer's name must begin with that of the certificate. A trial keeps its name until it has
+ * ended, because the release knows the machine by it. */
+static void note_renaming(struct sync_loop *loop, const char *first_name)
+{
+    const char *name = credentials_name(loop->options->ca),
+               *consumer = loop->options->watch.consumer;
+    if (name == NULL || consumer == NULL || strcmp(name, first_name) == 0 || is_stopping(loop) ||
+        consumers_is_owned(SPAN_TEXT(consumer), SPAN_TEXT(name)) ||
+        trial_release(&loop->trial) != SYNC_RELEASE_NONE)
+        return;
+    print_stderr(
+        "sync: restarting, because the certificate is now named %s; to remove the old name, "
+        "run: changeagent consumer remove %s",
+        name, consumer);
+    loop->feed.exit = SYNC_RENAMED;
+}
+
 static void take_step(struct sync_loop *loop)
 {
     const struct trial_facts trial_facts = trial_facts_of(loop);
@@ -517,6 +536,9 @@ static void begin_directory(struct sync_loop *loop)
 int sync_loop_run(const struct sync_options *options)
 {
     uint64_t now_ms = clock_now_ms();
+    const char *name = credentials_name(options->ca);
+    char first_name[CERTIFICATE_NAME_MAX + 1];
+    snprintf(first_name, sizeof first_name, "%s", name != NULL ? name : "");
     struct sync_loop loop = {.options = options,
                              .directory = options->directory,
                              .feed = {.options = options,
@@ -542,11 +564,13 @@ int sync_loop_run(const struct sync_options *options)
             warn_of_expiry(&loop);
         if (stop_signal_received() && !loop.is_stopped)
             note_stop(&loop);
+        note_renaming(&loop, first_name);
         take_step(&loop);
         state_feed_erase(&loop.feed, loop.last_step == SYNC_STEP_EXIT);
     }
     keepalive_close(&loop.keepalive);
-    flush_report(&loop);
+    if (loop.feed.exit != SYNC_RENAMED)
+        flush_report(&loop);
     trial_close(&loop.trial);
     state_feed_close(&loop.feed);
     if (loop.feed.exit != SYNC_RUNNING)

@@ -120,7 +120,7 @@ def a_bad_release_reaches_one_machine_of_the_fleet(n1, n2, n3):
         shutil.copy(n1.home + "/ca/edge-ticket.cred", machine.home)
         machine.run(manual("changeagent-enroll@edge"))
     n1.run(as_operator(manual("mkdir site").replace("--expect 5", "--expect 3")))
-    done = n1.shell(as_operator(manual("--stages")))
+    done = n1.shell(as_operator(manual("--stages 1,100%")))
     check(done.returncode == 1 and "error: 500" in done.stdout + done.stderr, done.stdout + done.stderr)
     for machine in (n1, n2, n3):
         machine.wait_until("curl -fsS localhost:8080 | grep -x hello")
@@ -208,6 +208,8 @@ def two_machines_of_one_image_enroll_and_one_is_revoked(n1, n2, n3):
             n1.run("systemctl start changeagent-signer@edge")
             for machine in (first, second):
                 check_serves(machine, "hello")
+                journal = machine.run("journalctl -b -u changeagent-sync@edge")
+                check("waiting for the credentials" in journal and "Failed with result" not in journal, journal)
             names = {enrolled_name(first), enrolled_name(second)}
             check(len(names) == 2 and all(name.startswith("edge.web.") for name in names), "the names are %s" % names)
             release(n1, "second", names, 5)

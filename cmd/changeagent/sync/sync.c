@@ -2,9 +2,10 @@
 #include "client/private.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
-#include "delivery/sync/crash_restart.h"
+#include "delivery/sync/self_restart.h"
 #include "delivery/sync/hook_url.h"
 #include "delivery/sync/private_group.h"
+#include "delivery/sync/state_feed.h"
 #include "delivery/sync/sync_loop.h"
 #include "delivery/sync/trial.h"
 #include "cmd/changeagent/args_file.h"
@@ -15,6 +16,7 @@
 #include "common/time_parse.h"
 #include "protocol/tables/consumer_reports.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -27,7 +29,9 @@ enum {
     HEALTH_INTERVAL_DEFAULT_MS = 5000,
     AUDIT_INTERVAL_DEFAULT_MS = 15000,
     EXPIRE_MIN_S = 3,
-    HOLD_MAX_S = 2592000
+    HOLD_MAX_S = 2592000,
+    AWAIT_POLL_MS = 100,
+    AWAIT_POLLS = 50,
 };
 
 struct settings {
@@ -241,7 +245,6 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .check_at_dir = flags->check_at_dir,
         .no_hard_links = flags->no_hard_links,
         .keep_s = settings->keep_s};
-    crash_restart_prepare(args->argv, user_umask);
     enum err err = open_target(args, &state, &directory, &failure);
     if (err != ERR_NONE) {
         print_stderr("sync: %s", failure.text);
@@ -302,11 +305,31 @@ static int revert_and_fail(const struct args *args, const struct settings *setti
     return exit;
 }
 
-static bool awaits_credentials(const struct args *args)
+/* Returns the path of the credentials if sync runs under its unit and they are missing, or NULL. */
+static const char *awaited_credentials(const struct args *args)
 {
     const char *path =
         args->credentials != NULL ? args->credentials : getenv("CHANGEAGENT_CREDENTIALS");
-    return args->sync.instance != NULL && path != NULL && access(path, F_OK) != 0;
+    return args->sync.instance != NULL && path != NULL && access(path, F_OK) != 0 ? path : NULL;
+}
+
+static int restart(void)
+{
+    self_restart();
+    print_stderr("sync: cannot restart: %s", strerror(errno));
+    return EXIT_SYSTEM;
+}
+
+/* Starts sync again when the credentials appear, or after a while, because the settings and the
+ * host name may change meanwhile. */
+static int await_credentials(const struct args *args, const char *path)
+{
+    if (args->sync.check_config || args->sync.once || !stop_signal_install(true))
+        return EXIT_SYSTEM;
+    print_stderr("sync: waiting for the credentials in %s", path);
+    for (int i = 0; i < AWAIT_POLLS && access(path, F_OK) != 0 && !stop_signal_received(); i++)
+        stop_signal_wait(-1, AWAIT_POLL_MS);
+    return stop_signal_received() ? EXIT_OK : restart();
 }
 
 static int set_private_group(const struct args *args)
@@ -339,13 +362,15 @@ static int check_and_run(const struct args *args)
         print_stderr("sync: warning: the consumer name '%s' ends in a dot; if the host name is "
                      "missing, use $(hostname)",
                      flags->consumer);
-    if (args_open(args, &(struct ca_options){.log = args_log_waits}, &ca) != CA_OK)
-        return revert_and_fail(args, &settings,
-                               awaits_credentials(args) ? EXIT_SYSTEM : EXIT_USAGE);
+    const char *awaited = awaited_credentials(args);
+    if (args_open(args, &(struct ca_options){.log = args_log_waits}, &ca) != CA_OK) {
+        exit = revert_and_fail(args, &settings, EXIT_USAGE);
+        return awaited != NULL ? await_credentials(args, awaited) : exit;
+    }
     log_commands(args);
     exit = flags->check_config ? EXIT_OK : run(args, &settings, ca, 0);
     ca_close(ca);
-    return exit;
+    return exit == SYNC_RENAMED ? restart() : exit;
 }
 
 /* Replaces %H in --consumer with the host name, and runs sync. The replacement is done here because
@@ -355,6 +380,9 @@ static int check_and_run(const struct args *args)
 int verb_sync(const struct args *args)
 {
     struct args own = *args;
+    mode_t user_umask = umask(0);
+    umask(user_umask);
+    self_restart_prepare(args->argv, user_umask);
     char host[HOST_NAME_MAX + 1] = "", name[PATH_MAX];
     const char *given = args->sync.consumer, *mark = given != NULL ? strstr(given, "%H") : NULL;
     if (mark != NULL && gethostname(host, sizeof host) == 0) {

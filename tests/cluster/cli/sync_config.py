@@ -5,8 +5,8 @@ import os
 import re
 
 from kit.commands import CHANGEAGENT, execute
-from kit.files import read_text, write_file
-from kit.harness import ROOT, Skipped, check
+from kit.files import read_text, text_of, write_file
+from kit.harness import PATIENCE_S, ROOT, Skipped, check, wait_for
 from kit.keys import expect, node_and_model
 from kit.sync import put_files
 
@@ -33,8 +33,8 @@ def until_null(array):
     return items
 
 
-def start_unit(sandbox, code, *flags):
-    """Runs the ExecStart= of the packaged unit, with the environment and the words that systemd's library makes."""
+def unit_command(sandbox):
+    """Returns the words and the environment that systemd's library makes of the packaged unit."""
     found = glob.glob("/usr/lib/*/systemd/libsystemd-shared-25[23].so")
     if not found:
         raise Skipped("this calls internal functions of systemd 252")
@@ -47,7 +47,12 @@ def start_unit(sandbox, code, *flags):
     environment = dict(line.split(b"=", 1) for line in variables if re.match(rb"[A-Za-z_]\w*=", line))
     words = until_null(systemd.replace_env_argv(strings(unit["ExecStart"].encode().split()),
                                                 strings([b"=".join(pair) for pair in environment.items()])))
-    return execute(CHANGEAGENT, *words[1:], *flags, env=environment, code=code, cwd=sandbox.dir).stderr
+    return [CHANGEAGENT, *words[1:]], environment
+
+
+def start_unit(sandbox, code, *flags):
+    argv, environment = unit_command(sandbox)
+    return execute(*argv, *flags, env=environment, code=code, cwd=sandbox.dir).stderr
 
 
 def test_commands_arrive_byte_for_byte_however_the_file_is_saved(sandbox):
@@ -88,7 +93,7 @@ def test_errors_name_the_line_and_the_setting(sandbox):
 
 def test_the_samples_are_valid(sandbox):
     samples = [read_text(ROOT, "debian/sync.zpl.example")]
-    for page in "docs/sync.md", "docs/install.md", "docs/internals/details.md":
+    for page in "docs/sync.md", "docs/install.md", "docs/fleet-credentials.md":
         samples.append(re.search(r"^sync\n(    .*\n)+", read_text(ROOT, page), re.M)[0])
     for text in samples:
         said = check_config(sandbox, re.sub(r" +(credentials|key_file) = .*", "", text), "--consumer", "a")
@@ -146,6 +151,11 @@ def test_what_systemd_drops_from_an_environment_file_is_reported(sandbox):
         check(commands(said) == [("check", command)] and "warning: " in said, "%r: %s" % (text, said))
 
 
-def test_the_unit_is_started_again_until_its_credentials_exist(sandbox):
+def test_the_unit_waits_until_its_credentials_exist(sandbox):
     write_file(sandbox.dir + "/edge.zpl", HEAD + "    credentials = %s/late.cred\n" % sandbox.dir)
-    check("late.cred" in start_unit(sandbox, 8), "the missing file is not named")
+    check("late.cred" in start_unit(sandbox, 8, "--once"), "the missing file is not named")
+    (argv, environment), log = unit_command(sandbox), sandbox.dir + "/sync.log"
+    sync = sandbox.run(argv, env=environment, cwd=sandbox.dir, stderr=log)
+    wait_for("sync to wait", lambda: "waiting for the credentials" in text_of(log))
+    write_file(sandbox.dir + "/late.cred", "invalid")
+    check(sync.wait(PATIENCE_S) != 0, "it has not read the file")

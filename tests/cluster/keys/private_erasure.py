@@ -8,12 +8,13 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from kit.commands import CHANGEAGENT, execute
 from kit.disks import Filler
 from kit.files import write_files
 from kit.harness import PATIENCE_S, ROOT, check, wait_for
-from kit.node_library import need_library
+from kit.node_library import NODE_LIBRARY, need_library
 from kit.nodes import wait_level
-from kit.releases import VERSION_1_0, older_programs, run_older
+from kit.releases import VERSION_1_0, VERSION_1_1, older_programs, other_release, run_older
 from kit.shell import Shell, publish, same
 from kit.sync import Target
 
@@ -50,8 +51,8 @@ def wal_target(shell: Shell) -> Target:
 def leave_in_free_pages(path: str, text: str) -> None:
     """SQLite leaves such bytes by itself, but seldom if it was built with secure_delete."""
     with contextlib.closing(sqlite3.connect(path)) as db:
-        db.executescript("PRAGMA secure_delete = OFF; CREATE TABLE old AS SELECT '%s' AS data; DROP TABLE old"
-                         % (text * 20000))
+        db.executescript("PRAGMA secure_delete = OFF; PRAGMA auto_vacuum = INCREMENTAL;"
+                         "CREATE TABLE old AS SELECT '%s' AS data; DROP TABLE old" % (text * 20000))
     check(files_with(path, text), "nothing is left in " + path)
 
 
@@ -172,20 +173,147 @@ def test_sync_continues_without_room_for_the_erasure(sandbox: Any) -> None:
     wait_for("the public mode", lambda: os.stat(target.path).st_mode & 0o777 == 0o644)
 
 
-def test_sync_rewrites_a_public_copy_only_after_an_earlier_release(sandbox: Any) -> None:
+def public_copy_with_leftovers(sandbox: Any) -> tuple[Shell, Target]:
     shell = Shell(sandbox)
     target = Target(sandbox, shell.node, "live")
     target.once()
     leave_in_free_pages(target.state + "/keys.db", "hunter0")
     shell.put("app/plain", "1")
     target.once()
-    check(files_with(target.parent, "hunter0"), "a public change has caused a rewrite")
+    return shell, target
+
+
+def test_a_public_change_causes_no_rewrite(sandbox: Any) -> None:
+    check(files_with(public_copy_with_leftovers(sandbox)[1].parent, "hunter0"), "the file was rewritten")
+
+
+@other_release
+def test_sync_rewrites_a_public_copy_after_an_earlier_release(sandbox: Any) -> None:
+    shell, target = public_copy_with_leftovers(sandbox)
     shell.put("app/plain", "2")
     run_older(VERSION_1_0, *target.argv("--once")[1:])
     target.once()
     same((files_with(target.parent, "hunter"), target.files()), ([], {"plain": b"2"}))
 
 
+def large_targets(shell: Shell, program: str) -> list[Target]:
+    """A directory and a file of more than 16 MB, with leftovers that only a rewrite removes."""
+    for number in range(17):
+        shell.put("app/large%d" % number, "x" * 1000000)
+    targets = [Target(shell.sandbox, shell.node, "live"), Target(shell.sandbox, shell.node, "keys.db", True)]
+    for target in targets:
+        execute(program, *target.argv("--once")[1:], code=0)
+        leave_in_free_pages(database_of(target), "leftover")
+    return targets
+
+
+def database_of(target: Target) -> str:
+    return target.path if target.sqlite else target.state + "/keys.db"
+
+
+def test_sync_does_not_rewrite_a_large_file_for_a_private_change(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    os.umask(0o022)
+    shell.put("app/key", "hunter1", *PRIVATE)
+    directory, file = targets = large_targets(shell, CHANGEAGENT)
+    shell.put("app/key", "current", *PRIVATE)
+    for target in targets:
+        target.start(*[] if target.sqlite else ["--keep-old", "1s"])
+        wait_stored([database_of(target)], "current")
+        wait_erased([target.parent], "hunter")
+        check(files_with(target.parent, "leftover"), "%s was rewritten" % database_of(target))
+    directory.stop()
+    file.kill()
+    for target in targets:
+        target.once()
+    same([bool(files_with(target.parent, "leftover")) for target in targets], [False, True])
+    delete(shell, "app/key")
+    file.once()
+    same((files_with(file.parent, "leftover"), os.stat(file.path).st_mode & 0o777), ([], 0o644))
+
+
+def test_sync_rewrites_a_large_file_of_an_earlier_release_once_it_has_a_private_value(sandbox: Any) -> None:
+    shell, earlier = Shell(sandbox), os.path.join(older_programs(VERSION_1_1), "changeagent")
+    file = large_targets(shell, earlier)[1]
+    file.once()
+    check(files_with(file.parent, "leftover"), "a file without a private value was rewritten")
+    for value, earlier_runs, is_rewritten in ("1", False, True), ("2", False, False), ("3", True, True):
+        leave_in_free_pages(file.path, "leftover")
+        if earlier_runs:
+            shell.put("app/plain", value)
+            execute(earlier, *file.argv("--once")[1:], code=0)
+            leave_in_free_pages(file.path, "leftover")
+        else:
+            shell.put("app/key", value, *PRIVATE)
+        file.once()
+        same((value, not files_with(file.parent, "leftover")), (value, is_rewritten))
+
+
+SLOW_MIRRORS = {
+    "python": """import changeagent, os, sys, time
+rename, mirror = os.rename, changeagent.Client(sys.argv[1]).mirror("app/", file="cache")
+mirror.wait_ready()
+os.rename = lambda *paths: (time.sleep(7 * os.path.exists("cache")), rename(*paths))
+print(flush=True), sys.stdin.read()
+os.rename = rename
+mirror.close()""",
+    "node": """const files = require("fs").promises, rename = files.rename, use = (call) => {
+  files.rename = call; require("module").syncBuiltinESMExports(); };
+import(process.argv[2]).then(async ({ Client }) => {
+  const mirror = new Client([process.argv[1]]).mirror("app/", { file: "cache" });
+  await mirror.waitReady();
+  const pause = (done) => setTimeout(done, 7000 * require("fs").existsSync("cache"));
+  use((...paths) => new Promise(pause).then(() => rename(...paths)));
+  console.log();
+  process.stdin.resume().on("end", () => { use(rename); mirror.close().then(() => process.exit(0)); });
+});"""}
+
+
+def test_mirrors_rest_after_a_slow_rewrite_and_erase_when_they_close(sandbox: Any) -> None:
+    """A rewrite takes 7 s, so the next one is not due within the limit of a wait."""
+    need_library()
+    shell, mirrors = Shell(sandbox), []
+    roots = [str(write_files(os.path.join(sandbox.dir, language), {"empty": ""})) for language in SLOW_MIRRORS]
+    files = [root + "/cache" for root in roots]
+    shell.put("app/key", "hunter1", *PRIVATE)
+    for root, argv, program in zip(roots, ([sys.executable, "-c"], ["node", "-e"]), SLOW_MIRRORS.values()):
+        mirrors.append(sandbox.run([*argv, program, shell.node.places()["api"], NODE_LIBRARY], cwd=root,
+                                   env=dict(os.environ, PYTHONPATH=ROOT + "/client/python"),
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        mirrors[-1].stdout.readline()
+    wait_stored(files, "hunter1")
+    for value in "hunter2", "hunter3", "current":
+        shell.put("app/key", value, *PRIVATE)
+        wait_stored(files, value)
+        wait_erased(files, "hunter1")
+    check(all(files_with(file, "hunter3") for file in files), "a mirror has not rested")
+    for mirror in mirrors:
+        mirror.stdin.close()
+        same(mirror.wait(PATIENCE_S), 0)
+    same([files_with(root, "hunter") for root in roots], [[], []])
+    wait_stored(files, "current")
+
+
+def test_a_node_mirror_repeats_a_rewrite_that_has_failed(sandbox: Any) -> None:
+    need_library()
+    shell, root = Shell(sandbox), str(write_files(sandbox.dir + "/node", {"empty": ""}))
+    shell.put("app/key", "hunter1", *PRIVATE)
+    program = SLOW_MIRRORS["node"].replace("use(rename);", """use(async () => {
+      use(rename); console.log("failed"); throw new Error("the disk is full"); });""")
+    program = program.replace("mirror.close().then(() => process.exit(0));", "").replace("7000", "1000")
+    mirror = sandbox.run(["node", "-e", program, shell.node.places()["api"], NODE_LIBRARY], cwd=root,
+                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    mirror.stdout.readline()
+    for value in "hunter2", "current":
+        wait_stored([root + "/cache"], "hunter")
+        shell.put("app/key", value, *PRIVATE)
+        wait_stored([root + "/cache"], value)
+    mirror.stdin.close()
+    shell.node.kill()
+    wait_erased([root], "hunter")
+
+
+@other_release
 def test_mirrors_erase_leftovers_at_the_start_without_a_cluster(sandbox: Any) -> None:
     need_library()
     older_programs(VERSION_1_0)

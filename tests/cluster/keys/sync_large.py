@@ -75,7 +75,7 @@ def check_holding_back(sandbox, sqlite):
     wait_for("the first report", lambda: report_of(node).get("position") == first)
 
     claim = put_files(model, node, {MARKER: b"{}"})
-    wait_for("the report of the claim", lambda: report_of(node).get("position") == claim, seconds=10)
+    wait_for("the report of the claim", lambda: report_of(node).get("position") == claim)
     at_claim.once()
     check(at_claim.files() == old, "%r" % at_claim.files())
     put_files(model, node, {MARKER: marker(first), "a": b"2", "b": None})

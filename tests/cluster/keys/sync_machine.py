@@ -9,7 +9,7 @@ from kit.files import files_in, read_bytes, text_of
 from kit.harness import PATIENCE_S, Skipped, check, wait_for
 from kit.keys import node_and_model, try_put
 from kit.machine import isolate, libc
-from kit.releases import LEVEL5, older_programs
+from kit.releases import LEVEL5, older_programs, other_release
 from kit.sync import PREFIX, Target, put_files
 
 PRIVATE = {"changeagent-private": "true"}
@@ -151,6 +151,7 @@ def test_sync_collects_orphans_as_the_first_process_of_a_container(sandbox):
     check(outer.wait(PATIENCE_S) == 0, text_of(target.log))
 
 
+@other_release
 def test_sync_continues_with_the_files_of_the_earlier_release(sandbox):
     earlier = os.path.join(older_programs(LEVEL5), "changeagent")
     _, node, _ = node_and_model(sandbox)

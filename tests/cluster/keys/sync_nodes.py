@@ -1,4 +1,5 @@
 """`sync` keeps one connection, and moves to another node without harm."""
+import itertools
 import json
 import os
 import signal
@@ -8,7 +9,7 @@ from collections.abc import Callable
 
 from kit.buffering_proxy import BufferingProxy
 from kit.commands import cli, endpoints_of
-from kit.connections import LongPolls, connections_of, port_of
+from kit.connections import LongPolls, begin_at, connections_of, port_of
 from kit.credentials import Authority
 from kit.gate import Gate
 from kit.harness import ROOT, Sandbox, check, long_only, tool, wait_for
@@ -53,12 +54,17 @@ def test_sync_with_two_consumers_makes_one_handshake(sandbox: Sandbox) -> None:
 
 def test_sync_leaves_a_node_that_has_no_long_poll_left(sandbox: Sandbox) -> None:
     cluster, leader = cluster_and_leader(sandbox)
-    machine = start_machine(sandbox, leader, endpoints_of(cluster.nodes))
-    full = [LongPolls(node.places()["api"]) for node in cluster.nodes if node is not leader]
-    machine.start().check_reloads("v1")
-    machine.fleet.publish(version("v2"), "--wait-for", "edge.*")
-    machine.fleet.publish(version("v3"), "--wait-for", "edge.*")
-    check(all(polls.is_rejected() for polls in full), "the nodes are not full")
+    followers, names = [node.places()["api"] for node in cluster.nodes if node is not leader], itertools.count()
+    full = [LongPolls(endpoint) for endpoint in followers]
+
+    def deliver(endpoints: str) -> None:
+        machine = start_machine(sandbox, leader, endpoints, "app%d" % next(names)).start()
+        machine.check_reloads("v1")
+        for name in "v2", "v3":
+            for polls in full:
+                polls.fill()
+            machine.fleet.publish(version(name), "--wait-for", "edge.*")
+    begin_at(followers, [leader.places()["api"]], deliver)
 
 
 def test_sync_learns_the_new_addresses_from_a_node_that_stops(sandbox: Sandbox) -> None:
@@ -165,9 +171,9 @@ def test_a_trial_continues_when_its_node_is_full(sandbox: Sandbox) -> None:
     assert trial.machine.process
     trial.machine.process.send_signal(signal.SIGSTOP)
     polls = LongPolls(node.places()["api"])
-    wait_for("the long polls of sync to end", polls.has_all, every=0.1, seconds=20)
+    wait_for("the long polls of sync to end", polls.has_all, every=0.1, seconds=20)  # or the trial would end
     trial.machine.process.send_signal(signal.SIGCONT)
-    trial.check_undisturbed(node, polls.is_rejected)
+    trial.check_undisturbed(node, polls.fill)
 
 
 @long_only

@@ -47,7 +47,8 @@ def test_sync_writes_the_tables_of_a_checkpoint(sandbox):
     about, cursor = dict(query(target.path, "SELECT * FROM about")), expect(node, "head")["cursor"]
     _, cluster, history, _, hash = cursor.split(".")
     check(about == {"cluster": cluster, "history": history, "scope": "*", "prefix": "app/", "id": 3, "ts": ts,
-                    "hash": hash, "cursor": cursor, "rows": 2, "checksum": about["checksum"]}, "%r" % about)
+                    "hash": hash, "cursor": cursor, "rows": 2, "checksum": about["checksum"],
+                    "secure_delete": cursor}, "%r" % about)
     check("INDEX" in query(target.path, "EXPLAIN QUERY PLAN SELECT data FROM changes WHERE key = 'x'")[0][3], "index")
     check(os.stat(target.path).st_mode & 0o777 == 0o644, "the umask was applied")
     target.once("--mode", "0640", prefix="other")

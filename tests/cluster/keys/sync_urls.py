@@ -79,7 +79,7 @@ def test_the_example_sidecar_takes_part_in_releases_without_a_shell(sandbox):
 def test_a_sidecar_that_is_cut_off_stays_listed_until_its_alert_fires():
     """Its last report may be half an expiry old, and it takes up to a minute to be seen as silent."""
     rules = (EXAMPLE.parents[2] / "prometheus/alerts.yml").read_text()
-    alert_minutes = 1 + int(re.search(r"alert: ChangeagentMachinesSilent\n.*\n +for: (\d+)m", rules)[1])
+    alert_minutes = 1 + int(re.search(r"alert: ChangeagentMachinesSilent\n(?:.*\n)*? +for: (\d+)m", rules)[1])
     check(int(re.search(r"--expire=(\d+)m", EXAMPLE.read_text())[1]) >= 2 * alert_minutes, "the name expires too soon")
 
 
