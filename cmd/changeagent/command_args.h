@@ -36,7 +36,7 @@ struct enroll_args {
 };
 
 struct erase_args {
-    bool is_forced;
+    bool is_forced, sets_boundary, to_boundary;
     uint64_t wait_ms;
 };
 

@@ -1,6 +1,7 @@
 /* print_status.c - prints the status of nodes and the current leader, as tables or as JSON. */
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
+#include "cmd/changeagent/erase_boundary.h"
 #include "cmd/changeagent/grid.h"
 #include "common/json_out.h"
 #include "doctor/status_counter.h"
@@ -129,6 +130,11 @@ static void print_status_row(const char *endpoint, const struct ca_status *statu
                     status->contact_ms / 1000);
     if (status_counter(status, "storage", "erasing") != 0)
         grid_remark(&statuses, "  has not finished erasing the history");
+    struct erase_boundary boundary = erase_boundary_of(status);
+    char text[ERASE_BOUNDARY_TEXT_SIZE];
+    if (boundary.ts != 0)
+        grid_remark(&statuses, "  boundary for an erasure: %s",
+                    erase_boundary_text(&boundary, text));
     if (status->drained)
         grid_remark(&statuses, "  drained: it becomes the leader only if no other node can");
 }

@@ -2,6 +2,7 @@
 
 #include "common/err.h"
 #include "common/text.h"
+#include "delivery/format/internal_keys.h"
 #include "delivery/format/prefix_marker.h"
 #include "delivery/format/row_header.h"
 #include "delivery/format/row_lock.h"
@@ -128,6 +129,7 @@ static void add_change(const struct put_history *history, struct put_reader *rea
     }
     summary->count++;
     summary->deleted_count += row->removes;
+    summary->internal_count += internal_keys_has(SPAN_OF(row->key));
     summary->size_max += put_history_size_max(row);
     summary->token = keep_first(&reader->token, row_header(row, TOKEN_HEADER));
     summary->message = keep_first(&reader->message, row_header(row, MESSAGE_HEADER));
@@ -223,6 +225,7 @@ static void add_to_group(struct put_group *group, const struct put_summary *put,
     sum->first_ts = put->first_ts;
     sum->count += put->count;
     sum->deleted_count += put->deleted_count;
+    sum->internal_count += put->internal_count;
 }
 
 /* Adds up the puts of a large publish, reading backwards to its start. A publish begins with two

@@ -17,11 +17,12 @@
  * rollback fields are not trustworthy, because they come from headers that any writer can set. */
 struct put_summary {
     uint64_t first_id, last_id;
-    uint64_t first_ts, ts;  /* log times of `first_id` and `last_id` */
-    uint64_t count;         /* number of changes; 0 if there are no more puts */
-    uint64_t deleted_count; /* number of changes that are deletions */
-    uint64_t size_max;      /* upper bound on the encoded bytes; 0 for a large publish */
-    struct ca_bytes writer; /* as in struct ca_row */
+    uint64_t first_ts, ts;   /* log times of `first_id` and `last_id` */
+    uint64_t count;          /* number of changes; 0 if there are no more puts */
+    uint64_t deleted_count;  /* number of changes that are deletions */
+    uint64_t internal_count; /* number of changes to changeagent's own keys */
+    uint64_t size_max;       /* upper bound on the encoded bytes; 0 for a large publish */
+    struct ca_bytes writer;  /* as in struct ca_row */
     struct span token, message;
     bool is_rollback;
     uint64_t rollback_to; /* the id of the point that was restored */

@@ -4,8 +4,9 @@
 #include "common/clock.h"
 #include "common/string_table.h"
 #include "common/text.h"
-#include "delivery/format/prefix_marker.h"
 #include "protocol/log/key_filter.h"
+
+#include <stdio.h>
 
 enum {
     /* A publisher is presumed dead if its marker key is this old, because each put of a large
@@ -69,9 +70,13 @@ static enum ca_code examine(struct search *search, struct span prefix)
     string_table_add(&search->examined, prefix);
     enum ca_code code = ca_get_key(search->ca, prefix_marker_key(prefix, &key), &page);
     if (code == CA_OK) {
-        uint64_t idle_s = age_s(ca_page_row(page, 0)->ts, ca_log_time(search->ca));
+        const struct ca_row *row = ca_page_row(page, 0);
+        uint64_t idle_s = age_s(row->ts, ca_log_time(search->ca));
         struct unfinished publish = {
-            .is_large = true, .is_lost = idle_s >= MARKER_PATIENCE_S, .idle_s = idle_s};
+            .is_large = true,
+            .is_lost = idle_s >= MARKER_PATIENCE_S,
+            .idle_s = idle_s,
+            .marker = prefix_marker_decode(SPAN(row->data.data, row->data.size))};
         span_to_string(publish.prefix, sizeof publish.prefix, prefix);
         add(search->list, &publish);
     }
@@ -212,6 +217,49 @@ void unfinished_describe(struct unfinished *publish, const struct release *relea
     publish->awaits_approval =
         release_is_open(release) && plan->has_passed && release_plan_awaits_approval(plan);
     memcpy(publish->message, plan->message, sizeof publish->message);
+}
+
+/* A promotion that is interrupted behind a marker still needs its files, and a plan of an unknown
+ * format may be open. After a conflict, a new release has begun, which deletes the keys itself. */
+static enum ca_code delete_if_abandoned(struct ca *ca, const char *prefix, struct ca_error *error)
+{
+    SCOPED(release) release = {0};
+    SCOPED(bytes) key = {0};
+    struct ca_page *marker = NULL;
+    struct ca_result result;
+    enum ca_code code = release_read(&release, ca, prefix);
+    if (code == CA_OK && release.has_plan && release.plan.state == RELEASE_STATE_PROMOTED)
+        code = ca_get_key(ca, prefix_marker_key(SPAN_TEXT(prefix), &key), &marker);
+    bool is_needed =
+        marker != NULL || release_is_open(&release) || (release.change != 0 && !release.has_plan);
+    ca_page_close(marker);
+    *error = *ca_last_error(ca);
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return code;
+    if (is_needed || release_delete_body(ca, prefix, release.change, &result) == CA_CONFLICT)
+        return CA_OK;
+    *error = result.error;
+    return error->code;
+}
+
+enum ca_code unfinished_delete_abandoned(struct ca *ca, struct ca_error *error)
+{
+    SCOPED(search) search = {.list = bytes_zeroed(1, sizeof *search.list), .ca = ca};
+    char prefix[RELEASE_KEY_SIZE];
+    random_fill(search.examined.key, sizeof search.examined.key);
+    enum ca_code code = read_releases(&search);
+    *error = *ca_last_error(ca);
+    for (uint32_t i = 0; i < search.examined.count; i++) {
+        struct ca_error own;
+        span_to_string(prefix, sizeof prefix, string_table_text(&search.examined, i));
+        if (delete_if_abandoned(ca, prefix, &own) == CA_OK)
+            continue;
+        *error = own;
+        snprintf(error->detail, sizeof error->detail, "%.100s: %.120s", prefix, own.detail);
+        code = own.code;
+    }
+    bytes_free(search.list);
+    return code;
 }
 
 enum ca_code unfinished_read(struct unfinished_list *list, struct ca *ca,

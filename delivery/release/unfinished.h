@@ -7,6 +7,7 @@
 #ifndef DELIVERY_RELEASE_UNFINISHED_H
 #define DELIVERY_RELEASE_UNFINISHED_H
 
+#include "delivery/format/prefix_marker.h"
 #include "delivery/release/release.h"
 
 enum { UNFINISHED_MAX = 100, UNFINISHED_FAILED_MAX = 20 };
@@ -16,6 +17,7 @@ struct unfinished {
     bool is_large; /* true for a large publish with a marker, false for a release */
     bool is_lost;  /* idle for so long that the publisher is presumed dead */
     uint64_t idle_s;
+    struct prefix_marker marker; /* of a large publish */
     /* The remaining fields are set only for a release. */
     enum release_state state;
     uint32_t stage, stage_count;
@@ -43,6 +45,11 @@ struct unfinished_list {
  * Performs no I/O. */
 void unfinished_describe(struct unfinished *publish, const struct release *release,
                          uint64_t now_ns);
+
+/* Deletes the stored files of all releases that have ended. A publisher that dies leaves them until
+ * the next release of its prefix. Use a linearizable handle. It continues after a failure, and
+ * `error` then has the prefix and the cause. */
+enum ca_code unfinished_delete_abandoned(struct ca *ca, struct ca_error *error);
 
 /* Fills an empty list, skipping anything that this client may not read. Returns the errors of
  * ca_scan. */

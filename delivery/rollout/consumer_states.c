@@ -4,6 +4,7 @@
 #include "delivery/format/release_plan.h"
 #include "protocol/tables/consumer_listing.h"
 #include "delivery/rollout/ended_trials.h"
+#include "protocol/tables/relay_reports.h"
 
 /* Returns a consumer's state without regard to its health or to releases. Change 0 is the initial
  * empty state, which every consumer has. */
@@ -104,7 +105,7 @@ static void count(struct consumer_states *states, struct ca *ca, consumer_filter
     states->now_ns = max_u64(all->now, ca_log_time(ca));
     for (uint32_t i = 0; i < all->count; i++) {
         const struct ca_consumer_info *info = &all->at[i];
-        if (release_plan_is_watched(info->prefix) ||
+        if (release_plan_is_watched(info->prefix) || relay_reports_has_prefix(info->prefix) ||
             (states->includes != NULL && !states->includes(states->owner, info)))
             continue;
         enum rollout_state state = consumer_states_of(states, info);
@@ -178,7 +179,7 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
 static bool may_lack(const struct ca_consumer_info *info, const char *prefix)
 {
     return info->state != CA_CONSUMER_HAS && consumer_list_follows(info, prefix) &&
-           !release_plan_is_watched(info->prefix);
+           !release_plan_is_watched(info->prefix) && !relay_reports_has_prefix(info->prefix);
 }
 
 /* Reads whether one consumer has `change`, and updates `info->state`. If the consumer has been

@@ -2,27 +2,37 @@
 
 #include "client/private.h"
 #include "client/program/print_text.h"
+#include "cmd/changeagent/admin/erase_readers.h"
 #include "cmd/changeagent/confirm.h"
 #include "cmd/changeagent/print.h"
 #include "common/clock.h"
-#include "delivery/rollout/consumer_list.h"
+#include "delivery/release/unfinished.h"
 #include "doctor/doctor_rules.h"
 #include "protocol/tables/erasure.h"
+#include "protocol/tables/settings.h"
 
-#include <inttypes.h>
 #include <unistd.h>
 
-enum { READERS_WAIT_MS = 5000, DEFAULT_WAIT_MS = 120000, NOTICE_MS = 20000, POLL_MS = 250 };
+enum { DEFAULT_WAIT_MS = 120000, NOTICE_MS = 20000 };
 
 static const char losses[] =
     "This permanently removes every change up to now from all members, and keeps only the current\n"
     "value of each key. Changes without a key are lost. history, diff and rollback cannot reach\n"
     "back beyond this point, and a follower that is behind needs a new checkpoint.\n";
 
+static const char losses_to_boundary[] =
+    "This permanently removes every change before the boundary from all members. history, diff "
+    "and\n"
+    "rollback can reach back to the boundary, but no further.\n";
+
+static const char boundary_keeps[] =
+    "A value that was current at the boundary is kept, even if it has been replaced since.\n";
+
 static const char remains[] =
     "These are not erased (see secrets.md in the manual):\n"
     "  - the current values, the files of an open release, and the names, tags and data of "
     "deletions\n"
+    "  - the output of failed commands, in the reports of machines and in the plans of releases\n"
     "  - earlier backups, dumps and archives\n"
     "  - checkpoint files; new followers need a new checkpoint, so stop the checkpointers, run\n"
     "    `changeagent checkpoint remove --tag SCOPE`, delete their files, and start them again\n"
@@ -30,107 +40,6 @@ static const char remains[] =
     "  - the disks of removed members, and blocks that the file systems have freed\n"
     "Take a new backup after the erasure, because the keys can no longer be rebuilt from the "
     "log.\n";
-
-static void pause_briefly(struct ca *ca)
-{
-    for (uint64_t end_ms = clock_now_ms() + POLL_MS; clock_now_ms() < end_ms;)
-        ca_poll(ca, POLL_MS);
-}
-
-/* ---- who still needs the history ------------------------------------------------------------- */
-
-struct readers {
-    uint64_t head;
-    struct ca_holders holders;
-    struct consumer_list consumers;
-};
-
-static void readers_close(struct readers *readers)
-{
-    consumer_list_close(&readers->consumers);
-}
-
-static bool is_holder_behind(const struct readers *readers, const struct ca_holder *holder)
-{
-    return holder->from <= readers->head && holder->until > readers->consumers.all.now;
-}
-
-static bool is_consumer_behind(const struct readers *readers, const struct ca_consumer_info *info)
-{
-    return info->position < readers->head && info->state != CA_CONSUMER_HAS;
-}
-
-static bool is_any_behind(const struct readers *readers)
-{
-    bool is_behind = false;
-    for (uint32_t i = 0; i < readers->holders.count; i++)
-        is_behind |= is_holder_behind(readers, &readers->holders.at[i]);
-    for (uint32_t i = 0; i < readers->consumers.all.count; i++)
-        is_behind |= is_consumer_behind(readers, &readers->consumers.all.at[i]);
-    return is_behind;
-}
-
-static bool wait_for_readers(struct ca *ca, struct readers *readers)
-{
-    struct ca_head head;
-    if (ca_head(ca, &head) != CA_OK)
-        return false;
-    readers->head = head.id;
-    for (uint64_t end_ms = clock_now_ms() + READERS_WAIT_MS;; pause_briefly(ca)) {
-        consumer_list_close(&readers->consumers);
-        if (ca_holders(ca, &readers->holders) != CA_OK ||
-            consumer_list_read(&readers->consumers, ca, NULL, head.id) != CA_OK)
-            return false;
-        if (!is_any_behind(readers) || clock_now_ms() >= end_ms)
-            return true;
-    }
-}
-
-/* Prints the registered holders, consumers and retention rules that keep the log from being
- * trimmed, and returns how many it printed. Checkpoints are not counted, because they always hold
- * back trimming. */
-static uint32_t print_holds(const struct readers *readers, const struct ca_rules *rules)
-{
-    const struct ca_consumer_page *all = &readers->consumers.all;
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < readers->holders.count; i++) {
-        const struct ca_holder *holder = &readers->holders.at[i];
-        if (!is_holder_behind(readers, holder))
-            continue;
-        print_stderr("the holder %s needs the changes from %" PRIu64, holder->name, holder->from);
-        count++;
-    }
-    for (uint32_t i = 0; i < all->count; i++) {
-        const struct ca_consumer_info *info = &all->at[i];
-        if (!is_consumer_behind(readers, info) || info->hold_s == 0 ||
-            info->acked + info->hold_s * TABLE_NS_PER_S <= all->now)
-            continue;
-        print_stderr("the consumer %s needs the changes from %" PRIu64, info->name,
-                     info->position + 1);
-        count++;
-    }
-    for (uint32_t i = 0; i < rules->count; i++) {
-        if (rules->at[i].keep_s == 0)
-            continue;
-        print_stderr("the rule for the tag %s keeps changes for %" PRIu64 " s", rules->at[i].tag,
-                     rules->at[i].keep_s);
-        count++;
-    }
-    return count;
-}
-
-static int check_holds(struct ca *ca, const struct args *args)
-{
-    SCOPED(readers) readers = {0};
-    struct ca_rules rules;
-    if (!wait_for_readers(ca, &readers) || ca_rules(ca, &rules) != CA_OK)
-        return args_fail(ca_last_error(ca));
-    if (print_holds(&readers, &rules) == 0 || args->erase.is_forced)
-        return EXIT_OK;
-    print_stderr("nothing was erased; wait for these or remove them, or give --force to override "
-                 "them");
-    return EXIT_CONFLICT;
-}
 
 /* ---- the members ----------------------------------------------------------------------------- */
 
@@ -164,7 +73,7 @@ static bool wait_for_members(struct ca *ca, uint64_t ts, uint64_t wait_ms,
                              struct ca_members *members)
 {
     uint64_t notice_ms = clock_now_ms() + NOTICE_MS;
-    for (uint64_t begin_ms = clock_now_ms();; pause_briefly(ca)) {
+    for (uint64_t begin_ms = clock_now_ms();; erase_readers_pause(ca)) {
         struct ca_members found;
         if (ca_members(ca, NULL, 0, 0, 0, &found) == CA_OK)
             *members = found;
@@ -179,19 +88,36 @@ static bool wait_for_members(struct ca *ca, uint64_t ts, uint64_t wait_ms,
     }
 }
 
-static int erase(struct ca *ca, const struct args *args)
+/* ---- the three forms ------------------------------------------------------------------------- */
+
+static int delete_abandoned_files(struct ca *ca, const struct args *args)
+{
+    struct ca_error error;
+    if (unfinished_delete_abandoned(ca, &error) == CA_OK)
+        return EXIT_OK;
+    print_stderr("the files of an ended release cannot be deleted%s",
+                 args->erase.is_forced ? ""
+                                       : ", so nothing was done; --force continues without that");
+    int failure = args_fail(&error);
+    return args->erase.is_forced ? EXIT_OK : failure;
+}
+
+static int erase(struct ca *ca, const struct args *args, struct erasure_order order)
 {
     uint64_t wait_ms = args->erase.wait_ms > 0 ? args->erase.wait_ms : DEFAULT_WAIT_MS;
     struct ca_members members = {0};
     struct ca_result result;
-    if (erasure_request(ca, &result) != CA_OK)
+    if (erasure_request(ca, &order, &result) != CA_OK)
         return args_fail(ca_last_error(ca));
     print_stderr("the erasure has begun, and cannot be canceled; waiting for the members");
     bool is_done = wait_for_members(ca, result.ts, wait_ms, &members);
     if (args->output != OUTPUT_TABLE)
         print_members(&members, args->output);
-    fprintf(args->output == OUTPUT_TABLE ? stdout : stderr, "%s%s",
-            is_done ? "Every member has erased the history.\n" : "", remains);
+    FILE *file = args->output == OUTPUT_TABLE ? stdout : stderr;
+    if (is_done)
+        fprintf(file, "Every member has erased the history%s.\n",
+                order.has_boundary ? " before the boundary" : "");
+    fprintf(file, "%s%s", order.has_boundary ? boundary_keeps : "", remains);
     if (is_done)
         return EXIT_OK;
     (void)fflush(stdout);
@@ -201,22 +127,96 @@ static int erase(struct ca *ca, const struct args *args)
     return EXIT_REFUSED;
 }
 
+/* Says what is lost, unless --yes is given. */
+static int announce(const struct args *args, const char *what)
+{
+    if (args->confirm.assume_yes)
+        return EXIT_OK;
+    fprintf(stderr, "%s%s", what, args->erase.to_boundary ? boundary_keeps : "");
+    return isatty(STDIN_FILENO) ? EXIT_OK
+                                : args_usage(args, "cannot ask for confirmation, because stdin is "
+                                                   "not a terminal; give --yes");
+}
+
+static int erase_all(struct ca *ca, const struct args *args, const struct ca_settings *settings)
+{
+    int code = announce(args, losses);
+    if (code == EXIT_OK)
+        code = erase_readers_check(ca, args->erase.is_forced, settings);
+    if (code == EXIT_OK)
+        code = confirm(args, &args->confirm, "Erase the history?")
+                   ? delete_abandoned_files(ca, args)
+                   : EXIT_REFUSED;
+    /* These deletions are new changes, and the answer to the question may have taken long. */
+    if (code == EXIT_OK && !args->erase.is_forced)
+        code = erase_readers_check(ca, false, NULL);
+    return code == EXIT_OK ? erase(ca, args, (struct erasure_order){0}) : code;
+}
+
+static int erase_to_boundary(struct ca *ca, const struct args *args,
+                             const struct ca_settings *settings,
+                             const struct erase_boundary *boundary)
+{
+    char text[ERASE_BOUNDARY_TEXT_SIZE];
+    if (boundary->ts == 0) {
+        print_stderr("there is no boundary, so nothing was erased; set one with --set-boundary");
+        return EXIT_NOT_FOUND;
+    }
+    print_stderr("the boundary is %s", erase_boundary_text(boundary, text));
+    int code = announce(args, losses_to_boundary);
+    if (code == EXIT_OK)
+        code = erase_readers_check_boundary(ca, args->erase.is_forced, settings, boundary);
+    if (code == EXIT_OK && !confirm(args, &args->confirm, "Erase the history before it?"))
+        return EXIT_REFUSED;
+    /* The answer may have taken long. */
+    if (code == EXIT_OK && !args->erase.is_forced && !args->confirm.assume_yes)
+        code = erase_readers_check_boundary(ca, false, settings, boundary);
+    return code == EXIT_OK ? erase(ca, args, (struct erasure_order){true, boundary->ts}) : code;
+}
+
+static int set_boundary(struct ca *ca, const struct args *args, struct erase_boundary boundary)
+{
+    struct ca_result result;
+    if (boundary.ts != 0 && !args->erase.is_forced) {
+        erase_boundary_print(&boundary, args->output);
+        (void)fflush(stdout);
+        print_stderr(
+            "no boundary was set, because there is an earlier one; it does not cover values "
+            "that were replaced since; erase up to it first, or give --force to move it");
+        return EXIT_CONFLICT;
+    }
+    int code = delete_abandoned_files(ca, args);
+    if (code != EXIT_OK)
+        return code;
+    if (erase_readers_warn_unfinished(ca) != CA_OK ||
+        erasure_request(ca, &(struct erasure_order){.has_boundary = true}, &result) != CA_OK ||
+        erase_boundary_read(ca, &boundary) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    erase_boundary_print(&boundary, args->output);
+    fputs("Nothing is erased until you run this command with --to-boundary. Every value that is\n"
+          "current now will be kept, even if you replace it in the meantime.\n",
+          args->output == OUTPUT_TABLE ? stdout : stderr);
+    return EXIT_OK;
+}
+
 int erase_history(struct ca *ca, const struct args *args)
 {
+    bool uses_boundary = args->erase.sets_boundary || args->erase.to_boundary;
+    struct erase_boundary boundary = {0};
     struct ca_settings settings;
-    if (ca_settings(ca, &settings) != CA_OK)
+    if (args->erase.sets_boundary && args->erase.to_boundary)
+        return args_usage(args, "give either --set-boundary or --to-boundary, not both");
+    if ((uses_boundary && erase_boundary_read(ca, &boundary) != CA_OK) ||
+        ca_settings(ca, &settings) != CA_OK)
         return args_fail(ca_last_error(ca));
-    if (doctor_setting(&settings, "cluster.feature_level") < erasure_table.feature_level) {
-        print_stderr("refused: E_UNSUPPORTED: %s", erasure_table.unsupported);
+    if (doctor_setting(&settings, "cluster.feature_level") <
+        (uses_boundary ? SETTINGS_LEVEL_BOUNDARY : SETTINGS_LEVEL_ERASURE)) {
+        print_stderr("refused: E_UNSUPPORTED: %s",
+                     uses_boundary ? ERASURE_BOUNDARY_UNSUPPORTED : erasure_table.unsupported);
         return EXIT_REFUSED;
     }
-    if (!args->confirm.assume_yes)
-        fputs(losses, stderr);
-    if (!args->confirm.assume_yes && !isatty(STDIN_FILENO))
-        return args_usage(args, "cannot ask for confirmation, because stdin is not a terminal; "
-                                "give --yes");
-    if (!confirm(args, &args->confirm, "Erase the history?"))
-        return EXIT_REFUSED;
-    int code = check_holds(ca, args);
-    return code == EXIT_OK ? erase(ca, args) : code;
+    if (args->erase.sets_boundary)
+        return set_boundary(ca, args, boundary);
+    return uses_boundary ? erase_to_boundary(ca, args, &settings, &boundary)
+                         : erase_all(ca, args, &settings);
 }

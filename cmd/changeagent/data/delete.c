@@ -15,6 +15,7 @@
 #include "delivery/diff/differences.h"
 #include "doctor/doctor_rules.h"
 #include "delivery/format/row_lock.h"
+#include "delivery/format/split_file.h"
 #include "protocol/log/change.h"
 
 #include <inttypes.h>
@@ -82,6 +83,21 @@ static int write_puts(struct deletion *deletion)
     return EXIT_OK;
 }
 
+/* Only a single key is looked up, because that costs a round trip. */
+static void warn_of_parts(struct deletion *deletion, struct span key)
+{
+    SCOPED(bytes) index_key = {0};
+    struct ca_page *index = NULL;
+    struct span name = key;
+    if (split_file_parse_key(key, &name, NULL) == SPLIT_KEY_INDEX ||
+        (deletion->count == 1 &&
+         ca_get_key(deletion->ca, split_file_index_key(key, &index_key), &index) == CA_OK))
+        print_stderr("delete: warning: the parts of a large file remain; to delete them, use "
+                     "--prefix %.*s//",
+                     (int)name.size, (const char *)name.data);
+    ca_page_close(index);
+}
+
 static int delete_words(struct deletion *deletion)
 {
     for (uint32_t i = 0; i < deletion->args->word_count; i++) {
@@ -94,7 +110,10 @@ static int delete_words(struct deletion *deletion)
         add_key(deletion, SPAN_TEXT(key));
     }
     deletion->count_per_put = deletion->count;
-    return write_puts(deletion);
+    int exit = write_puts(deletion);
+    for (uint32_t i = 0; exit == EXIT_OK && i < deletion->args->word_count; i++)
+        warn_of_parts(deletion, SPAN_TEXT(deletion->args->words[i]));
+    return exit;
 }
 
 /* ---- a prefix -------------------------------------------------------------------------------- */

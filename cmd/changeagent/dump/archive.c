@@ -19,7 +19,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { WAIT_MS = 1000, HOLD_EVERY_MS = 60000 };
+enum { WAIT_MS = 1000, HOLD_EVERY_MS = 60000, HOLD_MOVES_MS = 2000 };
 
 struct archive {
     struct archive_dir directory;
@@ -28,6 +28,7 @@ struct archive {
     const char *hold; /* name of the holder; NULL: none */
     uint64_t hold_s;
     uint64_t hold_set_ms; /* when the holder was last set; 0: it must be set now */
+    uint64_t held_since;  /* the last archived change at that time */
     bool log_checked;     /* a node has confirmed that this is an archive of its log */
     bool is_stale;        /* no node has a leader, and that was reported */
 };
@@ -95,17 +96,21 @@ static uint64_t hold_every_ms(const struct archive *archive)
     return quarter_ms < HOLD_EVERY_MS ? quarter_ms : HOLD_EVERY_MS;
 }
 
-/* Tells the cluster to keep the log from the first change that is not archived and synced. */
+/* Tells the cluster to keep the log from the first change that is not archived and synced. The
+ * holder follows within seconds, because it would otherwise block an erasure. */
 static int renew_hold(struct archive *archive)
 {
     uint64_t now_ms = clock_now_ms();
+    bool has_moved = archive->writer.since != archive->held_since;
+    uint64_t every_ms = min_u64(hold_every_ms(archive), has_moved ? HOLD_MOVES_MS : UINT64_MAX);
     if (archive->hold == NULL ||
-        (archive->hold_set_ms != 0 && now_ms - archive->hold_set_ms < hold_every_ms(archive)))
+        (archive->hold_set_ms != 0 && now_ms - archive->hold_set_ms < every_ms))
         return EXIT_OK;
     if (ca_holder_set(archive->ca, archive->hold, archive->writer.since + 1, archive->hold_s,
                       NULL) != CA_OK)
         return args_fail(ca_last_error(archive->ca));
     archive->hold_set_ms = now_ms;
+    archive->held_since = archive->writer.since;
     return EXIT_OK;
 }
 
@@ -288,6 +293,10 @@ int verb_archive(const struct args *args)
         code = run(&archive, args);
     if (code == EXIT_REFUSED)
         explain_refusal(&archive);
+    if (code == EXIT_TRUNCATED && ca_last_error(archive.ca)->first_id > 0)
+        print_stderr("archive: the next changes were trimmed or erased; start a new archive in an "
+                     "empty directory with --since %llu",
+                     (unsigned long long)ca_last_error(archive.ca)->first_id - 1);
     dump_writer_close(&archive.writer);
     ca_close(archive.ca);
     archive_dir_close(&archive.directory);

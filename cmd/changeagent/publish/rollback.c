@@ -44,8 +44,10 @@ struct rollback {
 
 /* Checks for a staged release that began after the last put and has not been promoted. Such a
  * release counts as the last publish. It has changed no key, so the rollback leaves the keys as
- * they are. */
-static int check_release(struct rollback *rollback, const struct put_summary *last)
+ * they are. `first_id` is the oldest change in the log: an ended release from before it may have
+ * been followed by a put that is gone. */
+static int check_release(struct rollback *rollback, const struct put_summary *last,
+                         uint64_t first_id)
 {
     const struct publication *target = &rollback->target;
     SCOPED(release) release = {0};
@@ -57,7 +59,8 @@ static int check_release(struct rollback *rollback, const struct put_summary *la
                    ? EXIT_OK
                    : args_fail(ca_last_error(target->ca));
     if (!release.has_plan || release.plan.state == RELEASE_STATE_PROMOTED ||
-        release.plan.base < last->last_id)
+        release.plan.base < last->last_id ||
+        (release.plan.base + 1 < first_id && !release_is_open(&release)))
         return EXIT_OK;
     print_stderr("rollback: the last publish is release %s, which was not promoted, so the keys "
                  "stay as they are",
@@ -74,7 +77,7 @@ static int report_trimmed(const struct rollback *rollback)
 {
     print_stderr(
         "rollback: nothing was written, because the version before the last publish under %s was "
-        "trimmed from the log; publish its files again, or recover them from a backup",
+        "trimmed or erased from the log; publish its files again, or recover them from a backup",
         rollback->target.prefix);
     return EXIT_TRUNCATED;
 }
@@ -106,7 +109,7 @@ static int find_before_last_put(struct rollback *rollback)
     struct put_summary last;
     if (put_history_next(&history, &last) != CA_OK)
         return args_fail(ca_last_error(target->ca));
-    int exit = check_release(rollback, &last);
+    int exit = check_release(rollback, &last, history.first_id);
     if (exit != EXIT_OK || !rollback->is_previous)
         return exit;
     if (last.count == 0 && history.first_id > 1)

@@ -53,8 +53,8 @@ static int refuse(const struct publication *target, const char *id, const char *
 
 static int report_trimmed(const char *id)
 {
-    print_stderr("rollback: nothing was written, because %s was trimmed from the log; publish the "
-                 "earlier files again, or recover them from a backup",
+    print_stderr("rollback: nothing was written, because %s was trimmed or erased from the log; "
+                 "publish the earlier files again, or recover them from a backup",
                  id);
     return EXIT_TRUNCATED;
 }

@@ -2,23 +2,28 @@
 import os
 import random
 import re
+import signal
 from typing import Any
 
 from kit.backups import restored
 from kit.checkpoints import Consumer, Maker
-from kit.commands import check_exit, command, command_at
-from kit.consumers import place
+from kit.commands import CHANGEAGENT, check_exit, command, command_at, execute
+from kit.consumers import place, wait_position
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.disks import verify
-from kit.erasure import LEVEL_ERASURE, Values, erase, finished, order, start_filled, wait_finished
+from kit.erasure import (LEVEL_ERASURE, Values, erase, finished, leader_first, marks_in, order, start_filled,
+                         wait_finished)
 from kit.files import directory_in, text_of
-from kit.harness import Sandbox, check, has_long_form, log_of, long_only, wait_for, wait_leader
-from kit.keys import expect, request, set_settings, try_put
-from kit.members import empty_cluster, id_of
+from kit.gateway import Gateway
+from kit.harness import PATIENCE_S, Sandbox, check, has_long_form, log_of, long_only, wait_for, wait_leader
+from kit.keys import Watcher, expect, request, set_settings, try_put
+from kit.members import add_node, empty_cluster, id_of, member, words_to_add
 from kit.nodes import kill_process, wait_level
-from kit.releases import VERSION_1_0, older_programs, start_with
-from kit.stages import start_fleet, version
+from kit.releases import VERSION_1_0, older_programs, other_release, start_with
+from kit.shell import Shell
+from kit.stages import Fleet, staged, start_fleet, version
 from kit.sync import PREFIX, Target
+from kit.validators import StatusValidator
 
 
 def files_of(values: Values) -> dict[str, bytes]:
@@ -60,12 +65,24 @@ def test_a_member_that_is_down_is_named_and_finishes_later(sandbox: Sandbox) -> 
     values.check_erased(*live)
     wait_named(live, name, "has not confirmed", "member", "list")
     wait_named(live, name, "has erased the history", "doctor")
-    for node in live:  # otherwise the leader may still have the entries in memory
-        node.restart()
     down.start()
     wait_finished([*live, down], 1)
     values.check_erased(down)
     check("event=snapshot_installed" in log_of(down), "the member needed no snapshot")
+
+
+def test_a_replica_that_is_down_is_named(sandbox: Sandbox) -> None:
+    (node,), _ = start_filled(sandbox, 1)
+    replica = add_node(sandbox.clusters[0])
+    member([node], *words_to_add(replica, "role=replica"))
+    wait_finished([node, replica], order(node))
+    replica.kill()
+    job = sandbox.run([CHANGEAGENT, "cluster", "erase-history", "--yes", "--wait", "1h", "-e", node.places()["api"]],
+                      stderr=(log := sandbox.dir + "/erase.log"))
+    wait_for("the command to name it", lambda: job.poll() is not None or "and is down" in text_of(log), every=0.1)
+    check(job.poll() is None, "it has not waited for the replica: " + text_of(log))
+    replica.start()
+    check(job.wait(PATIENCE_S) == 0, text_of(log))
 
 
 def test_each_hold_is_named_and_force_overrides_it(sandbox: Sandbox) -> None:
@@ -77,7 +94,7 @@ def test_each_hold_is_named_and_force_overrides_it(sandbox: Sandbox) -> None:
     command(node, "holder", "set", "harmless-holder", "--from", str(head + 1))
     command(node, "rule", "set", "audit/*", "--keep", "1d")
     expect_done(place(node, "slow-consumer", 1, hold_s=3600))
-    expect_done(place(node, "harmless-consumer", 1))
+    expect_done(place(node, "harmless-consumer", head))
     said = erase(node, code=10)
     check(all(name in said for name in ("slow-holder", "slow-consumer", "audit/*")) and "harmless" not in said, said)
     expect(node, "get", id=1)
@@ -85,9 +102,96 @@ def test_each_hold_is_named_and_force_overrides_it(sandbox: Sandbox) -> None:
     values.check_erased(node)
     check_exit(node, "follow", "--checkpoint", code=7, says=["run changeagent-checkpointer"])
     command(node, "put", "end", "1")
-    maker.must()
+    maker.make_next()
     consumer = Consumer(sandbox, [node], "--checkpoint")
     check(set(consumer.wait_state()) == {*values.current, "end"}, "the follower has other keys")
+
+
+def test_those_who_lose_something_are_named_before_the_question(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    fleet = Fleet(sandbox, wait_level(shell.node, LEVEL_ERASURE))
+    fleet.publish(version("v1"))
+    fleet.kill_behind_marker(version("v2", is_large=True))
+    expect_done(place(shell.node, "orders", 1))
+    shell.run("cluster", "config", "set", "retention.min_age_s=7d")
+    names = "the consumer orders", "retention.min_age_s", "large publish of app/"
+    code, shown = shell.ask_on_terminal(["cluster", "erase-history"], b"y\n",
+                                        lambda: shell.run("holder", "set", "late", "--from", "1"))
+    check(code == 10 and all(name in shown for name in names), shown)
+    shell.run("holder", "remove", "late")
+    said = erase(shell.node)
+    check(all(name in said for name in names), said)
+
+
+def test_running_readers_that_have_everything_do_not_block_it(sandbox: Sandbox) -> None:
+    (node,), values = start_filled(sandbox, 1)
+    argv, archive = [CHANGEAGENT, "-e", node.places()["api"]], os.path.join(sandbox.dir, "archive")
+    readers = [sandbox.run([*argv, "archive", archive, "--follow", "--hold", "archive"]),
+               sandbox.run([*argv, "follow", "--tag", "quiet", "--consumer", "idle", "--for", "1d"])]
+    wait_for("the holder", lambda: "archive" in command(node, "holder", "list"), every=0.1)
+    wait_position(node, "idle", expect(node, "head")["id"])
+    values.put(node, {"app/later": 40})
+    check("idle" not in erase(node), "the consumer is named")
+    check(all(reader.poll() is None for reader in readers), "a reader has exited")
+
+
+def test_archive_and_rollback_explain_an_erasure(sandbox: Sandbox) -> None:
+    fleet, archive = start_fleet(sandbox, ["edge.canary"]), os.path.join(sandbox.dir, "archive")
+    fleet.run("archive", archive)
+    fleet.publish(version("bad", "fails-check"), *staged(1), code=1)
+    fleet.publish(version("v2"))
+    erase(fleet.node)
+    head = expect(fleet.node, "head")["id"]
+    check_exit(fleet.node, "archive", archive, code=7, says=[f"--since {head}"])
+    fleet.run("archive", archive + "2", "--since", str(head))
+    check_exit(fleet.node, "rollback", "app/", "--to", "previous", "--yes", code=7, says=["erased"])
+
+
+def test_the_files_of_an_abandoned_release_and_old_deletions_are_erased(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    fleet.publish(version("<mark000001>"), *staged(1), "--no-promote")
+    fleet.machines[0].end(signal.SIGKILL)
+    fleet.run("cluster", "config", "set", "retention.deleted_s=1s")
+    fleet.run("put", "<mark000002>", "1")
+    fleet.run("delete", "<mark000002>")
+    check("release of app/" in erase(fleet.node), "the open release is not named")
+    check(list(marks_in(fleet.node.data)) == [b"<mark000001>"], f"it keeps {marks_in(fleet.node.data)}")
+    fleet.run("delete", fleet.plan_key)  # as when the plan of a dead publisher expires
+    (validator := StatusValidator()).status = 422
+    fleet.run("validator", "set", "all", "--url", validator.url, "--prefix", "")
+    check("app/" in erase(fleet.node, code=1) and "app/" in erase(fleet.node, "--force"), "the release is not named")
+    fleet.run("validator", "remove", "all")
+    expect_done(place(fleet.node, "orders", expect(fleet.node, "head")["id"], hold_s=3600))
+    check("consumer orders needs" in erase(fleet.node, code=10), "the deletions of the command override a hold")
+    fleet.run("consumer", "remove", "orders")
+    erase(fleet.node)
+    check(not marks_in(fleet.node.data), "the files of the release are still stored")
+
+
+def test_delete_warns_that_the_parts_of_a_large_file_remain(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, [])
+    fleet.publish(version("v1") | {"a.key": os.urandom(1400000)}, "--large")
+    for key in "app/a.key", "app/a.key//index":
+        check("--prefix app/a.key//" in fleet.run("delete", key).stderr, "no warning for " + key)
+    check(not fleet.run("delete", "app/other").stderr, "a warning for a plain key")
+
+
+def test_no_cache_serves_an_erased_value(sandbox: Sandbox) -> None:
+    node, = leader_first(sandbox.cluster(1).nodes)
+    gateway, values, watcher = Gateway(sandbox, [node]), Values(), Watcher("app/")
+    values.put(node, {"app/key": 40})
+    watcher.sync(node)
+    gateway.ask("GET", "/changes?since=1&block=1")
+    for _ in range(2):
+        values.put(node, {"app/key": 40})
+    paths = "/changes?since=1", "/changes/2", "/changes?since=1&block=1", "/keys/app/key?at=2"
+    check(all(b"<mark000002>" in gateway.ask("GET", path)[2] for path in paths), "a route does not serve the value")
+    erase(node)
+    served = [gateway.ask("GET", path)[2] for path in paths]
+    served.append(repr(request(node, "watch_keys", prefix="app/", **watcher.position)).encode())
+    for path in "/changes?since=1", "/watch?prefix=app/&cursor=" + watcher.position["cursor"]:
+        served.append(execute("curl", "-sm2", "-H", "Accept: text/event-stream", gateway.url + path).stdout.encode())
+    check(not any(b"<mark000002>" in reply for reply in served), repr(served))
 
 
 def test_a_holder_that_falls_behind_after_the_check_is_overridden(sandbox: Sandbox) -> None:
@@ -130,6 +234,7 @@ def test_an_open_release_and_a_ttl_continue(sandbox: Sandbox) -> None:
     wait_for("the expiry", lambda: fleet.value("lease") is None, every=0.2)
 
 
+@other_release
 def test_a_member_of_1_0_prevents_it_and_a_sync_of_1_0_does_not_notice(sandbox: Sandbox) -> None:
     programs = older_programs(VERSION_1_0)
     old, *new = nodes = sandbox.cluster(3, start=False).nodes

@@ -1,4 +1,5 @@
 """An erasure meets crashes, changes of the leader, corrupt files, low disks and wrong clocks."""
+import json
 import os
 import pathlib
 import re
@@ -6,17 +7,19 @@ import shutil
 from typing import Any
 
 import msgpack
+import pytest
 from kit.backups import restored
 from kit.clocks import DAY, set_clock, start_with_clock
-from kit.commands import command
+from kit.commands import CHANGEAGENT, command, command_at, execute
 from kit.disks import LOW_MIB, flip, leave_missing, node_on_small_disk, node_with_low_mark, verify, wait_for_flush
 from kit.erasure import (Values, erase, finished, leader_first, oldest_segment, order, start_filled, start_with_faults,
                          wait_finished)
 from kit.files import write_files
-from kit.harness import Sandbox, ask, check, has_long_form, log_of, long_only, status, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, Sandbox, ask, check, has_long_form, log_of, long_only, status, wait_for,
+                         wait_leader)
 from kit.keys import expect
 from kit.members import add_node, empty_cluster, member, words_to_add
-from kit.nodes import count_rows
+from kit.nodes import count_rows, counter
 
 # The call at which the nodes are killed, and the beginning of the name of its file.
 CRASHES = (
@@ -74,7 +77,7 @@ def test_files_that_crashes_and_repairs_have_left_are_erased(sandbox: Sandbox) -
     segment = oldest_segment(node).name
     names = [f"log/mend/{segment}", f"log/mend/{segment}-wal", f"log/{segment}.damaged", f"log/{segment}-wal.damaged",
              "log/00000000-0123456789abcdef.db.index.tmp", "log/00000007-0123456789abcdef.db-wal",
-             "state.db.damaged", "state.db.damaged-wal", "incoming/state.db.part", "snapshot/state.db",
+             "state.damaged/state.db", "ballot.db.damaged-wal", "incoming/state.db.part", "snapshot/state.db",
              "generation-00000003/state.db"]
     write_files(node.data, {name: values.new(100) for name in names} | {"log/notes.txt": "of the operator"})
     erase(node)
@@ -149,7 +152,6 @@ def test_the_rewrite_waits_for_room(sandbox: Sandbox) -> None:
 def test_a_replica_erases_the_snapshot_of_an_unfinished_node(sandbox: Sandbox) -> None:
     (node,), values = start_filled(sandbox, 1)
     erase(node)
-    node.restart()  # it still has the entries in memory
     replica = add_node(sandbox.clusters[0])
     values.fill(node)
     ts = order(node)
@@ -195,6 +197,79 @@ def test_a_corrupt_current_value_is_repaired_before_its_segment_goes(sandbox: Sa
     wait_finished(nodes, ts)
     values.check_erased(*nodes)
     sandbox.say(f"{log_of(node).count('event=value_repaired')} values came from a peer")
+
+
+def salvaged(node: Any) -> dict[str, bytes]:
+    rows = map(json.loads, execute(CHANGEAGENT, "salvage", node.data).stdout.splitlines())
+    return {row["key"]: row["data"].encode() for row in rows if "key" in row}
+
+
+def flip_value(directory: pathlib.Path, pattern: str, value: bytes) -> None:
+    for path in directory.glob(pattern):
+        for found in re.finditer(re.escape(value[:12]), path.read_bytes()):
+            flip(path, found.start())
+
+
+@pytest.mark.parametrize("erases", [False, True])
+def test_a_start_keeps_a_state_that_is_ahead_of_a_corrupt_log(sandbox: Sandbox, erases: bool) -> None:
+    (node,), values = leader_first(sandbox.cluster(1).nodes), Values()
+    values.put(node, {f"app/{number}": 40 for number in range(50)})
+    if erases:
+        erase(node)
+    for key in "app/later", "app/last":
+        values.put(node, {key: 40})
+    node.stop()
+    flip_value(pathlib.Path(node.data, "log"), "*.db*", values.current["app/last"])
+    for _ in range(2):
+        node.start()
+        node.stop()
+    check("the state is ahead of the log" in log_of(node), "the log was not truncated")
+    check(salvaged(node) == values.current, "a start has lost keys")
+
+
+def test_salvage_leaves_out_the_kept_state_of_an_abandoned_history(sandbox: Sandbox) -> None:
+    (node,), values = leader_first(sandbox.cluster(1).nodes), Values()
+    values.put(node, {"app/corrupt": 40})
+    for _ in range(9):
+        values.put(node, {"app/key": 40})
+    node.stop()
+    flip_value(pathlib.Path(node.data, "log"), "*.db*", values.current.pop("app/corrupt"))
+    node.start()
+    node.stop()
+    execute(CHANGEAGENT, "node", "force-new-cluster", "--data", node.data, "--yes", code=0)
+    node.start()
+    values.put(leader_first([node])[0], {"app/key": 40})
+    node.stop()
+    check(os.path.exists(node.data + "/state.damaged") and salvaged(node) == values.current, "it mixes two histories")
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+def test_a_single_node_reads_its_state_before_it_erases_the_log(sandbox: Sandbox, is_first: bool) -> None:
+    """The scrub pauses for a minute after its first pass, so it does not find the corrupt row."""
+    (node,), values = leader_first(sandbox.cluster(1).nodes), Values()
+    if not is_first:
+        erase(node)
+    for first in range(0, 12000, 1000):  # more than the cache of SQLite
+        values.put(node, {f"app/{number}": 900 for number in range(first, first + 1000)})
+    node.restart()
+    wait_for("a pass of the scrub", lambda: counter(node, "storage", "scrub_passes"), every=0.1,
+             seconds=4 * PATIENCE_S)  # it pauses 15 times as long as it works, also on a busy machine
+    flip_value(pathlib.Path(node.data), "state.db", values.current["app/2500"])
+    command_at([node], "cluster", "erase-history", "--yes", "--wait", "1ms")
+    wait_event(node, "history_erased" if is_first else "state_lost")
+    if is_first:
+        values.check_current(node)
+    node.stop()
+    check(salvaged(node) == values.current, "the erasure has deleted the last good copy")
+
+
+def test_a_new_member_does_not_get_erased_entries_from_memory(sandbox: Sandbox) -> None:
+    (node,), values = start_filled(sandbox, 1)
+    erase(node)
+    replica = add_node(sandbox.clusters[0])
+    member([node], *words_to_add(replica, "role=replica"))
+    values.check_erased(replica)
+    check("event=snapshot_installed" in log_of(replica), "it has received the erased entries")
 
 
 def test_past_values_that_a_full_disk_gave_up_are_erased(sandbox: Sandbox) -> None:

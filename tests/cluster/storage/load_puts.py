@@ -6,7 +6,7 @@ from typing import Any
 from kit.commands import CHANGEAGENT, check_exit, run_merged
 from kit.harness import Sandbox, check, status, wait_for, wait_leader
 from kit.keys import Watcher, node_and_model, try_put
-from kit.releases import LEVEL5, older_programs, start_with
+from kit.releases import LEVEL5, older_programs, other_release, start_with
 
 
 def watch_load(sandbox: Sandbox, node: Any, path: object) -> set[int]:
@@ -83,6 +83,7 @@ def test_a_file_of_an_archive_ends_with_a_whole_put(sandbox: Sandbox) -> None:
     check(len(ends) == 2 and ends <= set(model.put_ends), "files end at %r" % ends)
 
 
+@other_release
 def test_an_earlier_release_gets_a_put_that_exceeds_its_limits_in_parts(sandbox: Sandbox) -> None:
     _, source, model = node_and_model(sandbox)
     model.put(source, [("%04d" % number, bytes(4060)) for number in range(1024)])

@@ -179,8 +179,8 @@ def test_one_node_that_is_left_begins_a_new_history_by_force(sandbox):
     check(new["history"] in words and new["history"] != old["history"] and new["cluster"] == old["cluster"], "%r" % new)
     check(new["last_id"] == 100 and new["chain"] == old["chain"], "changes were lost: %r" % new)
     check_history(ask(first.places()["api"], "list", cursor=cursor), old, new, 100)
-    check(follower.process.wait(timeout=PATIENCE_S) == 1, "the follower goes on over another log")
     check(put_until_done(first.places()["api"], "alone")["id"] == 101, "ids do not go on")
+    check([row["id"] for row in follower.finish(101)] == list(range(1, 102)), "the follower has not crossed the fork")
 
     # the other two are not lost after all: once reinstated, they elect one of themselves, in the history of before
     for node in (second, third):
