@@ -1,5 +1,6 @@
 #include "gateway/cluster/change_follower.h"
 
+#include "client/private.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
@@ -50,8 +51,8 @@ static void advance(struct change_follower *follower, const struct ca_follow *fo
     ring_advance(follower->ring, &position);
 }
 
-/* Follows the log until an error occurs, the follower is stopped, the credentials change, or there
- * has been no consumer for REST_MS. */
+/* Follows the log until an error occurs, the follower is stopped, the credentials or the
+ * history change, or there has been no consumer for REST_MS. */
 static enum ca_code follow_on(struct change_follower *follower, struct ca_follow *follow)
 {
     SCOPED(bytes) json = {0};
@@ -59,6 +60,8 @@ static enum ca_code follow_on(struct change_follower *follower, struct ca_follow
     uint64_t needed_ms = clock_now_ms(), checked_ms = needed_ms;
     while (!stops(follower) && clock_now_ms() < needed_ms + REST_MS) {
         enum ca_code code = ca_follow_next(follow, IDLE_MS, &row);
+        if (follow_has_crossed(follow)) /* each consumer crosses with its own cursor */
+            break;
         if (code == CA_OK)
             add(follower, row, &json);
         else if (code == CA_AGAIN)

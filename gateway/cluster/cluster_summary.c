@@ -3,7 +3,9 @@
 #include "common/clock.h"
 #include "common/err.h"
 #include "common/text.h"
+#include "delivery/format/internal_keys.h"
 #include "delivery/rollout/consumer_list.h"
+#include "protocol/tables/relay_reports.h"
 
 enum {
     CHEAP_CONSUMERS = 1000, /* a summary with more consumers is cached for KEEP_MS */
@@ -53,7 +55,11 @@ void cluster_summary_add_consumers(struct cluster_summary *summary,
 {
     for (uint32_t i = 0; i < page->count; i++) {
         const struct ca_consumer_info *consumer = &page->at[i];
-        if (release_plan_is_watched(consumer->prefix))
+        bool is_relay = relay_reports_has_prefix(consumer->prefix);
+        summary->relays_failed += is_relay;
+        summary->signers_warning +=
+            internal_keys_is_signer(consumer->prefix) && consumer->detail != NULL;
+        if (is_relay || release_plan_is_watched(consumer->prefix))
             continue;
         struct consumer_group *group = group_of(summary, consumer->name);
         uint64_t lag = distance(consumer->position, page->last_id);

@@ -30,6 +30,7 @@ struct cluster_summary {
     bool is_complete; /* every table that the nodes support and permit has been read */
     bool has_settings;
     uint64_t retention_max_bytes, retention_min_age_s, feature_level, holders_trimmed;
+    uint64_t relays_failed, signers_warning;
     struct consumer_group groups[SUMMARY_GROUPS_MAX + 1];
     uint32_t group_count;
     struct scope_summary scopes[SUMMARY_SCOPES_MAX];

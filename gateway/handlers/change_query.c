@@ -1,5 +1,6 @@
 #include "gateway/handlers/change_query.h"
 
+#include "client/private.h"
 #include "gateway/cluster/read_pool.h"
 #include "gateway/handlers/key_params.h"
 #include "protocol/log/cursor.h"
@@ -239,19 +240,20 @@ static enum ca_code check_progress(const struct ca_query *query, struct ca_page 
     return error->code = CA_TRUNCATED;
 }
 
-enum ca_code change_query_read(const struct http_request *request, struct reader *reader,
-                               struct change_query_size size, struct ca_page **page,
-                               struct ca_error *error)
+/* `cursor` replaces the request's own, unless it is NULL. */
+static enum ca_code read_at(const struct http_request *request, struct ca *ca, const char *cursor,
+                            struct change_query_size size, struct ca_page **page,
+                            struct ca_error *error)
 {
     const struct ca_key_filter keys = {(const char *)request->params.text[PARAM_KEY].data,
                                        (const char *)request->params.text[PARAM_PREFIX].data};
     struct change_query query = {0};
-    struct ca *ca = reader_handle(reader);
-    *error = (struct ca_error){.code = CA_NOMEM};
     fill(&query, request);
     query.query.limit = size.changes;
     query.query.bytes = size.bytes;
-    if (ca == NULL || resolve(&query, request->rights, ca, error) != CA_OK)
+    if (cursor != NULL)
+        query.query.cursor = cursor;
+    if (resolve(&query, request->rights, ca, error) != CA_OK)
         return error->code;
     while (read_page(&query, &keys, ca, page, error) != CA_OK)
         if (error->code != CA_TRUNCATED ||
@@ -259,4 +261,26 @@ enum ca_code change_query_read(const struct http_request *request, struct reader
             return error->code;
     bool was_rewritten = params_has(&request->params, PARAM_BEFORE) && query.query.before == NULL;
     return was_rewritten ? check_progress(&query.query, page, error) : CA_OK;
+}
+
+enum ca_code change_query_read(const struct http_request *request, struct reader *reader,
+                               struct change_query_size size, struct ca_page **page,
+                               struct ca_error *error)
+{
+    struct ca *ca = reader_handle(reader);
+    struct cursor cursor;
+    char text[CURSOR_TEXT_MAX];
+    *error = (struct ca_error){.code = CA_NOMEM};
+    enum ca_code code = ca != NULL ? read_at(request, ca, NULL, size, page, error) : CA_NOMEM;
+    if (code == CA_OK || strcmp(error->name, err_name(ERR_HISTORY)) != 0 ||
+        cursor_parse(request->params.text[PARAM_CURSOR], &cursor) != ERR_NONE)
+        return code;
+    if (!rights_read_all(request->rights)) /* see resolve() */
+        memset(cursor.hash, 0, HASH_SIZE);
+    if (fork_cross(ca, &cursor) != CA_OK) {
+        *error = *ca_last_error(ca);
+        return error->code;
+    }
+    cursor_print(&cursor, text);
+    return read_at(request, ca, text, size, page, error);
 }

@@ -3,7 +3,9 @@
 #include "common/json_out.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/key_params.h"
+#include "delivery/format/internal_keys.h"
 #include "delivery/machines/gone_machines.h"
+#include "delivery/machines/machine_state.h"
 #include "delivery/rollout/consumer_states.h"
 
 /* A token with limited permissions sees only the watchers of prefixes that it may read. Consumers
@@ -13,6 +15,12 @@ bool consumer_info_is_visible(const void *rights, const struct ca_consumer_info 
 {
     return rights_read_all(rights) ||
            (info->prefix != NULL && rights_read_keys(rights, SPAN_TEXT(info->prefix)));
+}
+
+bool consumer_info_is_machine(const void *rights, const struct ca_consumer_info *info)
+{
+    return machine_is_one(info) && !internal_keys_is_signer(info->prefix) &&
+           (rights == NULL || consumer_info_is_visible(rights, info));
 }
 
 static bool is_wanted(const struct params *params, enum rollout_state state)
@@ -90,7 +98,8 @@ static bool read_states(struct http_request *request, struct reader *reader)
               .rollout = {.expected = params->number[PARAM_EXPECT],
                           .seen_within_s = params->number[PARAM_SEEN_WITHIN]},
               .prefix = params_string(params, PARAM_PREFIX),
-              .includes = consumer_info_is_visible,
+              .includes = params->number[PARAM_MACHINES] ? consumer_info_is_machine
+                                                         : consumer_info_is_visible,
               .owner = request->rights};
     if (ca == NULL || (states.change > 0 ? consumer_states_open : consumer_states_open_at_head)(
                           &states, ca, pattern) != CA_OK)

@@ -9,6 +9,9 @@
 /* Returns true if a token may see the consumer. `rights` points to the token's `struct rights`. */
 bool consumer_info_is_visible(const void *rights, const struct ca_consumer_info *info);
 
+/* Returns true for a visible watcher that is not a signer. `rights` may be NULL. */
+bool consumer_info_is_machine(const void *rights, const struct ca_consumer_info *info);
+
 http_step consumer_info_start;
 
 #endif

@@ -1,5 +1,6 @@
 #include "gateway/handlers/key_read.h"
 
+#include "client/private.h"
 #include "common/json_out.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/change_data.h"
@@ -92,12 +93,14 @@ static bool read_key(struct http_request *request, struct reader *reader)
     struct change change;
     if (!read_point(request, params->key, &point))
         return true;
-    if (ca == NULL || (params_has(params, PARAM_AT) ? ca_get_key_at(ca, key, &point, &page)
-                                                    : ca_get_key(ca, key, &page)) != CA_OK)
+    bool sees_key = rights_read_keys(request->rights, params->key);
+    if (ca == NULL ||
+        (params_has(params, PARAM_AT) ? ca_get_key_at(ca, key, &point, &page)
+                                      : reads_get_key(ca, key, !sees_key, &page)) != CA_OK)
         return read_job_fail(request, reader, ca);
     const struct ca_row *row = ca_page_row(page, 0);
     cluster_access_change(row, &change);
-    if (rights_read_keys(request->rights, params->key) || change_data_allow(request, &change)) {
+    if (sees_key || change_data_allow(request, &change)) {
         change_data_write(request, row);
         change_data_set_cursor(request, page);
     }

@@ -1,5 +1,6 @@
 #include "gateway/handlers/key_value.h"
 
+#include "client/private.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/change_data.h"
 #include "gateway/handlers/change_encode_json.h"
@@ -27,9 +28,11 @@ static enum ca_code find_version(struct ca *ca, const char *key, uint64_t id, st
 }
 
 /* Reads the current version of a key. Returns CA_OK without a page if the key is absent. */
-static enum ca_code find_current(struct ca *ca, const char *key, struct ca_page **page)
+static enum ca_code find_current(const struct http_request *request, struct ca *ca, const char *key,
+                                 struct ca_page **page)
 {
-    enum ca_code code = ca_get_key(ca, key, page);
+    enum ca_code code =
+        reads_get_key(ca, key, !rights_read_keys(request->rights, SPAN_TEXT(key)), page);
     return code == CA_NOT_FOUND ? CA_OK : code;
 }
 
@@ -65,7 +68,7 @@ static bool read_value(struct http_request *request, struct reader *reader)
     struct ca_page *page = NULL;
     if (ca == NULL ||
         (params_has(params, PARAM_ID) ? find_version(ca, key, params->number[PARAM_ID], &page)
-                                      : find_current(ca, key, &page)) != CA_OK)
+                                      : find_current(request, ca, key, &page)) != CA_OK)
         return read_job_fail(request, reader, ca);
     write_value(request, ca, page);
     ca_page_close(page);
@@ -175,7 +178,7 @@ static bool edit(struct http_request *request, struct reader *reader)
         return submit_edit(request, NULL, false);
     if (ca != NULL && base == 0)
         return create(request, reader, ca);
-    if (ca == NULL || find_current(ca, key, &page) != CA_OK)
+    if (ca == NULL || find_current(request, ca, key, &page) != CA_OK)
         return read_job_fail(request, reader, ca);
     uint64_t current = page != NULL ? ca_page_row(page, 0)->id : 0;
     if (current != base) {

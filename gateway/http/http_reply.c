@@ -176,6 +176,8 @@ void http_reply_client_error(struct http_reply *reply, const struct ca_error *er
         json_out_number(&json, "firstId", error->first_id);
     if (error->code == CA_TRUNCATED && error->earliest_id > 0)
         json_out_number(&json, "earliestId", error->earliest_id);
+    if (err == ERR_HISTORY && error->fork_id > 0)
+        json_out_number(&json, "forkId", error->fork_id);
     if (error->code == CA_CONFLICT)
         json_out_number(&json, "current", error->current);
     if (error->checkpoint != NULL) {

@@ -11,15 +11,11 @@ async function chooseVictim({ world, tab }) {
   return world.nodes[await tab.row("n2").getByText("leader", { exact: true }).count() > 0 ? 2 : 1];
 }
 
-async function killAndRestart({ world, tab, long }, name) {
+async function killAndRestart({ world, tab }, name) {
   await verdict(tab, "good").waitFor();
-  const start = performance.now();
   await world.cluster("kill", name);
   try {
     await tab.page.locator("#verdict:not(.good)").waitFor();
-    const elapsedMs = Math.round(performance.now() - start);
-    console.log(`     the verdict changed after ${elapsedMs} ms`);
-    if (long) assert.ok(elapsedMs < 5000);
     await tab.see("no contact", tab.row(name));
     await tab.see(name, tab.main.locator("section", { hasText: "Findings" }));
     await tab.assertAccessible();

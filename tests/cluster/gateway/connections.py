@@ -61,7 +61,8 @@ def test_gateway_notices_clients_that_have_gone(sandbox):
         wait_consumers(gateway, 8)
         for line in lines:
             line.close()
-        wait_for("the connections of %s to be closed" % path, lambda: gauge(gateway, "connections") == 1, seconds=5)
+        wait_for("the connections of %s to be closed" % path, lambda: gauge(gateway, "connections") == 1,
+                 seconds=10)  # before a keep-alive would find them closed
     with send(gateway, "/changes", EVENTS) as line:
         line.shutdown(socket.SHUT_WR)  # as `nc -N` does; it is still there
         read_until(line, "event: live")

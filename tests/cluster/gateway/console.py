@@ -9,9 +9,9 @@ from kit.changes import write
 from kit.checkpoints import begin_record, end_record
 from kit.consumers import report
 from kit.gateway import Gateway, call, new_token, node_and_gateway, put_keys, send, token_flags, wait_nodes
-from kit.harness import check, has_long_form, long_only, status, wait_for
+from kit.harness import check, has_figures, long_only, status, wait_for
 from kit.nodes import cluster_and_leader, wait_level
-from kit.releases import PREVIOUS, older_node
+from kit.releases import PREVIOUS, older_node, other_release
 from kit.retention import trim_with_noise
 from kit.shell import same
 from kit.validators import Validator, put_once, set_validator
@@ -274,7 +274,7 @@ def test_gateway_reports_failing_consumers_and_validators(sandbox):
     validator.close()
 
 
-@has_long_form
+@has_figures
 def test_gateway_verdict_changes_when_a_voter_dies(sandbox):
     cluster, leader = cluster_and_leader(sandbox, 3)
     own, victim = [node for node in cluster.nodes if node is not leader]
@@ -291,11 +291,12 @@ def test_gateway_verdict_changes_when_a_voter_dies(sandbox):
         node.kill()
         begun = time.monotonic()
         overview = wait_verdict(gateway, "bad", text)
-        check(not sandbox.long or time.monotonic() - begun < 5, "the verdict took more than 5 s")
+        sandbox.figure("from a kill to the verdict \"%s\"" % text, time.monotonic() - begun, "s", 5)
         wait_nodes(gateway, "a dead voter", lambda nodes: not nodes[victim_id]["up"])
     same(len(overview["members"]), 3)
 
 
+@other_release
 def test_gateway_console_routes_work_with_older_nodes_or_say_why_not(sandbox):
     node = older_node(sandbox, PREVIOUS)
     wait_level(node, 2)

@@ -4,15 +4,16 @@ import os
 import socket
 import time
 
+import pytest
 from kit.backups import backup, restore_in_place
 from kit.changes import changes_of, deletion, keyed, write
 from kit.commands import command
 from kit.consul import Consul
 from kit.credentials import patient_node, sign
 from kit.gateway import Gateway, Tenant, gauge, new_token, node_and_gateway, put_keys, token_flags
-from kit.harness import check, long_only, wait_for
-from kit.nodes import one_node
-from kit.releases import LEVEL7, older_programs
+from kit.harness import check, has_figures, long_only, wait_for
+from kit.nodes import cluster_and_leader, one_node
+from kit.releases import LEVEL7, older_programs, other_release
 from kit.validators import StatusValidator, set_validator
 
 UNKNOWN = "00000000-0000-0000-0000-000000000000"
@@ -79,6 +80,7 @@ def test_consul_session_belongs_to_the_machine_of_its_gateway(sandbox):
     here.fails("PUT", "session/create", 413, "is too large", {"Node": "n" * 256})
 
 
+@other_release
 def test_consul_sessions_are_shared_with_gateways_of_level_7(sandbox):
     node, gateway = node_and_gateway(sandbox, "--consul-node", "web1")
     new, old = Consul(gateway), Consul(Gateway(sandbox, [node], name="old", programs=older_programs(LEVEL7)))
@@ -258,3 +260,24 @@ def test_consul_gateway_without_the_keys_of_sessions_serves_locked_keys(sandbox)
     limited.fails("PUT", "kv/app/a?release=" + session, 403, "Permission denied")
     check(limited.json("DELETE", "kv/app/a") and limited.json("DELETE", "kv/app/?recurse"), "a deletion failed")
     check(full.json("PUT", "session/destroy/" + session) and full.get("app/?recurse") is None, "keys are left")
+
+
+@long_only
+@has_figures
+@pytest.mark.parametrize("gateway_count", [1, 3])
+def test_consul_locks_are_released_when_1000_sessions_expire_together(sandbox, gateway_count):
+    """Both times are those of the log: the deletion of a session's `alive` key, and the release of its lock."""
+    cluster, leader = cluster_and_leader(sandbox)
+    gateways = [Gateway(sandbox, cluster.nodes, name="gateway%d" % number) for number in range(gateway_count)]
+    consul, keys = Consul(gateways[0]), ["shop/%d" % number for number in range(1000)] + ["db/leader"]
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        sessions = list(pool.map(lambda _: consul.session(TTL="1h"), keys))
+        list(pool.map(lambda key, session: lock(consul, key, session), keys, sessions))
+    # As if they had all been renewed at the same moment, and that of db/leader just afterwards.
+    for part in sessions[:-1], sessions[-1:]:
+        write(leader, *({"key": "_consul/alive/" + session, "headers": {"changeagent-ttl": "2"}} for session in part))
+    wait_for("the end of all sessions", lambda: not gateways[0].json(
+        "GET", "/keys?prefix=_consul/session/&limit=1")["changes"], every=0.2)
+    newest = {change["key"]: change["ts"] / 1e9 for change in changes_of(leader)}
+    late = [newest[key] - newest["_consul/alive/" + session] for key, session in zip(keys, sessions)]
+    sandbox.figure("release of the last lock of 1,000 expired sessions, %d gateways" % gateway_count, max(late), "s", 2)

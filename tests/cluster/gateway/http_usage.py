@@ -146,7 +146,7 @@ def test_gateway_lets_a_client_that_sends_too_much_read_413(sandbox):
     before = sockets()
     for method, path in (("PUT", "/keys/k"), ("POST", "/changes")) * 4:
         check(gateway.json(method, path, b"1" * (16 << 20), status=413)["code"] == "E_LIMIT", path)
-    wait_for("the sockets to be closed", lambda: sockets() < before + 4, seconds=10)
+    wait_for("the sockets to be closed", lambda: sockets() < before + 4)
 
 
 def test_gateway_allows_the_listed_origins(sandbox):

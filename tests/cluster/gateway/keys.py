@@ -10,7 +10,7 @@ from kit.gateway import (EVENTS, Gateway, Tenant, body_of, call, gauge, ids_of, 
                          put_keys, read_until, send, token_flags)
 from kit.harness import PATIENCE_S, check, has_long_form, long_only, tool, wait_for, wait_leader
 from kit.nodes import wait_level
-from kit.releases import PREVIOUS, older_node, older_programs
+from kit.releases import PREVIOUS, older_node, older_programs, other_release
 from kit.retention import trim_with_noise
 
 
@@ -267,6 +267,7 @@ def test_gateway_new_token_names_the_argument_with_whitespace(sandbox):
         check(done.returncode == 2 and said in done.stderr and not done.stdout, "%r" % done)
 
 
+@other_release
 def test_gateway_of_the_previous_release_rejects_a_token_with_key_permissions(sandbox):
     program = os.path.join(older_programs(PREVIOUS), "changeagent-gateway")
     flags = token_flags(sandbox, new_token("keys", "--read-keys", "flags/")[1])
@@ -276,6 +277,7 @@ def test_gateway_of_the_previous_release_rejects_a_token_with_key_permissions(sa
     check(done.returncode != 0 and "line 1" in done.stderr, "%r" % done)
 
 
+@other_release
 def test_gateway_rejects_what_older_nodes_would_ignore(sandbox):
     node = older_node(sandbox, PREVIOUS)
     gateway = Gateway(sandbox, [node])

@@ -13,7 +13,7 @@ from kit.harness import check, has_long_form, wait_for, wait_leader
 from kit.machine import isolate
 from kit.metrics import Metrics, Prometheus, scrape_until
 from kit.nodes import Paused, wait_level
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import PREVIOUS, older_programs, other_release, start_with
 from kit.retention import trim_with_noise
 
 SICK = {"edge.killed": "silent", "edge.failed": "failed", "edge.unhealthy": "unhealthy", "edge.edited": "edited",
@@ -129,6 +129,7 @@ def test_gateway_filters_machines_and_shows_a_token_only_its_own(sandbox):
     call(gateway, "GET", "/machines", status=401)
 
 
+@other_release
 def test_gateway_does_not_blame_the_machines_of_an_older_node(sandbox):
     nodes = sandbox.cluster(1, start=False).nodes
     start_with(older_programs(PREVIOUS), nodes)

@@ -14,7 +14,7 @@ from kit.harness import ROOT, check, has_long_form, tool, wait_for, wait_leader
 from kit.machine import need_program
 from kit.metrics import ALERTS, scrape_until
 from kit.nodes import one_node
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import PREVIOUS, older_programs, other_release, start_with
 from kit.validators import Validator, price, set_validator
 
 DASHBOARD = os.path.join(ROOT, "deploy", "grafana", "changeagent.json")
@@ -23,7 +23,7 @@ DAY = 86400
 
 def promtool(*words, text=None):
     need_program("promtool")
-    execute("promtool", *words, input=text, code=0)
+    execute("promtool", *words, input=text, code=0, timeout=280)  # the rules' tests compute for 20 s
 
 
 def test_monitoring_rules_pass_their_tests_and_queries_are_valid(sandbox):
@@ -164,6 +164,7 @@ def test_monitoring_has_few_series_for_many_consumers(sandbox):
     check(metrics.one("consumers", group="(other)") == count // 2, "the rest")
 
 
+@other_release
 def test_monitoring_omits_what_an_older_node_lacks(sandbox):
     cluster = sandbox.cluster(1, start=False)
     start_with(older_programs(PREVIOUS), cluster.nodes)

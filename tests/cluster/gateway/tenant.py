@@ -68,7 +68,7 @@ def test_gateway_follows_the_permissions_of_a_renewed_certificate(sandbox):
     tenant.sign("shop/*", "bank")
     bank = live_stream(gateway, "/changes?tag=bank&since=%d" % own)
     last = write(tenant.node, OTHER, OWN)
-    wait_for("both changes", lambda: (bank.ids, shop.ids) == ([last - 1], [own, last]), seconds=5)
+    wait_for("both changes", lambda: (bank.ids, shop.ids) == ([last - 1], [own, last]))
     tenant.sign("bank")
     check("E_DENIED" in shop.wait_event("end")[0], "%r" % shop.events)
     later = write(tenant.node, OTHER)
@@ -95,7 +95,7 @@ def test_gateway_delivers_although_its_follower_cannot_start(sandbox):
     with send(gateway, "/changes?block=60") as line:
         wait_for("the failure of the follower", lambda: "follower_restarts" in gateway.said())
         wanted = [write(tenant.node, OWN)]
-        wait_for("the change", lambda: stream.ids == wanted, seconds=5)
+        wait_for("the change", lambda: stream.ids == wanted)
         check(ids_of(body_of(line)) == wanted, "the long poll")
 
 

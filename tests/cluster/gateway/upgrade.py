@@ -8,7 +8,7 @@ from kit.gateway import (EVENTS, JSON, Gateway, ids_of, ids_until_live, last_eve
                          token_flags)
 from kit.harness import check, wait_for, wait_leader
 from kit.nodes import feature_level, one_node, restart_node, wait_level
-from kit.releases import LEVEL, LEVEL10, LEVEL5, LEVEL7, LEVELS, PREVIOUS, VERSION_1_0, older_programs, start_with
+from kit.releases import LEVEL, LEVEL7, LEVELS, PREVIOUS, each_release, older_programs, start_with
 
 
 def issue(gateway, token, name):
@@ -34,7 +34,8 @@ def issue(gateway, token, name):
     return verify
 
 
-def upgrade_gateway(sandbox, release):
+@each_release(PREVIOUS)
+def test_gateway_accepts_what_an_earlier_release_has_issued(sandbox, release):
     programs = older_programs(release)
     node = sandbox.cluster(1, start=False).nodes[0]
     start_with(programs, [node])
@@ -52,26 +53,6 @@ def upgrade_gateway(sandbox, release):
     for verify, gateway in zip(checks, (new, new, new_open)):
         verify(gateway)
     new.json("GET", "/changes?tag=pepsi", None, coke, 403)
-
-
-def test_gateway_accepts_what_the_previous_release_has_issued(sandbox):
-    upgrade_gateway(sandbox, PREVIOUS)
-
-
-def test_gateway_accepts_what_the_release_of_level_5_has_issued(sandbox):
-    upgrade_gateway(sandbox, LEVEL5)
-
-
-def test_gateway_accepts_what_the_release_of_level_7_has_issued(sandbox):
-    upgrade_gateway(sandbox, LEVEL7)
-
-
-def test_gateway_accepts_what_the_release_of_level_10_has_issued(sandbox):
-    upgrade_gateway(sandbox, LEVEL10)
-
-
-def test_gateway_accepts_what_version_1_0_has_issued(sandbox):
-    upgrade_gateway(sandbox, VERSION_1_0)
 
 
 def hand_over(holder, session, other):
@@ -95,10 +76,9 @@ def test_the_consul_lock_of_every_release_is_still_held(sandbox):
         hand_over(consul, record["session"], consul)
 
 
-def test_gateways_of_this_release_and_earlier_ones_share_a_consul_lock(sandbox):
-    for programs in itertools.permutations([*map(older_programs, (LEVEL7, LEVEL10, VERSION_1_0)), None], 2):
-        if None not in programs:
-            continue
+@each_release(LEVEL7)
+def test_gateways_of_this_release_and_an_earlier_one_share_a_consul_lock(sandbox, release):
+    for programs in itertools.permutations([older_programs(release), None]):
         node = wait_level(one_node(sandbox), LEVEL)
         holder, other = (Consul(Gateway(sandbox, [node], name="gateway%d" % number, programs=each))
                          for number, each in enumerate(programs))

@@ -1,5 +1,5 @@
 // Lists the named consumers. The Consumers view shows whether each has reached the end of the log, and the Rollout view
-// shows whether each has received a given change.
+// shows whether each has received a given change. For a prefix, it counts only machines.
 
 import { go } from "../address.js";
 import { get } from "../api.js";
@@ -58,7 +58,8 @@ function showReport(view, root, params, signal, labels, titleOf) {
     field("Rollout of change", input("change", change, { inputmode: "numeric", pattern: "[0-9]+", placeholder: "id of a change" })),
     h("button", "Apply")));
   poll(root, signal, REFRESH_MS, async () => {
-    const report = await get(view, { change, pattern, prefix, state, offset, limit: PAGE }, signal);
+    const machines = change && prefix ? 1 : undefined;
+    const report = await get(view, { change, pattern, prefix, state, offset, machines, limit: PAGE }, signal);
     return [report.total > 0 && progress(report, titleOf(report), labels), scopeNote(params, report),
       consumerList(view, params, report, labels)];
   });
