@@ -4,6 +4,7 @@ for each; needs root, wrk and consul."""
 import argparse
 import os
 import statistics
+import subprocess
 import sys
 from collections.abc import Callable
 
@@ -93,6 +94,7 @@ def main() -> None:
     flags = parser.parse_args()
     need_program("wrk")
     need_program("consul")
+    subprocess.run(["sh", "-c", "consul version | head -n 1"], check=True)
     enter_namespace()
     for part in (beside_consul, beside_before) if flags.before else (beside_consul,):
         sandbox = harness.Sandbox("test_bench_consul", True)

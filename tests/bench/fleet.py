@@ -48,6 +48,8 @@ These rows use no credentials:
   switch    one changed file among 10,000, from the put until `sync` has switched, beside `cp -al` and sync(1)
   switch-cpu  CPU of `sync` for one changed file among 20,000, against `cp -al`
   long-past   CPU of a node for the 50th `publish --delete` of 2000 files, of which 200 have new names, against the 2nd
+  private   a private value of 32 bytes changes once a second in a prefix of 200 MB: the bytes that both forms of `sync`
+            write against 1.0.0, the failed reads of an application, and the time that each mirror spends on rewriting
   memory    peak resident memory of `sync` for a million keys and one later change, beside one key. The directory needs
             about 4 GB of disk.
 
@@ -75,6 +77,7 @@ import argparse
 import resource
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -90,6 +93,7 @@ import fleet_delivery
 import fleet_large
 import fleet_machines
 import fleet_names
+import fleet_private
 import fleet_stages
 import fleet_syncs
 from fleet_meters import enter_namespace
@@ -109,7 +113,8 @@ PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads
               "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
               "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines,
               "views": fleet_machines.views, "names": fleet_names.many_names,
-              "long-past": fleet_changes.long_past, "switch-cpu": fleet_changes.switch_cpu}
+              "long-past": fleet_changes.long_past, "switch-cpu": fleet_changes.switch_cpu,
+              "private": fleet_private.private_change}
 CONTROLS = ["nginx", "etcd"]
 
 
@@ -148,6 +153,8 @@ def install_controls(options: argparse.Namespace) -> None:
         sys.exit("the control nginx needs the packages nginx-light and apache2-utils")
     if "etcd" in controls and not shutil.which("etcd"):
         systems.install([systems.Etcd])
+    for control in controls:
+        subprocess.run(["sh", "-c", "nginx -v" if control == "nginx" else "etcd --version | head -n 1"], check=True)
     if {"cold-cpu", "signing"} & set(options.rows):
         options.before = options.before or fleet_builds.build_commit()
 

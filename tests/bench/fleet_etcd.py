@@ -4,6 +4,7 @@ etcd has less to do than changeagent: its clients have no certificates and confi
 each other without TLS."""
 import base64
 import json
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -24,8 +25,18 @@ class EtcdWithTls(systems.Etcd):
         return words + ["--cert-file", "tls.crt", "--key-file", "tls.key", "--max-txn-ops", str(COUNT)]
 
     def publish(self, request: urllib.request.Request) -> None:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as reply:
-            harness.check(json.load(reply).get("succeeded"), "the transaction of etcd failed")
+        """An overloaded etcd replies with 503, for example after an election. The time of the retries counts."""
+        def is_done() -> bool:
+            try:
+                with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request,
+                                                                                       timeout=PATIENCE_S) as reply:
+                    harness.check(json.load(reply).get("succeeded"), "the transaction of etcd failed")
+            except urllib.error.HTTPError as error:
+                harness.check(error.code == 503, "etcd replies with %d: %r" % (error.code, error.read()))
+                print("    etcd has replied with 503", flush=True)
+                return False
+            return True
+        harness.wait_for("etcd to accept the transaction", is_done, every=0.1, seconds=PATIENCE_S)
 
     def transaction(self, version: Path) -> urllib.request.Request:
         puts = [{"request_put": {"key": base64.b64encode((PREFIX + path.name).encode()).decode(),

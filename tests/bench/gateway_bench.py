@@ -137,6 +137,7 @@ def main():
     parser.add_argument("--pairs", type=int, default=5)
     flags = parser.parse_args()
     harness.check(shutil.which("wrk") and shutil.which("etcd"), "install wrk and etcd-server")
+    print(subprocess.check_output(["etcd", "--version"], text=True).splitlines()[0])
     sandbox = harness.Sandbox("test_bench_gateway", True)
     try:
         cluster = sandbox.cluster()

@@ -78,6 +78,12 @@ bench-growth: all
 soak: all
 	@/usr/bin/python3 tests/bench/soak.py --minutes $(or $(MINUTES),10)
 
+# make bench-targets  Print the delays that the long tests measure, each beside its target. CLUSTER_TESTS=word selects. Needs root.
+.PHONY: bench-targets
+bench-targets: all node-library
+	@$(PYTEST) --long -m figures $(CLUSTER_SELECTION)
+	@$(if $(CLUSTER_TESTS),true,$(PYTEST) --long -m figures tests/cluster/link_scenarios.py)
+
 # make bench-programs  Build the programs of all benchmarks without running them.
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \

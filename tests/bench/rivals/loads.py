@@ -2,6 +2,7 @@
 system, and for a rate the ratio of ours to each other system."""
 import contextlib
 import functools
+import itertools
 import os
 import resource
 import statistics
@@ -13,12 +14,13 @@ import time
 import msgpack
 import zmq
 from libraries import Libraries, slow_validator
-from systems import RIVALS, EtcdForManyKeys, Load, Ours, result_of, tool
+from systems import RIVALS, EtcdForManyKeys, Load, Ours, port_of, result_of, tool
 
 FULL_SPEED = 256  # outstanding writes
 ROUND_TRIP_MS = 40
 VALIDATOR_MS = 50
 FOREVER_S = 3600
+UNCACHED_KEYS = 300_000  # ten times as many as the cache of a node holds, with the default size
 
 
 @contextlib.contextmanager
@@ -33,8 +35,8 @@ def clusters(names, *arguments, rivals=RIVALS):
 
 
 @contextlib.contextmanager
-def in_background(system, load):
-    process = system.begin(load)
+def in_background(system, load, port=None):
+    process = system.begin(load, port)
     try:
         yield process
     finally:
@@ -155,6 +157,26 @@ def gets(options):
         yield compare("local gets", systems, options, load._replace(mode="local-get"))
         yield compare("linearizable gets beside writes at full speed", systems, options, load._replace(outstanding=4),
                       beside_writes)
+        for system in systems:
+            fill(system, options, UNCACHED_KEYS, options.size)
+            system.wait_until_idle()
+        yield compare("linearizable gets among %d keys" % UNCACHED_KEYS, systems, options,
+                      load._replace(keys=UNCACHED_KEYS))
+
+
+def polled_writes(options):
+    def beside_gets(system, load):
+        with contextlib.ExitStack() as stack:
+            for node in system.cluster.nodes:
+                reading = Load(1, 1, options.size, FOREVER_S, 0, "get", 1)
+                stack.enter_context(in_background(system, reading, port_of(node, "api")))
+            return measure(system, load)
+    with clusters(options.only if options.against else []) as systems:
+        for system in systems:
+            fill(system, options, 1, options.size)
+        for size, outstanding in itertools.product((options.size, 256 << 10), (1, 64)):
+            yield compare("writes of %d bytes, while one key is read at every node" % size, systems, options,
+                          Load(outstanding, options.connections, size, options.seconds), beside_gets)
 
 
 def disk(options):
@@ -273,5 +295,6 @@ def libraries(options):
                               lambda system, load: writers[system.name].run(language, terms, is_validated, load))
 
 
-LOADS = {"writes": writes, "sizes": sizes, "keys": many_keys, "gets": gets, "disk": disk, "distance": distance,
+LOADS = {"writes": writes, "sizes": sizes, "keys": many_keys, "gets": gets, "polled-writes": polled_writes,
+         "disk": disk, "distance": distance,
          "catch-up": catch_up, "watch": watches, "history": history, "libraries": libraries}

@@ -4,6 +4,7 @@ import importlib.machinery
 import importlib.util
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -74,14 +75,19 @@ def sum_of(pids, file_name, field):
 class System:
     """A cluster of three servers below a directory. `detour` maps the port on which a server listens for the other
     servers to the port that they connect to."""
-    packages, durable, protocol = [], "", None
+    packages, durable, protocol, program = [], "", None, None
 
     def __init__(self, base, detour=lambda port: port):
         self.base, self.detour = os.path.join(base, self.name), detour
         os.makedirs(self.base)
 
-    def begin(self, load):
-        words = [LOAD, self.protocol or self.name, "127.0.0.1:%d" % self.leader(), *map(str, load)]
+    @classmethod
+    def version(cls):
+        program = cls.program or os.path.join(cls.tool.BIN, "changeagent")
+        return subprocess.check_output([program, "--version"], text=True).splitlines()[0]
+
+    def begin(self, load, port=None):
+        words = [LOAD, self.protocol or self.name, "127.0.0.1:%d" % (port or self.leader()), *map(str, load)]
         return subprocess.Popen(words, stdout=subprocess.PIPE)
 
     def run(self, load):
@@ -151,8 +157,9 @@ class Rival(System):
 
 
 class Etcd(Rival):
-    name, packages, durable = "etcd", ["etcd-server", "libnghttp2-dev"], "synced on a quorum"
-    flags = []
+    name, packages, durable = "etcd", ["libnghttp2-dev"] + ["etcd-server"] * (not shutil.which("etcd")), \
+        "synced on a quorum"
+    program, flags = "etcd", []
 
     def command(self, number):
         clients, peers = ["http://127.0.0.1:%d" % ports[0] for ports in self.ports], \
@@ -176,12 +183,13 @@ class Etcd(Rival):
 
 
 class EtcdForManyKeys(Etcd):
-    """By default, etcd 3.4 keeps 100,000 entries in memory. In a preload, these would contain every value."""
+    """By default, etcd keeps 100,000 entries in memory. In a preload, these would contain every value."""
     flags = ["--snapshot-count", "10000"]
 
 
 class Nats(Rival):
     name, packages, durable = "nats", ["nats-server", "libnghttp2-dev"], "NOTHING synced before the reply (every 2 min)"
+    program = "nats-server"
 
     def command(self, number):
         path = os.path.join(self.base, "%d.conf" % number)
@@ -227,6 +235,7 @@ class Nats(Rival):
 class Redis(Rival):
     name, packages = "redis", ["redis-server", "libnghttp2-dev"]
     durable = "synced on the primary, received by one replica"
+    program = "redis-server"
 
     def command(self, number):
         os.makedirs(os.path.join(self.base, "n%d" % number))
