@@ -20,6 +20,7 @@ def as_test(scenario, mark):
     def test(sandbox):
         signal.alarm(TIME_LIMIT_S)
         scenario(sandbox)
+    vars(test).update(vars(getattr(scenario, "func", scenario)))  # its marks
     return test
 
 

@@ -1,6 +1,7 @@
 """The steps that happen to machines and servers."""
 import os
 import signal
+import subprocess
 import time
 
 import certificates
@@ -154,6 +155,8 @@ class FleetEvents:
 
     def join(self, name: str, *traits: str) -> None:
         machine = Machine(name, set(traits))
+        for member in (trait[3:] for trait in traits if trait.startswith("at-")):
+            machine.environment["CHANGEAGENT_ENDPOINTS"] = self.cluster.addresses[self.cluster.node_named(member)]
         if machine.has("renewing"):
             certificates.enroll(machine)
         self.fleet.machines[name] = machine
@@ -165,9 +168,14 @@ class FleetEvents:
         time.sleep(float(seconds))
         self.cluster.start()
 
-    def lose(self, name: str, how: str) -> None:
-        """The member stays `killed`, `paused` or `hidden` until `recover`."""
-        self.cluster.lose(self.cluster.node_named(name), how)
+    def lose(self, name: str, how: str, *users: str) -> None:
+        """The member stays `killed`, `paused` or `hidden` until `recover`. These machines must be connected to it."""
+        name = self.cluster.node_named(name)
+        connections = subprocess.check_output(["ss", "-Htnp", "dst", self.cluster.addresses[name]], text=True)
+        for user in users:
+            process = self.fleet.machines[user].process
+            require(process and "pid=%d," % process.pid in connections, "error", "%s does not use %s" % (user, name))
+        self.cluster.lose(name, how)
 
     def recover(self) -> None:
         self.cluster.recover()

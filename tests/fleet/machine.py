@@ -34,11 +34,10 @@ class Machine:
         self.live, self.service = self.home / "live", Service(self.home)
         self.environment = {**os.environ, "LOADED": "loaded" if self.has("reload") else "live/app.conf",
                             "AT_DIR": "yes" * self.has("check-at-dir")}
-        if self.has("turned", "one-endpoint"):
+        if self.has("turned"):
             endpoints = self.environment["CHANGEAGENT_ENDPOINTS"].split(",")
             first = self.number % len(endpoints)
-            endpoints = [endpoints[first]] if self.has("one-endpoint") else endpoints[first:] + endpoints[:first]
-            self.environment["CHANGEAGENT_ENDPOINTS"] = ",".join(endpoints)
+            self.environment["CHANGEAGENT_ENDPOINTS"] = ",".join(endpoints[first:] + endpoints[:first])
         self.process: subprocess.Popen[bytes] | None = None
         self.is_paused = self.is_cut = False
         self.connected = 0.0  # since when

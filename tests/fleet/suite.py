@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 from kit.node_library import need_library
 from plan import Planner
-from programs import EARLIER_PROGRAMS, LEVEL7, PROGRAMS, ROOT
+from programs import EARLIER_PROGRAMS, HAS_ALL_RELEASES, LEVEL7, PROGRAMS, ROOT
 from seeds import Result, Suite
 from watched_plan import WatchedPlanner
 
@@ -65,7 +65,8 @@ class Fleet(Suite):
         self.scripts = {"steps": split_steps(self.options.steps)} if self.options.steps else {}
         if self.options.stories is not None:
             stories = read_stories()
-            self.scripts = {name: stories[name] for name in self.options.stories or stories}
+            usual = [name for name in stories if HAS_ALL_RELEASES or "level7" not in str(stories[name])]
+            self.scripts = {name: stories[name] for name in self.options.stories or usual}
         if self.scripts:
             seeds[:] = range(len(self.scripts))
         help_text = subprocess.run([PROGRAMS / "changeagent", "help", "sync"], capture_output=True, text=True).stdout
@@ -94,7 +95,7 @@ class Fleet(Suite):
         if self.scripts:
             return list(self.scripts.values())[seed]
         if self.options.watched:
-            return WatchedPlanner(seed).steps()
+            return WatchedPlanner(seed, HAS_ALL_RELEASES).steps()
         return Planner(seed, seed % 4 == 0, self.has_new_flags).steps()
 
     def play(self, seed: int) -> Result:

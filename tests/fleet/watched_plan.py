@@ -12,8 +12,9 @@ LOSSES = ("replica hidden", "leader killed", "replica killed", "replica hidden",
 
 
 class WatchedPlanner:
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, uses_level7: bool) -> None:
         self.seed, self.random = seed, random.Random(seed)
+        self.kinds = [kind if uses_level7 else kind.removesuffix(" level7") for kind in KINDS]
         self.machines: dict[str, set[str]] = {}  # the kind of each
         self.machine_numbers, self.versions = itertools.count(), itertools.count(2)
         self.has_trial = False
@@ -95,6 +96,13 @@ class WatchedPlanner:
             return ["discard " + name]
         return ["mend " + name] * ("sync" in self.machines[name]) + ["repair " + name]
 
+    def on_cluster(self, step: str) -> list[str]:
+        """A member is lost while a `sync` uses it."""
+        if not step.startswith("lose "):
+            return [step]
+        join = self.join("sync at-" + step.split()[1])
+        return [join, "wait 12", "%s %s" % (step, join.split()[1])]
+
     def event(self) -> list[str]:
         weights = {self.absence: 5, self.restart: 1, self.edit: 4, self.hang: 2, self.obstacle: 2, self.long_reload: 2,
                    self.change: 2, self.trial: 3, self.clone: 1.5, self.conclude: 6 * self.has_trial,
@@ -103,7 +111,7 @@ class WatchedPlanner:
 
     def steps(self) -> list[str]:
         steps = ["cluster three-nodes replica watched", "publish v1"]
-        steps += [self.join(kind) for kind in ["sync", *self.random.choices(KINDS, k=self.random.randint(5, 7))]]
+        steps += [self.join(kind) for kind in ["sync", *self.random.choices(self.kinds, k=self.random.randint(5, 7))]]
         steps += ["wait 12"]
         turn = self.seed - 1
         rounds = [[OUTAGES[turn % len(OUTAGES)]], ["lose " + LOSSES[turn % len(LOSSES)]], []]
@@ -115,5 +123,5 @@ class WatchedPlanner:
                 steps += self.repair(name) if number > 0 and self.random.random() < 0.6 else []
             for _ in range(self.random.randint(6, 9)):
                 steps += self.event()
-            steps += [*cluster_steps, "compare"]
+            steps += [each for step in cluster_steps for each in self.on_cluster(step)] + ["compare"]
         return steps

@@ -6,6 +6,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -14,7 +15,7 @@ from collections.abc import Callable
 
 from kit.commands import CHANGEAGENT
 from kit.files import text_of
-from kit.harness import ROOT, Sandbox, check, tool, wait_for
+from kit.harness import ROOT, Sandbox, check, has_figures, tool, wait_for
 from kit.node_library import NODE_LIBRARY
 from kit.slow_link import SlowLink
 from kit.sync import read_tree
@@ -227,25 +228,40 @@ def cut_download(copy: str, sandbox: Sandbox) -> None:
     curl.compare("%s with %d cuts" % (copy, cuts), meter.read(), most=4)
 
 
+@has_figures
 def frozen_node(kind: str, sandbox: Sandbox) -> None:
     """The clients read from a follower, which then freezes. Its kernel keeps their connections open."""
     stage = Stage(sandbox, 3)
     directory, link = stage.publish(10000), stage.link(kind)
     stage.voters.sort(key=lambda voter: stage.status(voter)["role"] != "leader")
     victim = stage.voters[-1]
-    programs = [start_copy(stage, link, copy, *reversed(stage.voters)) for copy in COPIES]
-    for program in programs:
+
+    def reads_from_victim(program: Program) -> bool:
+        """A client can also have idle connections to other nodes."""
+        listing = subprocess.check_output(link.command("ss", "-HOtnpi"), text=True)
+        received = re.findall(r"(\S+):\d+ +users:.*pid=%d,.* bytes_received:(\d+)" % program.process.pid, listing)
+        return max(received, key=lambda pair: int(pair[1]))[0] == victim.link.far
+
+    def start_at_victim(copy: str) -> Program | None:
+        """sync tries its endpoints in a random order."""
+        program = start_copy(stage, link, copy, *reversed(stage.voters))
         program.wait_state(directory)
+        if reads_from_victim(program):
+            return program
+        program.process.kill()
+        return None
+    programs = [wait_for(copy + " to use the node", functools.partial(start_at_victim, copy), seconds=2 * WAIT_S)
+                for copy in COPIES]
+    check(all(map(reads_from_victim, programs)), "a client has left the node before it froze")
     for pid in subprocess.check_output(["ip", "netns", "pids", victim.link.space]).split():
         with contextlib.suppress(ProcessLookupError):
             os.kill(int(pid), signal.SIGSTOP)
     meter, directory = Meter(link), stage.publish(10000)
     for copy, program in sorted(zip(COPIES, programs), key=lambda pair: pair[0] == "sync"):
         program.wait_state(directory)
-        seconds = meter.read().seconds
-        sandbox.say("%s has left a frozen node, %s link: after %.1f s" % (copy, kind, seconds))
         fast_s = 12 if copy == "sync" else 10  # sync takes the node for busy, and gives it 10 s
-        check(seconds < (fast_s if kind == "fast" else 40), "%s took %.1f s" % (copy, seconds))
+        sandbox.figure("%s leaves a frozen node, %s link" % (copy, kind), meter.read().seconds, "s",
+                       fast_s if kind == "fast" else 40)
 
 
 SLOW = ("narrow", "lossy", "distant")

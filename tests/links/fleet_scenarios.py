@@ -2,19 +2,19 @@
 from collections.abc import Callable
 
 from kit import slow_fleet
-from kit.harness import Sandbox, check
+from kit.harness import Sandbox, has_figures
 
 
-def check_fast_machine(outcome: slow_fleet.Outcome) -> None:
-    check(outcome.slowest_s <= 2 * outcome.usual_s + 0.5, "the fast machine needed %.2f s" % outcome.slowest_s)
-
-
+@has_figures
 def fleet_on_one_link(sandbox: Sandbox) -> None:
-    check_fast_machine(slow_fleet.deliver(sandbox, watchers=1300, size=1000000, kbit=30000))
+    outcome = slow_fleet.deliver(sandbox, watchers=1300, size=1000000, kbit=30000)
+    sandbox.figure("a fast machine beside 1,300 slow watchers", outcome.slowest_s, "s", 2 * outcome.usual_s + 0.5)
 
 
+@has_figures
 def slow_and_fast_site(sandbox: Sandbox) -> None:
-    check_fast_machine(slow_fleet.deliver_to_two_sites(sandbox, watchers=40, size=800000, kbit=4000))
+    outcome = slow_fleet.deliver_to_two_sites(sandbox, watchers=40, size=800000, kbit=4000)
+    sandbox.figure("a fast site beside 40 slow watchers", outcome.slowest_s, "s", 2 * outcome.usual_s + 0.5)
 
 
 SCENARIOS: dict[str, Callable[[Sandbox], None]] = {"slow_and_fast_site": slow_and_fast_site,

@@ -11,7 +11,9 @@ import msgpack
 from kit.commands import run_cli
 from kit.distant import peak_mib, voters_apart
 from kit.files import text_of
-from kit.harness import Sandbox, ask_until, check, log_of, probe_status, put_map, put_until_done, wait_for, wait_leader
+from kit.harness import (Sandbox, ask_until, check, has_figures, log_of, probe_status, put_map, put_until_done,
+                         wait_for,
+                         wait_leader)
 from kit.nodes import wait_caught_up
 from stage import WAIT_S, Curl, Meter, Stage
 
@@ -107,6 +109,7 @@ def voters(sandbox: Sandbox) -> None:
     check(code == 0 and wait_leader(cluster.nodes) is not leader, "the transfer failed: " + said)
 
 
+@has_figures
 def silent_leader(rtt_ms: int, most_s: float, sandbox: Sandbox) -> None:
     """The packets of the leader vanish, so no connection ends."""
     cluster, links = voters_apart(sandbox, rtt_ms)
@@ -120,9 +123,7 @@ def silent_leader(rtt_ms: int, most_s: float, sandbox: Sandbox) -> None:
         wait_for("another leader", functools.partial(has_led_again, others, terms))
         gaps.append(time.monotonic() - began)
         link.set(loss=0)
-    gap = statistics.median(gaps)
-    sandbox.say("a silent leader is replaced, voters %d ms apart: after %.1f s" % (rtt_ms, gap))
-    check(gap < most_s, "it took %.1f s" % gap)
+    sandbox.figure("replacement of a silent leader, voters %d ms apart" % rtt_ms, statistics.median(gaps), "s", most_s)
 
 
 def has_led_again(nodes: list, before: list[int]) -> bool:

@@ -14,8 +14,10 @@ import urllib.parse
 import pytest
 from kit.changes import write
 from kit.checkpoints import Maker, fill_lamps, listed, wait_listed
-from kit.files import read_text, write_file
+from kit.commands import execute
+from kit.files import read_text, write_file, write_files
 from kit.harness import ROOT, check
+from kit.machine import isolate
 from kit.node_library import NODE_LIBRARY, need_library, plain_node
 from kit.s3 import (ODD_PATH, SECRET, CredentialProcess, StoreHandler, consume, expect_outputs, is_signed, prepare,
                     run_once)
@@ -170,6 +172,18 @@ def test_keys_come_from_the_environment_or_else_from_a_profile(sandbox):
                                (dict(at_home, AWS_PROFILE="ten"), ["a profile with keys in ~/.aws/credentials"])):
         expect_outputs(consume(sandbox, node, environment, "end"), *texts)
     check(not bucket.leaks, "credentials were sent: %r" % bucket.leaks)
+
+
+def test_without_home_the_profile_is_in_the_directory_of_the_user(sandbox):
+    isolate()
+    execute("mount", "--bind", write_file(sandbox.dir + "/passwd", "root:x:0:0::%s:/bin/sh\n" % sandbox.dir),
+            "/etc/passwd", code=0)
+    node, bucket, maker = start(sandbox)
+    write_files(sandbox.dir, {".aws/credentials": PROFILES})
+    os.environ.pop("HOME", None)
+    os.environ.update(AWS_ENDPOINT_URL=bucket.endpoint, AWS_SHARED_CREDENTIALS_FILE="", AWS_PROFILE="tenant")
+    expect_outputs({"checkpointer": run_once(maker, {})}, "event=checkpoint_listed")
+    expect_outputs(consume(sandbox, node, {}, "end"), *LOADED)
 
 
 def test_credential_process_runs_only_for_a_signed_request_without_other_keys(sandbox):

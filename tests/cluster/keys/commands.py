@@ -7,7 +7,7 @@ from kit.commands import cli
 from kit.credentials import Node
 from kit.files import read_text
 from kit.harness import check, wait_for
-from kit.releases import PREVIOUS, older_programs
+from kit.releases import PREVIOUS, older_programs, other_release
 from kit.retention import trim_with_noise
 from kit.shell import Shell, same
 
@@ -162,6 +162,7 @@ def test_key_commands_need_only_permissions_by_key_and_name_the_writer(sandbox):
     same(writer("operator"), "listed")
 
 
+@other_release
 def test_key_commands_ask_for_an_upgrade_of_an_older_cluster(sandbox):
     shell = Shell(sandbox, older_programs(PREVIOUS))
     shell.put("f/a", "1")

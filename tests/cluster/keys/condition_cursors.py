@@ -13,7 +13,7 @@ from kit.harness import PATIENCE_S, Sandbox, check
 from kit.node_library import need_library, run_functions
 from kit.nodes import wait_level
 from kit.python_library import changeagent, raised
-from kit.releases import LEVEL, LEVEL7, older_programs, start_with
+from kit.releases import LEVEL, LEVEL7, older_programs, other_release, start_with
 from kit.shell import Shell, same
 
 
@@ -130,6 +130,7 @@ def test_a_consul_write_does_not_rely_on_a_read_from_before_a_restore(sandbox: S
     same(shell.state()["limits/rate"]["tags"], ["edited"])
 
 
+@other_release
 def test_cursors_and_many_conditions_fail_clearly_while_a_server_is_older(sandbox: Sandbox) -> None:
     def at(node: Any) -> None:
         shell.argv[-1] = node.places()["api"]

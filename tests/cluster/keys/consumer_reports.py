@@ -15,7 +15,7 @@ from kit.harness import check, has_long_form, run_tool, tool, wait_for, wait_lea
 from kit.keys import Model, expect, request, rows_of_keys, set_settings, trim, try_put
 from kit.members import add_node, words_to_add
 from kit.nodes import feature_level, one_node, wait_level
-from kit.releases import LEVEL7, PREVIOUS, older_programs, start_with
+from kit.releases import LEVEL7, PREVIOUS, older_programs, other_release, start_with
 from kit.retention import segments
 
 
@@ -111,6 +111,7 @@ def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
     check(consumer_rows(new, **query)[0]["state"] == "has", "after its report")
 
 
+@other_release
 def test_the_limit_of_10000_consumers_ends_when_the_last_server_is_upgraded(sandbox):
     cluster = sandbox.cluster(start=False)
     old, new = cluster.nodes[:2]
@@ -137,6 +138,7 @@ def test_the_limit_of_10000_consumers_ends_when_the_last_server_is_upgraded(sand
               sorted(names + ["edge.y", "edge.z"]), "the rows of %s" % node.name)
 
 
+@other_release
 def test_an_older_follower_fails_if_its_position_may_not_be_in_the_list(sandbox):
     program = os.path.join(older_programs(PREVIOUS), "changeagent")
     node = one_node(sandbox)
@@ -155,6 +157,7 @@ def test_an_older_follower_fails_if_its_position_may_not_be_in_the_list(sandbox)
     check(run_older("consumer", "list").returncode == 0, "the older command does not list them")
 
 
+@other_release
 def test_a_follower_finds_its_position_while_processes_of_a_node_differ_in_release(sandbox):
     """The programs are replaced under a running node, and some of its processes restart."""
     older, programs = older_programs(PREVIOUS), os.path.join(sandbox.dir, "bin")
@@ -246,6 +249,7 @@ def test_a_c_watch_reports_states_and_failures_but_not_idle_events(sandbox):
     check("failure" not in consumer_rows(node)[0], "the failure has stayed")
 
 
+@other_release
 def test_positions_move_to_feature_level_5_and_long_names_wait_for_it(sandbox):
     cluster = sandbox.cluster(2, start=False)
     old, new = cluster.nodes

@@ -10,7 +10,7 @@ from kit.harness import ROOT, Sandbox, check, tool, wait_for, wait_leader
 from kit.keys import Model, trim, try_put
 from kit.node_library import need_library
 from kit.nodes import feature_level, wait_level
-from kit.releases import LEVEL, LEVEL10, LEVEL5, LEVEL7, VERSION_1_0, older_node
+from kit.releases import LEVEL, LEVEL5, each_release, older_node
 from kit.sync import PREFIX, files_at, put_files
 
 
@@ -31,7 +31,8 @@ def start_release(sandbox: Sandbox, release: str) -> tuple[tool.Node, Model, lis
     return node, Model(), [node.places()["api"]]
 
 
-def follow_upgrade_trim_and_restore(sandbox: Sandbox, release: str) -> None:
+@each_release(LEVEL5)
+def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox, release: str) -> None:
     node, model, endpoints = start_release(sandbox, release)
     copies = Copies(sandbox, release, endpoints)
     roll_out(copies, model, node, {"a": b"1", "b": b"2" * 3000, "c": b"3"})
@@ -55,44 +56,13 @@ def follow_upgrade_trim_and_restore(sandbox: Sandbox, release: str) -> None:
     roll_out(copies, model, node, {"f": b"7"})
 
 
-def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox) -> None:
-    follow_upgrade_trim_and_restore(sandbox, LEVEL5)
-
-
-def test_copies_of_level_7_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox) -> None:
-    follow_upgrade_trim_and_restore(sandbox, LEVEL7)
-
-
-def test_copies_of_level_10_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox) -> None:
-    follow_upgrade_trim_and_restore(sandbox, LEVEL10)
-
-
-def test_copies_of_version_1_0_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox) -> None:
-    follow_upgrade_trim_and_restore(sandbox, VERSION_1_0)
-
-
-def upgrade_copies_first(sandbox: Sandbox, release: str) -> None:
+@each_release(LEVEL5)
+def test_copies_are_upgraded_before_their_servers(sandbox: Sandbox, release: str) -> None:
     node, model, endpoints = start_release(sandbox, release)
     for checkout, files in ((release, {"a": b"1", "b": b"2" * 3000}), (ROOT, {"a": None, "c": b"3"})):
         copies = Copies(sandbox, checkout, endpoints)
         roll_out(copies, model, node, files)
         copies.stop()
-
-
-def test_copies_are_upgraded_before_their_servers(sandbox: Sandbox) -> None:
-    upgrade_copies_first(sandbox, LEVEL5)
-
-
-def test_copies_of_level_7_are_upgraded_before_their_servers(sandbox: Sandbox) -> None:
-    upgrade_copies_first(sandbox, LEVEL7)
-
-
-def test_copies_of_level_10_are_upgraded_before_their_servers(sandbox: Sandbox) -> None:
-    upgrade_copies_first(sandbox, LEVEL10)
-
-
-def test_copies_of_version_1_0_are_upgraded_before_their_servers(sandbox: Sandbox) -> None:
-    upgrade_copies_first(sandbox, VERSION_1_0)
 
 
 def test_the_copies_of_every_release_open_and_continue(sandbox: Sandbox) -> None:

@@ -19,7 +19,7 @@ from kit.harness import (PATIENCE_S, ask, ask_until, check, has_long_form, put_m
                          wait_leader)
 from kit.manual import blocks
 from kit.nodes import leader_and_others, now_at, wait_level
-from kit.releases import PREVIOUS, older_node
+from kit.releases import PREVIOUS, older_node, other_release
 from kit.validators import set_validator
 
 
@@ -228,7 +228,7 @@ class Guard:
             def do_POST(self):
                 changes = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["changes"]
                 outer.seen += changes
-                outer.gate.wait(10)
+                outer.gate.wait(PATIENCE_S)
                 self.send_response(422 if any(c.get("delete") and c["key"] == "kept" for c in changes) else 204)
                 self.end_headers()
 
@@ -331,6 +331,7 @@ def test_a_token_deletes_its_keys_without_naming_tags(sandbox):
     gateway.json("POST", "/changes", '{"key":"coke/k","delete":true,"data":1}', token, status=403)
 
 
+@other_release
 def test_a_token_names_tags_in_a_deletion_until_the_servers_are_upgraded(sandbox):
     node = older_node(sandbox, PREVIOUS)
     gateway, token = start_gateway(sandbox, [node])

@@ -6,7 +6,7 @@ from kit.commands import command
 from kit.harness import check, long_only, must_stay, status, wait_for, wait_leader
 from kit.keys import Model, expect, history, request, rows_of_keys, set_settings, try_put
 from kit.nodes import one_node, wait_level
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import PREVIOUS, older_programs, other_release, start_with
 
 
 def with_ttl(key, seconds, **more):
@@ -50,6 +50,7 @@ def test_a_ttl_that_is_not_valid_is_rejected(sandbox):
     check(status(node)["last_id"] == 0, "something was written")
 
 
+@other_release
 def test_a_cluster_with_an_older_node_rejects_what_needs_feature_level_4(sandbox):
     cluster = sandbox.cluster(2, start=False)
     old, new = cluster.nodes

@@ -2,7 +2,7 @@
 from kit.harness import check, wait_for, wait_leader
 from kit.keys import Model, expect, fill_prefix, scan_at, try_put
 from kit.nodes import count_rows, one_node, storage_counter, wait_level
-from kit.releases import LEVEL5, older_programs, start_with
+from kit.releases import LEVEL5, older_programs, other_release, start_with
 
 
 def put_if(node, prefix, id, times=1):
@@ -34,6 +34,7 @@ def test_a_condition_reads_no_values(sandbox):
     check(read < 200e6, "storage read %d bytes, more than scrubbing explains" % read)
 
 
+@other_release
 def test_an_upgrade_frees_a_prefix_of_its_deleted_keys(sandbox):
     cluster, model = sandbox.cluster(2, start=False), Model()
     old, new = cluster.nodes

@@ -16,7 +16,7 @@ from kit.gate import Gate
 from kit.harness import PATIENCE_S, Sandbox, check
 from kit.keys import trim
 from kit.nodes import wait_level
-from kit.releases import LEVEL5, older_programs
+from kit.releases import LEVEL5, older_programs, other_release
 from kit.shell import Shell, head, publish, same
 from kit.stages import staged, start_fleet, version
 from kit.sync import Target, read_tree
@@ -197,6 +197,7 @@ def test_large_rollback_rejects_a_point_inside_the_publish_of_a_subdirectory(san
     same(shell.run("get", "app/0/a", "--raw"), "complete")
 
 
+@other_release
 def test_large_publish_of_several_puts_is_rejected_by_an_earlier_node(sandbox: Sandbox) -> None:
     shell, source = Shell(sandbox, older_programs(LEVEL5)), write_files(sandbox.dir + "/source", {"db": bytes(LARGE)})
     wait_level(shell.node, 5)

@@ -170,7 +170,7 @@ def test_a_claim_holds_no_machine_back(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     fleet.run("put", fleet.marker_key, "{}")
     fleet.run("put", "app/note", "edit")
-    wait_for("the edit", lambda: "note" in fleet.machines[0].files(), seconds=10)
+    wait_for("the edit", lambda: "note" in fleet.machines[0].files())
     fleet.machines[0].check_reloads("v1", "v1")
 
 

@@ -48,7 +48,7 @@ def processes():
 
 
 def wait_gone(group):
-    wait_for("the end of group %d" % group, lambda: all(one != group for _, _, one in processes()), seconds=30)
+    wait_for("the end of group %d" % group, lambda: all(one != group for _, _, one in processes()))
 
 
 def signal_with_guard(holder, turn, number):

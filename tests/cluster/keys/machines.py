@@ -14,7 +14,7 @@ from kit.harness import PATIENCE_MS, PATIENCE_S, check, context, status, wait_fo
 from kit.keys import expect
 from kit.members import make_node
 from kit.nodes import cluster_and_leader, wait_level
-from kit.releases import LEVEL, LEVEL7, older_programs, start_with
+from kit.releases import LEVEL, LEVEL7, older_programs, other_release, start_with
 from kit.retention import trim_with_noise
 from kit.sites import Sites
 from kit.stages import Fleet, start_fleet, version
@@ -218,6 +218,7 @@ def test_a_certificate_finds_all_members_and_shows_only_its_machines(sandbox):
     check({"member": "n4", "reason": "does not reply"} in gaps, repr(gaps))
 
 
+@other_release
 def test_members_of_an_earlier_release_make_no_machine_silent(sandbox):
     nodes = sandbox.cluster(3, start=False).nodes
     start_with(older_programs(LEVEL7), nodes[:1])

@@ -7,11 +7,12 @@ import sys
 import time
 
 from kit.commands import CHANGEAGENT, endpoints_of, execute
+from kit.connections import connections_of, port_of
 from kit.copies import MIRROR
 from kit.harness import ROOT, Failed, Sandbox, check, tool, wait_for, wait_leader
 from kit.node_library import need_library
 from kit.nodes import feature_level, wait_level
-from kit.releases import LEVEL, LEVEL7, LEVELS, older_programs, start_with
+from kit.releases import LEVEL, LEVEL7, LEVELS, older_programs, other_release, start_with
 from kit.stages import Fleet, staged, start_fleet, version
 
 PAST_SILENCE_S = 40  # longer than the 30 s after which a machine is silent, and than a node's first 30 s
@@ -28,8 +29,9 @@ class MixedFleet:
         self.publisher.endpoint, self.processes = endpoints_of(nodes), {}
         self.publisher.publish(version("v1"))
         for age, checkout in ("old", LEVEL7), ("new", ROOT):
-            for turn, kind in enumerate(KINDS):  # each prefers another node
-                self.start("%s.%s" % (age, kind), checkout, endpoints_of(nodes[turn:] + nodes[:turn]))
+            for turn, kind in enumerate(KINDS):  # each uses another node; sync would choose at random
+                self.start("%s.%s" % (age, kind), checkout,
+                           endpoints_of((nodes[turn:] + nodes[:turn]) if turn else nodes[:1]))
         self.roll_out("v2")
 
     def start(self, name: str, checkout: str, endpoints: str) -> None:
@@ -84,6 +86,7 @@ def start_nodes(sandbox: Sandbox, earlier: int) -> list[tool.Node]:
     return nodes
 
 
+@other_release
 def test_earlier_machines_are_not_silent_at_new_nodes(sandbox: Sandbox) -> None:
     """The machines of this release that are killed show that enough time has passed."""
     fleet = MixedFleet(sandbox, start_nodes(sandbox, 0))
@@ -97,6 +100,7 @@ def test_earlier_machines_are_not_silent_at_new_nodes(sandbox: Sandbox) -> None:
     wait_for("the killed machines to be silent", are_silent, every=1, seconds=90)
 
 
+@other_release
 def test_no_machine_is_silent_at_earlier_nodes(sandbox: Sandbox) -> None:
     fleet = MixedFleet(sandbox, start_nodes(sandbox, 3))
     fleet.watch(PAST_SILENCE_S, "ok")
@@ -104,14 +108,18 @@ def test_no_machine_is_silent_at_earlier_nodes(sandbox: Sandbox) -> None:
     fleet.roll_out("v3")
 
 
+@other_release
 def test_no_machine_is_silent_in_a_cluster_of_both_releases(sandbox: Sandbox) -> None:
     nodes = start_nodes(sandbox, 1)
     fleet = MixedFleet(sandbox, nodes)
     fleet.watch(PAST_SILENCE_S, "ok")
+    ports = {connection.port for connection in connections_of([fleet.processes["new.sync"].pid])}
+    check(ports == {port_of(nodes[0].places()["api"])}, "sync does not use the earlier node")
     check(feature_level(nodes[1]) == LEVELS[LEVEL7], "the feature level has risen")
     fleet.roll_out("v3")
 
 
+@other_release
 def test_running_machines_report_their_states_after_an_upgrade_of_the_nodes(sandbox: Sandbox) -> None:
     """Nothing is published after the upgrade, and no machine is restarted."""
     nodes = start_nodes(sandbox, 3)
@@ -129,6 +137,7 @@ def earlier_rollout(fleet: Fleet, name: str, code: int) -> None:
     execute(earlier_command(), "rollout", "app/", "--consumers", name, "--endpoints", fleet.endpoint, code=code)
 
 
+@other_release
 def test_an_earlier_rollout_keeps_its_exit_codes(sandbox: Sandbox) -> None:
     """Each machine of this release has a twin of the earlier one, for which the code must be the same."""
     fleet, kinds = start_fleet(sandbox, []), ("canary", "sick", "edited", "failing", "dead")

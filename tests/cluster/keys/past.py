@@ -8,7 +8,7 @@ from kit.harness import check, log_of, long_only, run_tool, wait_for, wait_leade
 from kit.keys import Model, Watcher, count_changes, expect, history, list_ids, purge, request, scan_at, trim
 from kit.members import add_node, words_to_add
 from kit.nodes import one_node, wait_level
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import PREVIOUS, older_programs, other_release, start_with
 from kit.retention import segments
 
 KEYS = ["%s/%d" % (folder, number) for folder in ("a", "ab", "b/c") for number in range(12)]
@@ -110,6 +110,7 @@ def test_random_histories_agree_with_the_model(sandbox):
     check([watcher.resets for watcher in watchers] == [1, 1], "a watch was reset")
 
 
+@other_release
 def test_segments_of_the_previous_release_get_a_key_section(sandbox):
     cluster, model, rng = sandbox.cluster(1, start=False), Model(), random.Random(2)
     node = cluster.nodes[0]

@@ -15,7 +15,7 @@ from kit.keys import Model, expect
 from kit.node_library import NODE_LIBRARY, need_library
 from kit.nodes import one_node, wait_level
 from kit.python_library import LIBRARY
-from kit.releases import LEVEL5, LEVEL7, older_node, older_programs, run_older, start_with
+from kit.releases import LEVEL5, LEVEL7, older_node, older_programs, other_release, run_older, start_with
 
 PRESENCE, UNHEALTHY, EDITED = 1, 4, 16
 
@@ -211,6 +211,7 @@ def test_a_client_is_heard_only_under_its_names_and_sees_only_its_prefixes(sandb
         check([row["name"] for row in page["watchers"]] == names, page)
 
 
+@other_release
 def test_the_status_arrives_by_itself_after_a_rolling_upgrade(sandbox):
     nodes = sandbox.cluster(3, start=False).nodes
     start_with(older_programs(LEVEL7), nodes)
@@ -237,6 +238,7 @@ def test_the_status_arrives_by_itself_after_a_rolling_upgrade(sandbox):
         check("early" in run_older(release, "consumer", "list", *endpoints), "an earlier release lists nothing")
 
 
+@other_release
 def test_a_watcher_reports_to_a_node_of_level_5(sandbox):
     node = wait_level(older_node(sandbox, LEVEL5), 5)
     Model().put(node, [("a/1", b"x")])

@@ -22,7 +22,7 @@ from kit.node_library import NODE_LIBRARY, need_library
 from kit.nodes import cluster_and_leader, kill_process, now_at, wait_level
 from kit.outbox import Postgres, Relay
 from kit.python_library import LIBRARY
-from kit.releases import LEVEL7, older_programs
+from kit.releases import LEVEL7, older_programs, other_release
 from kit.shell import Shell, same
 from kit.validators import StatusValidator, validate
 
@@ -365,6 +365,7 @@ def test_the_outbox_keeps_the_private_mark(sandbox):
         check_writers(shell, {"outbox": insert})
 
 
+@other_release
 def test_the_private_mark_with_an_earlier_release(sandbox):
     earlier = older_programs(LEVEL7)
     shell = Shell(sandbox, earlier)

@@ -9,10 +9,11 @@ from kit.files import text_of
 from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
 from kit.harness import Sandbox, check, wait_for, wait_leader
 from kit.node_library import need_library
-from kit.releases import LEVEL10, LEVEL5, LEVEL7, VERSION_1_0, older_programs, run_older
+from kit.releases import LEVEL10, LEVEL5, LEVEL7, each_release, older_programs, other_release, run_older
 from kit.stages import HOOK, Fleet, staged, start_fleet, version
 
 
+@other_release
 def test_earlier_readers_see_only_promoted_versions(sandbox: Sandbox) -> None:
     need_library()
     older_programs(LEVEL5)
@@ -43,6 +44,7 @@ def test_earlier_readers_see_only_promoted_versions(sandbox: Sandbox) -> None:
     check(len(copies.tree.versions()) == 2, "sync has built %s" % copies.tree.versions())
 
 
+@other_release
 def test_an_earlier_sync_never_switches_to_part_of_a_large_publish(sandbox: Sandbox) -> None:
     earlier = os.path.join(older_programs(LEVEL5), "changeagent")
     fleet, large = start_fleet(sandbox, []), version("v2", is_large=True)
@@ -129,7 +131,8 @@ def test_the_states_of_sync_of_every_release_continue(sandbox: Sandbox) -> None:
             machine.check_reloads(*expected[name], "v3")
 
 
-def mix_machines_and_publishers(sandbox: Sandbox, release: str) -> None:
+@each_release(LEVEL7)
+def test_earlier_machines_and_publishers_take_part_in_releases(sandbox: Sandbox, release: str) -> None:
     earlier = os.path.join(older_programs(release), "changeagent")
     fleet = start_fleet(sandbox, ["new.canary", "new.b"])
     for name in "old.canary", "old.b":
@@ -148,19 +151,8 @@ def mix_machines_and_publishers(sandbox: Sandbox, release: str) -> None:
     fleet.check_published("v1", "v2", "v3", "v4")
 
 
-def test_machines_and_publishers_of_level_7_take_part_in_releases(sandbox: Sandbox) -> None:
-    mix_machines_and_publishers(sandbox, LEVEL7)
-
-
-def test_machines_and_publishers_of_level_10_take_part_in_releases(sandbox: Sandbox) -> None:
-    mix_machines_and_publishers(sandbox, LEVEL10)
-
-
-def test_machines_and_publishers_of_version_1_0_take_part_in_releases(sandbox: Sandbox) -> None:
-    mix_machines_and_publishers(sandbox, VERSION_1_0)
-
-
-def approve_for_each_other(sandbox: Sandbox, release: str) -> None:
+@each_release(LEVEL10)
+def test_a_release_is_approved_by_an_earlier_publisher_and_the_other_way_round(sandbox: Sandbox, release: str) -> None:
     earlier = os.path.join(older_programs(release), "changeagent")
     fleet = start_fleet(sandbox, ["new.canary", "new.b"])
     machine = fleet.add("old.canary")
@@ -173,11 +165,3 @@ def approve_for_each_other(sandbox: Sandbox, release: str) -> None:
         fleet.release("approve")
     for machine in fleet.machines:
         machine.check_reloads("v1", "v2", "v3")
-
-
-def test_a_release_of_level_10_is_approved_by_this_one_and_the_other_way_round(sandbox: Sandbox) -> None:
-    approve_for_each_other(sandbox, LEVEL10)
-
-
-def test_a_release_of_version_1_0_is_approved_by_this_one_and_the_other_way_round(sandbox: Sandbox) -> None:
-    approve_for_each_other(sandbox, VERSION_1_0)

@@ -4,7 +4,7 @@ import signal
 
 from kit.commands import CHANGEAGENT
 from kit.harness import Sandbox, check, wait_for
-from kit.releases import LEVEL7, older_programs
+from kit.releases import LEVEL7, older_programs, other_release
 from kit.stages import Fleet, staged, start_fleet, version
 from kit.validators import StatusValidator, set_validator
 
@@ -145,6 +145,7 @@ def test_a_revert_in_git_ends_the_release_and_its_health_command(sandbox: Sandbo
     fleet.check_published("v1")
 
 
+@other_release
 def test_an_earlier_publisher_gets_around_neither_an_approval_nor_rounds(sandbox: Sandbox) -> None:
     """The machines are of that release too, so only the plan can stop it."""
     earlier = os.path.join(older_programs(LEVEL7), "changeagent")
@@ -168,6 +169,7 @@ def test_an_earlier_publisher_gets_around_neither_an_approval_nor_rounds(sandbox
     fleet.check_published("v1", "v2")
 
 
+@other_release
 def test_the_plan_of_an_earlier_publisher_is_continued(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox)
     fleet.program = os.path.join(older_programs(LEVEL7), "changeagent")

@@ -10,7 +10,7 @@ from kit.consumers import consumer_rows
 from kit.gateway import Gateway, call
 from kit.harness import Sandbox, check, long_only, wait_for
 from kit.keys import trim
-from kit.releases import LEVEL7, older_programs
+from kit.releases import LEVEL7, older_programs, other_release
 from kit.scripted_machines import ScriptedMachines
 from kit.stages import Fleet, start_fleet, version
 from kit.validators import StatusValidator, set_validator
@@ -105,6 +105,7 @@ def test_a_large_release_without_its_lists_is_aborted(sandbox: Sandbox) -> None:
     canary.check_reloads("v1", "v2", "v1")
 
 
+@other_release
 def test_earlier_programs_can_only_abort_a_large_release(sandbox: Sandbox) -> None:
     earlier = os.path.join(older_programs(LEVEL7), "changeagent")
     fleet, scripts = start(sandbox)

@@ -8,7 +8,7 @@ from kit.commands import CHANGEAGENT, command, execute
 from kit.files import write_files
 from kit.harness import Sandbox, check, wait_for
 from kit.keys import trim, try_put
-from kit.releases import LEVEL7, older_programs
+from kit.releases import LEVEL7, older_programs, other_release
 from kit.credentials import Node
 from kit.stages import Fleet, staged, start_fleet, version
 
@@ -150,6 +150,7 @@ def test_the_list_has_each_result_and_survives_a_restore_and_a_trim(sandbox: San
     check("not available" in fleet.release("status", "--diff", code=3).stderr, "a trimmed change is shown as empty")
 
 
+@other_release
 def test_an_earlier_publisher_cannot_pass_an_approval(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     for name, action in ("v2", "resume"), ("v3", "promote"):
@@ -163,6 +164,7 @@ def test_an_earlier_publisher_cannot_pass_an_approval(sandbox: Sandbox) -> None:
     fleet.check_published("v1")
 
 
+@other_release
 def test_the_releases_of_an_earlier_publisher_are_listed(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     fleet.release("policy", "--stages", "1,approve")

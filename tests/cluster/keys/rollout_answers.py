@@ -12,7 +12,7 @@ from kit.credentials import expect_done, patient_node, sign
 from kit.files import write_files
 from kit.harness import Sandbox, check, tool, wait_for, wait_leader
 from kit.nodes import wait_level
-from kit.releases import LEVEL5, older_programs, start_with
+from kit.releases import LEVEL5, older_programs, other_release, start_with
 from kit.shell import Shell
 
 
@@ -219,6 +219,7 @@ def test_a_watch_announces_itself_keeps_its_name_alive_and_signs_off(sandbox: Sa
     wait_for("the name to expire", lambda: consumer_rows(node) == [], every=0.2)
 
 
+@other_release
 def test_reports_before_and_after_the_upgrade_to_level_7(sandbox: Sandbox) -> None:
     cluster = sandbox.cluster(2, start=False)
     old, new = cluster.nodes

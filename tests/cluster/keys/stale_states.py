@@ -11,7 +11,7 @@ from kit.members import make_node
 from kit.node_library import NODE_LIBRARY, need_library
 from kit.nodes import wait_level
 from kit.python_library import LIBRARY
-from kit.releases import LEVEL5, older_programs, start_with
+from kit.releases import LEVEL5, each_release, older_programs, other_release, start_with
 from kit.slow_link import SlowLink
 from kit.sync import PREFIX, Target
 
@@ -105,9 +105,10 @@ def synced_values(stream: Stream) -> list[str]:
 
 
 @has_long_form
-def test_no_consumer_uses_a_value_that_a_replica_passes_while_it_catches_up(sandbox: Sandbox) -> None:
+@each_release(LEVEL5)
+def test_no_consumer_uses_a_value_that_a_replica_passes_while_it_catches_up(sandbox: Sandbox, release: str) -> None:
     need_library()
-    older_sync = os.path.join(older_programs(LEVEL5), "changeagent")
+    older_sync = os.path.join(older_programs(release), "changeagent")
     site = Site(sandbox, tool.BIN)
     site.add_sync("sync")
     site.add_sync("older-sync", older_sync)
@@ -129,6 +130,7 @@ def test_no_consumer_uses_a_value_that_a_replica_passes_while_it_catches_up(sand
         check("bad" not in synced_values(stream), "%r" % stream.events)
 
 
+@other_release
 def test_consumers_hold_back_what_an_older_replica_passes_while_it_catches_up(sandbox: Sandbox) -> None:
     need_library()
     site = Site(sandbox, older_programs(LEVEL5))

@@ -1,15 +1,18 @@
 """TTLs in dumps, and permissions by key, also while a cluster has a node of the previous release."""
 import os
 
+import pytest
 from kit.commands import CHANGEAGENT, cli, endpoints_of, execute
+from kit.connections import begin_at
 from kit.credentials import Authority
 from kit.harness import check, leader_of, tool, wait_for, wait_leader
 from kit.nodes import wait_level
-from kit.releases import PREVIOUS, older_programs, start_with
+from kit.releases import PREVIOUS, older_programs, other_release, start_with
 from kit.shell import Shell, same
 
 
-def test_loaded_keys_expire_and_an_older_cluster_does_not_get_them(sandbox):
+@pytest.mark.parametrize("release", [None, pytest.param(PREVIOUS, marks=other_release)], ids=["new", "previous"])
+def test_loaded_keys_expire_and_an_older_cluster_does_not_get_them(sandbox, release):
     source, path = Shell(sandbox), os.path.join(sandbox.dir, "dump")
     wait_level(source.node)
     source.put("permanent", "x")
@@ -18,11 +21,12 @@ def test_loaded_keys_expire_and_an_older_cluster_does_not_get_them(sandbox):
     wait_for("the expiry", lambda: "short" not in source.state())
     source.run("dump", "--file", path)
 
-    target = Shell(sandbox, older_programs(PREVIOUS))
-    target.fails(1, "would never expire", "load", path, "--timeout", 1000)
-    same(target.ids("head"), [0])
-    target.node.stop()
-    target.node.start()
+    target = Shell(sandbox, release and older_programs(release))
+    if release:
+        target.fails(1, "would never expire", "load", path, "--timeout", 1000)
+        same(target.ids("head"), [0])
+        target.node.stop()
+        target.node.start()
     target.run("load", path, "--until", last)  # it waits for the feature level
     same(sorted(target.state()), ["long", "permanent", "short"])
     target.node.restart()
@@ -32,6 +36,7 @@ def test_loaded_keys_expire_and_an_older_cluster_does_not_get_them(sandbox):
     same(target.state()["long"]["headers"], {"changeagent-ttl": "3600"})
 
 
+@other_release
 def test_permissions_by_key_work_beside_an_older_node(sandbox):
     cluster, authority = sandbox.cluster(2, start=False), Authority(sandbox, "n1", "n2")
     cli("authority", "sign", authority.dir, "client", "web", "--read-keys", "web/", "--write-keys", "web/")
@@ -57,7 +62,9 @@ def test_permissions_by_key_work_beside_an_older_node(sandbox):
         wait_for("%s to lead" % leader.name, lambda leader=leader: leads(leader), every=0.2)
         web("put", leader.name, "--key", "web/a")
         same(web("get", "web/a", "--raw", "--linearizable"), leader.name)
-    check("synced" in web("watch", "web/", "--once"), "no watch")
+    begin_at([keyed[old]], [keyed[new]], lambda endpoints: check(
+        "synced" in cli("-e", endpoints, "--credentials", authority.file("web"), "watch", "web/",
+                        "--once"), "no watch"))
     for words in (["put", "x", "--key", "other"], ["get", "other"], ["scan"]):
         check("E_DENIED" in web(*words, code=1), "%r is not denied" % words)
     check("upgrade" in web("lock", "web/job", "--", "true", code=1), "a lock below its feature level")

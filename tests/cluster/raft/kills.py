@@ -4,8 +4,8 @@ import os
 import signal
 import subprocess
 
-from kit.harness import (PATIENCE_S, Failed, check, dump, has_long_form, longest_gap, now_us, put, put_until_done,
-                         status, tool, wait_for, wait_leader, wait_up)
+from kit.harness import (PATIENCE_S, Failed, check, dump, has_figures, has_long_form, longest_gap, now_us, put,
+                         put_until_done, status, tool, wait_for, wait_leader, wait_up)
 from kit.nodes import kill_process
 
 
@@ -46,7 +46,7 @@ def test_all_three_nodes_killed_at_once(sandbox):
     sandbox.judge(cluster, [line for load in sandbox.loads for line in load.history()], least=100)
 
 
-@has_long_form
+@has_figures
 def test_the_gap_after_the_leaders_node_is_killed(sandbox):
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes, rate=250)
@@ -65,9 +65,8 @@ def test_the_gap_after_the_leaders_node_is_killed(sandbox):
         wait_leader(cluster.nodes)
     history = load.stop()
     gaps = sorted(longest_gap(history, begin, end) for begin, end in windows)
-    sandbox.say("gap in ms: median %.0f, longest %.0f, all %s" % (
-        gaps[len(gaps) // 2], gaps[-1], " ".join("%.0f" % gap for gap in gaps)))
-    check(not sandbox.long or (gaps[-1] < 2000 and gaps[len(gaps) // 2] < 500), "a gap of %.0f ms" % gaps[-1])
+    sandbox.figure("pause of writes after a kill of the leader, median", gaps[len(gaps) // 2], "ms", 500)
+    sandbox.figure("pause of writes after a kill of the leader, longest", gaps[-1], "ms", 2000)
     sandbox.judge(cluster, history, least=100)
 
 

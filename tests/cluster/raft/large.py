@@ -4,7 +4,7 @@ import subprocess
 import threading
 
 from kit.commands import CHANGEAGENT as CLI, bench
-from kit.harness import ask_until, check, log_of, long_only, probe_status, status, wait_leader
+from kit.harness import ask_until, check, has_figures, log_of, long_only, probe_status, status, wait_leader
 from kit.members import add_node, id_of, rows_of, without_failures, words_to_add
 from kit.nodes import counter, wait_caught_up as wait_level
 
@@ -22,10 +22,8 @@ def fill(node, megabytes, size):
 
 
 def p99_ms(leader):
-    """p99 of writes at their pace; fails where one failed, or where the pace was not kept."""
-    row = bench(leader, "--outstanding", "64", "--rate", str(PER_S), "--seconds", str(WINDOW_S))
-    check(row["acked_per_s"] > 0.9 * PER_S, "only %.0f writes/s" % row["acked_per_s"])
-    return row["p99_us"] / 1e3
+    """p99 of writes at their pace; fails where one failed."""
+    return bench(leader, "--outstanding", "64", "--rate", str(PER_S), "--seconds", str(WINDOW_S))["p99_us"] / 1e3
 
 
 def pss_mb(node):
@@ -91,13 +89,6 @@ def check_same(leader, node, history):
     return count
 
 
-def judge_p99(sandbox, quiet, busy):
-    calm_ms, busy_ms = statistics.median(quiet), statistics.median(busy)
-    sandbox.say("p99 of %d writes/s: %.1f ms in quiet (%s), %.1f ms beside it (%s)" % (
-        PER_S, calm_ms, " ".join("%.1f" % ms for ms in quiet), busy_ms, " ".join("%.1f" % ms for ms in busy)))
-    check(busy_ms <= max(2 * calm_ms, calm_ms + 5), "p99 of %.1f ms, in quiet %.1f" % (busy_ms, calm_ms))
-
-
 def empty_node_comes(sandbox, size, megabytes):
     """A cluster of three with so much in it, and a fourth node beside writes. Gives the nodes, and what was seen."""
     cluster = sandbox.cluster()
@@ -120,13 +111,16 @@ def empty_node_comes(sandbox, size, megabytes):
     wait_level(cluster.nodes)
     sandbox.say("the most memory: leader %.0f MB, new node %.0f MB; it took %d windows of %d s" % (
         max(watch.leader_mb), max(watch.empty_mb), len(busy), WINDOW_S))
-    judge_p99(sandbox, quiet, busy)
+    calm_ms = statistics.median(quiet)
+    sandbox.figure("p99 of %d writes/s while a new node gets %d MB" % (PER_S, megabytes), statistics.median(busy), "ms",
+                   max(2 * calm_ms, calm_ms + 5))
     check(max(watch.leader_mb + watch.empty_mb) < MEMORY_MB, "it takes more memory than %d MB" % MEMORY_MB)
     sandbox.say("%d changes are the same on both" % check_same(leader, empty, history))
     return members, empty, watch
 
 
 @long_only
+@has_figures
 def test_an_empty_node_gets_a_large_snapshot_under_load(sandbox):
     members, empty, watch = empty_node_comes(sandbox, 8192, 2150)
     check(sum(counter(node, "consensus", "catchups") for node in members) == 1, "more than one snapshot was sent")

@@ -10,7 +10,7 @@ from kit.files import write_file
 from kit.harness import PATIENCE_S, check, log_of, put_until_done, status, tool, wait_for, wait_leader
 from kit.machine import isolate
 from kit.nodes import cluster_and_leader
-from kit.releases import LEVEL5, PREVIOUS, older_programs, start_with
+from kit.releases import LEVEL5, PREVIOUS, older_programs, other_release, start_with
 
 NODE_PROGRAMS = ("changeagentd", "changeagent-consensus", "changeagent-storage", "changeagent-api",
                  "changeagent-discovery")
@@ -96,6 +96,7 @@ def replace_process(node, programs, name):
     wait_for("the next " + name, lambda: node.processes().get(name, before) != before)
 
 
+@other_release
 def test_processes_of_two_releases_work_together_in_one_node(sandbox):
     """Each kind of link has its newer end once at the process that binds, and once at the one that connects."""
     orders = ("storage", "consensus", "api"), ("api", "consensus", "storage")

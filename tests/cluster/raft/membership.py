@@ -5,6 +5,7 @@ import os
 import subprocess
 
 from kit.commands import CHANGEAGENT, execute, run_cli
+from kit.connections import begin_at
 from kit.files import text_of
 from kit.harness import (PATIENCE_S, Failed, ask, check, has_long_form, leads, log_of, long_only, longest_gap,
                          must_stay, now_us, put, put_until_done, status, tool, wait_for, wait_leader)
@@ -78,14 +79,21 @@ def test_readers_leave_a_removed_node_that_keeps_running(sandbox):
     follower = [node for node in cluster.nodes if node is not leader][0]
     own, other = follower.places()["api"], leader.places()["api"]
     readers = {"stream": ["follow"], "poll": ["follow", "--prefix", "k/"], "watch": ["watch", "k/"]}
-    for name, words in readers.items():
-        sandbox.run([CHANGEAGENT, *words, "-e", own + "," + other], stdout=os.path.join(sandbox.dir, name))
+    running = {}
+
+    def start(name, endpoints):
+        if name in running:
+            running[name].kill()
+        running[name] = sandbox.run([CHANGEAGENT, *readers[name], "-e", endpoints], stdout=sandbox.dir + "/" + name)
+        deliver("before %d" % running[name].pid)
 
     def deliver(text):
         execute(CHANGEAGENT, "put", "k/a", text, "-e", other, code=0)
-        for name in readers:
+        for name in running:
             wait_for("the %s to get %r" % (name, text), lambda name=name: text in text_of(sandbox.dir + "/" + name))
-    deliver("before")
+    start("stream", own + "," + other)
+    start("poll", own + "," + other)
+    begin_at([own], [other], lambda endpoints: start("watch", endpoints), stays=True)
     member(cluster.nodes, "remove", id_of(follower))
     wait_role(follower, "removed")
     deliver("afterwards")

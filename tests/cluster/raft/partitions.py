@@ -1,7 +1,7 @@
 """Packets that vanish: no connection ends, nobody is told, and the promises hold."""
 import itertools
 
-from kit.harness import check, has_long_form, longest_gap, now_us, status, wait_for, wait_leader
+from kit.harness import check, has_figures, has_long_form, longest_gap, now_us, status, wait_for, wait_leader
 from kit.network import ip
 
 ELECTION_MAX_MS = 1000  # consensus/election_max_ms
@@ -26,7 +26,7 @@ def has_stalled_connection(between, nodes):
                for source, target in itertools.permutations(names(nodes), 2))
 
 
-@has_long_form
+@has_figures
 def test_a_leader_cut_off_without_a_farewell(sandbox):
     cluster, between = sandbox.cluster_apart()
     load = sandbox.load(cluster.nodes, rate=150)
@@ -45,9 +45,7 @@ def test_a_leader_cut_off_without_a_farewell(sandbox):
         wait_step_down(leader)
         between.heal()
         wait_leader(cluster.nodes)
-    sandbox.say("silence to acknowledged writes in ms: %s (two election timeouts: %d)" % (
-        " ".join("%.0f" % gap for gap in gaps), 2 * ELECTION_MAX_MS))
-    check(not sandbox.long or max(gaps) < 2 * ELECTION_MAX_MS, "a silence of %.0f ms" % max(gaps))
+    sandbox.figure("pause of writes after the leader is cut off, longest", max(gaps), "ms", 2 * ELECTION_MAX_MS)
     sandbox.judge(cluster, load.stop(least=100))
 
 

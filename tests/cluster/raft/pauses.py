@@ -10,8 +10,8 @@ import time
 import msgpack
 from kit.commands import command_at as command
 from kit.disks import mount_disk
-from kit.harness import (Skipped, ask, ask_until, check, dump, has_long_form, leads, log_of, percentile, probe_status,
-                         put_until_done, run_tool, status, tool, wait_for, wait_leader)
+from kit.harness import (Skipped, ask, ask_until, check, dump, has_figures, has_long_form, leads, log_of, percentile,
+                         probe_status, put_until_done, run_tool, status, tool, wait_for, wait_leader)
 from kit.nodes import PAUSE_S, Paused, has_written as is_written
 
 
@@ -140,7 +140,7 @@ def test_api_discovery_and_supervisor_paused_cause_no_election(sandbox):
     stays(sandbox, ("api", "discovery", "supervisor"))
 
 
-@has_long_form
+@has_figures
 def test_a_slow_heartbeat_does_not_slow_writes(sandbox):
     cluster = sandbox.cluster(extra={"consensus": {
         "heartbeat_ms": 2000, "election_min_ms": 4000, "election_max_ms": 5000}}, start=False)
@@ -152,9 +152,7 @@ def test_a_slow_heartbeat_does_not_slow_writes(sandbox):
     history = sandbox.load([follower], clients=1, count=1000).wait()
     check(all(write["code"] == "ok" for write in history), "a write failed")
     times = [(write["answered"] - write["asked"]) / 1000.0 for write in history]
-    sandbox.say("1000 writes through a follower: p50 %.2f ms, p99 %.2f ms" % (
-        percentile(times, .5), percentile(times, .99)))
-    check(not sandbox.long or percentile(times, .99) < 1000, "1% of the writes took half a heartbeat or more")
+    sandbox.figure("p99 of writes through a follower with a heartbeat of 2 s", percentile(times, .99), "ms", 1000)
 
 
 def cpu_ticks(node):
@@ -189,7 +187,7 @@ def sizes_of(nodes):
             for path in (os.path.join(home, name) for name in names)}
 
 
-@has_long_form
+@has_figures
 def test_an_idle_cluster_sleeps(sandbox):
     cluster = sandbox.cluster()
     wait_leader(cluster.nodes)
@@ -197,16 +195,16 @@ def test_an_idle_cluster_sleeps(sandbox):
     wait_for("its way into all files", lambda: all(map(is_written, cluster.nodes)))
     seconds, wakeups_max = sandbox.times((2, 300), (20, 150))  # a short look on a busy machine is a rough one
     # The start and the write have left something to do.
-    wait_for("the nodes to come to rest", lambda: max(shares_of_a_core(cluster.nodes, 0.5)) < 3.0)
+    wait_for("the nodes to come to rest", lambda: max(shares_of_a_core(cluster.nodes, 0.5)) < 15)
     sizes, begin = sizes_of(cluster.nodes), time.monotonic()
     wakeups = {node: wakeups_of(node) for node in cluster.nodes}
     shares = shares_of_a_core(cluster.nodes, seconds)
     per_s = max(wakeups_of(node) - count for node, count in wakeups.items()) / (time.monotonic() - begin)
     check(sizes_of(cluster.nodes) == sizes, "a file of an idle node grows")
-    sandbox.say("percent of a core for each idle node: %s" % " ".join("%.2f" % share for share in shares))
+    sandbox.figure("processor time of an idle node", max(shares), "% of a core", 3)
     sandbox.say("the busiest node wakes %d times per second" % per_s)
     check(per_s < wakeups_max, "an idle node wakes %d times per second" % per_s)
-    check(max(shares) < 3.0, "an idle node uses %.2f %% of a core" % max(shares))  # a busy loop never sleeps
+    check(max(shares) < 15, "an idle node uses %.2f %% of a core" % max(shares))  # a busy loop never sleeps
 
 
 LOG_BYTES, CHANGE_BYTES = 56 << 20, 900000

@@ -7,6 +7,7 @@ import subprocess
 import time
 
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, command, endpoints_of, execute, run_argv, run_cli
+from kit.connections import begin_at
 from kit.credentials import Authority
 from kit.files import read_text, write_file
 from kit.gateway import EVENTS, Gateway, read_until, send
@@ -17,7 +18,7 @@ from kit.members import make_node, row_of
 from kit.node_library import need_library, run_functions
 from kit.nodes import cluster_and_leader
 from kit.python_library import changeagent
-from kit.releases import OLDER, PREVIOUS, older_programs, run_older, start_with
+from kit.releases import OLDER, PREVIOUS, older_programs, other_release, run_older, start_with
 
 REPLICA = {"role": "replica"}
 NEVER_MS = "600000"  # a call with this timeout ends only if the library gives up by itself
@@ -81,10 +82,13 @@ def check_command_line(replica, voter):
         check(code != 0 and "old" not in out, "%s: %d %s" % (flags, code, out))
     code, _, err = run_cli([replica], "put", "lost", "--timeout", NEVER_MS)
     check(code == 6 and "E_NO_LEADER" in err and "has not taken effect" in err, "put: %d %s" % (code, err))
-    for words in (["get", "a/k"], ["watch", "a/", "--once"],
-                  ["follow", "--since", "1", "--tag", "a/*", "--count", "1"]):
-        code, out, err = run_cli([replica, voter], *words)
-        check(code == 0 and "new" in out and "stale" not in out + err, "%s: %r" % (words, (code, out, err)))
+
+    def check_current(endpoints, *words):
+        done = execute(CHANGEAGENT, *words, "-e", endpoints, code=0)
+        check("new" in done.stdout and "stale" not in done.stdout + done.stderr, "%s: %r" % (words, done))
+    for words in ["get", "a/k"], ["follow", "--since", "1", "--tag", "a/*", "--count", "1"]:
+        check_current(api(replica) + "," + api(voter), *words)
+    begin_at([api(replica)], [api(voter)], lambda endpoints: check_current(endpoints, "watch", "a/", "--once"))
 
 
 def check_protocol(replica, voter):
@@ -149,6 +153,7 @@ def test_a_replica_that_restarts_while_cut_off_serves_stale_reads(sandbox):
     check_never_voted(voter, replica)
 
 
+@other_release
 def test_an_older_client_leaves_a_replica_that_is_cut_off(sandbox):
     older_programs(PREVIOUS)
     cluster, voter = cluster_and_leader(sandbox, 1)
@@ -209,7 +214,7 @@ def test_a_cut_off_replica_reports_its_age_and_hides_uncommitted_entries(sandbox
 
 @has_long_form
 def test_a_replica_never_votes_under_any_leader(sandbox):
-    for programs in [older_programs(OLDER)] + sandbox.times([], [older_programs(PREVIOUS), tool.BIN]):
+    for programs in [older_programs(OLDER)] + ([older_programs(PREVIOUS), tool.BIN] if sandbox.long else []):
         cluster = sandbox.cluster(1, start=False)
         voter = cluster.nodes[0]
         start_with(programs, [voter])

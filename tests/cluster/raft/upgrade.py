@@ -12,8 +12,7 @@ from kit.files import write_file
 from kit.harness import ROOT, ask_until, check, dump, run_tool, status, tool, wait_for, wait_leader
 from kit.keys import Model, scan_at, trim, try_put
 from kit.nodes import cluster_and_leader, feature_level
-from kit.releases import (LEVEL, LEVEL10, LEVEL5, LEVEL7, LEVELS, OLDER, PREVIOUS, VERSION_1_0, older_programs,
-                          run_older, start_with)
+from kit.releases import LEVEL, LEVEL5, LEVELS, PREVIOUS, each_release, older_programs, run_older, start_with
 import msgpack
 
 
@@ -26,7 +25,8 @@ def delete(node, key, txid=None):
     return done["id"], ask_until(api, "get", "get_is", id=done["id"], min_id=done["id"])["change"]["tags"]
 
 
-def upgrade_node_by_node(sandbox, release):
+@each_release()
+def test_a_cluster_is_upgraded_node_by_node(sandbox, release):
     programs = older_programs(release)
     cluster = sandbox.cluster(start=False)
     start_with(programs, cluster.nodes)
@@ -74,31 +74,8 @@ def upgrade_node_by_node(sandbox, release):
     check(run_tool(cluster.nodes[1], *validator)[0] == 0, "a validator when all are upgraded")
 
 
-def test_a_cluster_is_upgraded_node_by_node(sandbox):
-    upgrade_node_by_node(sandbox, OLDER)
-
-
-def test_a_cluster_of_the_previous_release_is_upgraded_node_by_node(sandbox):
-    upgrade_node_by_node(sandbox, PREVIOUS)
-
-
-def test_a_cluster_of_level_5_is_upgraded_node_by_node(sandbox):
-    upgrade_node_by_node(sandbox, LEVEL5)
-
-
-def test_a_cluster_of_level_7_is_upgraded_node_by_node(sandbox):
-    upgrade_node_by_node(sandbox, LEVEL7)
-
-
-def test_a_cluster_of_level_10_is_upgraded_node_by_node(sandbox):
-    upgrade_node_by_node(sandbox, LEVEL10)
-
-
-def test_a_cluster_of_version_1_0_is_upgraded_node_by_node(sandbox):
-    upgrade_node_by_node(sandbox, VERSION_1_0)
-
-
-def raise_level_under_load(sandbox, release):
+@each_release(PREVIOUS)
+def test_the_feature_level_rises_under_load(sandbox, release):
     """The cluster begins with both releases, at the highest level that both know."""
     cluster = sandbox.cluster(start=False)
     old, new = cluster.nodes[0], cluster.nodes[1]
@@ -115,19 +92,8 @@ def raise_level_under_load(sandbox, release):
     sandbox.judge(cluster, load.stop())
 
 
-def test_the_feature_level_rises_under_load_when_the_previous_release_is_gone(sandbox):
-    raise_level_under_load(sandbox, PREVIOUS)
-
-
-def test_the_feature_level_rises_under_load_when_level_5_is_gone(sandbox):
-    raise_level_under_load(sandbox, LEVEL5)
-
-
-def test_the_feature_level_rises_under_load_when_level_7_is_gone(sandbox):
-    raise_level_under_load(sandbox, LEVEL7)
-
-
-def exchange_snapshots(sandbox, release):
+@each_release(LEVEL5)
+def test_snapshots_go_both_ways(sandbox, release):
     """Each has a sealed segment, a trimmed beginning, tags, deleted keys and values that are only in the log."""
     for sender, receiver in itertools.permutations((older_programs(release), tool.BIN)):
         options = {"catchup_entries": 16, "catchup_rate": 0}  # with a rate, a log that grows fast is sent as entries
@@ -157,23 +123,8 @@ def exchange_snapshots(sandbox, release):
         cluster.kill_all()
 
 
-def test_snapshots_go_both_ways_between_this_release_and_level_5(sandbox):
-    exchange_snapshots(sandbox, LEVEL5)
-
-
-def test_snapshots_go_both_ways_between_this_release_and_level_7(sandbox):
-    exchange_snapshots(sandbox, LEVEL7)
-
-
-def test_snapshots_go_both_ways_between_this_release_and_level_10(sandbox):
-    exchange_snapshots(sandbox, LEVEL10)
-
-
-def test_snapshots_go_both_ways_between_this_release_and_version_1_0(sandbox):
-    exchange_snapshots(sandbox, VERSION_1_0)
-
-
-def use_older_clients(sandbox, release):
+@each_release()
+def test_older_clients_work_with_nodes_of_today(sandbox, release):
     older = functools.partial(run_older, release)
     cluster = sandbox.cluster(count=1)
     node = cluster.nodes[0]
@@ -198,12 +149,8 @@ def use_older_clients(sandbox, release):
     check("sound: 4 changes" in older("verify", path), "a dump of today is not read")
 
 
-def test_older_clients_work_with_nodes_of_today(sandbox):
-    for release in LEVELS:
-        use_older_clients(sandbox, release)
-
-
-def build_older_program(sandbox, release):
+@each_release()
+def test_a_program_written_for_the_older_library_builds_and_runs(sandbox, release):
     older_programs(release)
     cluster, _ = cluster_and_leader(sandbox, count=1)
     program = os.path.join(sandbox.dir, "load")
@@ -217,8 +164,3 @@ def build_older_program(sandbox, release):
     finally:
         harness.LOAD = today
     sandbox.judge(cluster, load.wait(), least=800)
-
-
-def test_a_program_written_for_the_older_library_builds_and_runs(sandbox):
-    for release in LEVELS:
-        build_older_program(sandbox, release)
