@@ -72,7 +72,8 @@ def test_the_command_on_the_consumers_page_keeps_a_directory(sandbox):
 
 def test_the_commands_of_the_readme_work_after_deletions_and_a_trim(sandbox):
     node = one_node(sandbox)
-    lines = [line for line in blocks("README.md", "sh")[2].splitlines() if line.startswith("changeagent ")]
+    quick_start, = (block for block in blocks("README.md", "sh") if "changeagentd --data" in block)
+    lines = [line for line in quick_start.splitlines() if line.startswith("changeagent ")]
     check(len(lines) >= 6, "the quick start has moved")
     Lamps(node, "config").burst(100)
     trim_past(node, 1)

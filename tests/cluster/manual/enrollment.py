@@ -1,4 +1,4 @@
-"""The section "A fleet" of docs/credentials.md as printed, and its example of evidence. A machine is a directory."""
+"""The enrollment of docs/fleet-credentials.md as printed, and its example of evidence. A machine is a directory."""
 import os
 import re
 import shutil
@@ -11,7 +11,7 @@ from kit.harness import ROOT, Sandbox, check, tool, wait_for
 
 EXAMPLE = os.path.join(ROOT, "docs/examples/host_hmac.py")
 SERVE, ENROLL, REVOKE = re.findall(r"^```sh test=\S+/enrollment.py\n(.*?)\n```",
-                                   read_text(ROOT, "docs/credentials.md"), re.S | re.M)
+                                   read_text(ROOT, "docs/fleet-credentials.md"), re.S | re.M)
 
 
 def run(script: str, code: int = 0) -> str:

@@ -1,4 +1,4 @@
-"""The ways of docs/credentials.md to sign for a fleet by hand. Each machine is a directory and a host name."""
+"""The ways of docs/fleet-credentials.md to sign by hand. Each machine is a directory and a host name."""
 import glob
 import os
 import re
@@ -50,7 +50,7 @@ def wait_for_files(hosts: list[str], pattern: str, expected: str) -> None:
 @has_long_form
 def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     """Some names begin with others. One machine follows all certificates, and later only its own."""
-    section = read_text(ROOT, "docs/credentials.md").split("### An offline authority\n")[1].split("\n## ")[0]
+    section = read_text(ROOT, "docs/fleet-credentials.md").split("## An offline authority\n")[1].split("\n##")[0]
     make_key, sign, follow, renew = re.findall(r"^```sh [^\n]*\n(.*?)^```", section, re.S | re.M)
     os.chdir(sandbox.dir)
     set_day(0)
@@ -98,8 +98,8 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
 
     # A machine that is removed from the file is no longer renewed, and the others keep their permissions.
     retired = read_text("ca/public/edge.all.cred")
-    details = read_text(ROOT, "docs/internals/details.md")
-    run("sed -i '$d' hosts; changeagent " + re.findall(r"`(authority sign ca client --file[^`]*)`", details)[0])
+    manual = read_text(ROOT, "docs/fleet-credentials.md")
+    run("sed -i '$d' hosts; changeagent " + re.findall(r"`(authority sign ca client --file[^`]*)`", manual)[0])
     run(renew.splitlines()[-1])
     check(read_text("ca/public/edge.all.cred") == retired, "a retired machine was renewed")
 
@@ -111,7 +111,7 @@ def test_both_ways_to_sign_serve_a_fleet(sandbox: Any) -> None:
     node, hosts = Node(sandbox), ["web%d" % number for number in range(sandbox.times(70, 500))]
     os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], CHANGEAGENT_ENDPOINTS=node.api,
                       CHANGEAGENT_CREDENTIALS=node.authority.file("operator"))
-    manual = read_text(ROOT, "docs/credentials.md")
+    manual = read_text(ROOT, "docs/fleet-credentials.md")
     run(re.findall(r"^changeagent authority sign ca client edge (?:.*\\\n)*.*", manual, re.M)[0])
     write_file("hosts", "".join("%s %s" % (host, run("changeagent key new %s.key" % host)) for host in hosts))
     run("changeagent authority sign ca client --file hosts --read-keys nginx/")

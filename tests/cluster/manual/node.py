@@ -43,7 +43,7 @@ class Examples:
         self.port = tool.free_ports(1)[0]
         os.mkdir(os.path.join(sandbox.dir, "node_modules"))
         os.symlink(ROOT, os.path.join(sandbox.dir, "node_modules", "changeagent"))
-        texts = [*blocks("docs/node.md", "js"), read_text(ROOT, "docs/examples/lamps.mjs"), OUTCOME]
+        texts = [*blocks("docs/node.md", "js")[:-1], read_text(ROOT, "docs/examples/lamps.mjs"), OUTCOME]
         for name, text in zip(("read", "flags", "watch", "checkpoint", "follow", "outcome"), texts, strict=True):
             write_file(os.path.join(sandbox.dir, name + ".mjs"),
                        re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text).replace("8080", str(self.port)))

@@ -5,15 +5,19 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import pytest
+from kit.clocks import DAY, set_clock, start_with_clock
 from kit.commands import execute, make_certificate
 from kit.credentials import Node
 from kit.files import read_text, text_of, write_file, write_files
 from kit.harness import PATIENCE_S, Sandbox, check, tool, wait_for
+from kit.keys import request
 from kit.machine import need_program
 from kit.manual import blocks
+from kit.nodes import wait_level
+from kit.releases import LEVEL
 
 HOSTS = "web1", "web2", "web3"
-ERASURE_LEVEL = 11
 CHECKPOINTER = """checkpointer
     endpoints = "{0}"
     credentials = "{1}"
@@ -24,8 +28,8 @@ CHECKPOINTER = """checkpointer
 
 
 def step(words: str, host: str = "web1") -> str:
-    """Returns the block that contains these words, with its paths moved into the sandbox."""
-    block, = (block for block in blocks("docs/secrets.md", "sh") if words in block)
+    """Returns the first block that contains these words, with its paths moved into the sandbox."""
+    block = next(block for block in blocks("docs/secrets.md", "sh") if words in block)
     block = re.sub(r" /(srv|var)/", r" \1/", block).replace("/etc/app", host)
     check(" /" not in block, "a path is outside the sandbox: " + block)
     return str(block.replace("sudo ", "").replace("$(hostname -s)", host).rstrip())
@@ -44,7 +48,7 @@ def start_cluster(sandbox: Sandbox) -> Node:
     for path in *HOSTS, "srv/checkpoints", "var/lib/changeagent-checkpointer":
         os.makedirs(path)
     os.symlink(os.path.abspath("n1"), "var/lib/changeagent")
-    wait_for("the level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= ERASURE_LEVEL)
+    wait_for("the level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= LEVEL)
     return node
 
 
@@ -74,7 +78,8 @@ def search() -> subprocess.CompletedProcess[str]:
     return done
 
 
-def test_a_key_that_was_published_without_the_mark_is_erased_everywhere(sandbox: Sandbox) -> None:
+@pytest.mark.parametrize("form", ["--to-boundary", "erase-history --yes"], ids=["boundary", "at_once"])
+def test_a_key_that_was_published_without_the_mark_is_erased_everywhere(sandbox: Sandbox, form: str) -> None:
     node = start_cluster(sandbox)
     write_file("checkpointer.zpl", CHECKPOINTER.format(node.api, node.authority.file("operator"), sandbox.dir))
     checkpointer = "changeagent-checkpointer --config checkpointer.zpl --once"
@@ -87,7 +92,11 @@ def test_a_key_that_was_published_without_the_mark_is_erased_everywhere(sandbox:
         check(place + "/" in found, "the search misses the key in %s: %s" % (place, found))
 
     secret = rotate()
-    run(step("erase-history"))
+    if form == "--to-boundary":
+        run(step("--set-boundary"))
+    run(step("audit.ndjson"))
+    check("web/site.key" in read_text("audit.ndjson"), "the audit trail lacks the key")
+    run(step(form))
     run(step("checkpoint remove"))
     run(checkpointer)
     for host, machine in zip(HOSTS, machines):
@@ -96,12 +105,28 @@ def test_a_key_that_was_published_without_the_mark_is_erased_everywhere(sandbox:
         run(step(".web.sync", host))
         check(text_of(host + "/web/site.key") == secret, host + " has lost its live files")
         start_machine(sandbox, host)
-    run(step("node backup"))
+    run(step("new-archive").replace("812", str(node.operator.ask("status")["first_id"] - 1)))
     wait_for("grep to find nothing", lambda: search().returncode == 1, every=0.2)
+    check(execute("grep", "-Ff", "leaked.txt", "audit.ndjson").returncode == 1, "the audit trail has the key")
 
     run("changeagent verify after-leak; changeagent checkpoint get --file new.sqlite")
     check(secret.encode() in Path("new.sqlite").read_bytes(), "the new checkpoint lacks the current value")
     rotate()
+
+
+def test_the_job_for_personal_data_erases_only_after_two_weeks(sandbox: Sandbox) -> None:
+    need_program("jq")
+    node, = sandbox.cluster(1, start=False).nodes
+    start_with_clock(node, 0)
+    wait_level(node, LEVEL)
+    os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], CHANGEAGENT_ENDPOINTS=node.places()["api"])
+    for number, (day, first_id) in enumerate([(0, 1), (0, 1), (13, 1), (14, 2), (14, 2), (27, 2), (28, 5)], 1):
+        set_clock(node, day * DAY)
+        run("changeagent put --key person %d" % number)
+        run(step("age_s"))
+        check(request(node, "status")["first_id"] == first_id, "the log is wrong on day %d" % day)
+    node.kill()
+    check(execute("sh", "-c", step("age_s").replace("-o json", "-o json --timeout 1")).returncode != 0, "no failure")
 
 
 def test_machines_of_a_role_decrypt_a_key_that_the_cluster_never_has(sandbox: Sandbox) -> None:

@@ -82,13 +82,15 @@ def test_the_recipe_for_debians_nginx_directory(sandbox):
 
 def test_the_recipe_for_values_of_each_host(sandbox):
     node = enter_machine(sandbox, "envsubst")
-    publish, sync = recipe("Values for each host")
+    publish, plain, sync = recipe("Values for each host")
     run(publish)
+    run(plain)
+    check(text_of("/etc/app/live/app.conf") == "listen = 10.0.0.7:8080\n", "the plain form has not rendered the file")
     run("changeagent put app/conf.d/plain.conf unchanged")
     write_file("/etc/app/host.env", "")
     done = execute("sh", "-ec", sync.rstrip() + " --once")
     check(done.returncode != 0 and "ADDRESS: is missing" in done.stderr, done.stderr)
-    for address, line in ("10.0.0.7", "ADDRESS=%s\n"), ("10.0.0.8", "\ufeffADDRESS=%s\r\n"):
+    for address, line in ("10.0.0.9", "ADDRESS=%s\n"), ("10.0.0.8", "\ufeffADDRESS=%s\r\n"):
         write_file("/etc/app/host.env", line % address)
         process, wanted = start(sandbox, sync), "listen = %s:8080\n" % address
         wait_for(wanted, lambda wanted=wanted: text_of("/etc/app/live/app.conf") == wanted)

@@ -62,7 +62,7 @@ class Shell:
 
     def play(self, language, code, expected):
         only_reads = all(map(READS.match, code.splitlines()))
-        program = "python3" if language == "python" else "bash -e" if only_reads else "source"
+        program = "/usr/bin/python3" if language == "python" else "bash -e" if only_reads else "source"
         results = []
 
         def is_right():
