@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { SEARCH_TIMEOUT_MS = 2000 };
+
 bool find_node(struct ca *ca, const struct args *args, const char *name, struct found_node *found)
 {
     found->silent = NULL;
@@ -25,4 +27,28 @@ bool find_node(struct ca *ca, const struct args *args, const char *name, struct 
             return true;
     }
     return false;
+}
+
+enum ca_code find_node_open(const struct args *args, const char *endpoint, struct ca **ca)
+{
+    struct args search = *args;
+    search.default_timeout_ms = SEARCH_TIMEOUT_MS;
+    if (endpoint != NULL) {
+        search.endpoints = (struct args_list){.at = {endpoint}, .count = 1};
+        search.portless.count = 0;
+    }
+    return args_open(&search, NULL, ca);
+}
+
+void find_node_refresh_members(const struct args *args, struct ca_members *members)
+{
+    for (uint32_t slot = 0; members->stale && slot < args->endpoints.count; slot++) {
+        struct ca_members other;
+        struct ca *ca;
+        if (find_node_open(args, args->endpoints.at[slot], &ca) != CA_OK)
+            return;
+        if (ca_members(ca, NULL, 0, 0, 0, &other) == CA_OK && !other.stale)
+            *members = other;
+        ca_close(ca);
+    }
 }

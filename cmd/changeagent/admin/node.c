@@ -18,22 +18,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { SEARCH_TIMEOUT_MS = 2000, POLL_MS = 50 };
-
-/* With a short timeout, so that a dead endpoint does not delay the search at the others. */
-static enum ca_code open_for_search(const struct args *args, struct ca **ca)
-{
-    struct args search_args = *args;
-    search_args.default_timeout_ms = SEARCH_TIMEOUT_MS;
-    return args_open(&search_args, NULL, ca);
-}
+enum { POLL_MS = 50 };
 
 /* Returns false unless `word` names a member that has an address for clients. */
-static bool find_member(struct ca *ca, const char *word, struct ca_member *found)
+static bool find_member(struct ca *ca, const struct args *args, const char *word,
+                        struct ca_member *found)
 {
     struct ca_members members;
     if (ca_members(ca, NULL, 0, 0, 0, &members) != CA_OK)
         return false;
+    find_node_refresh_members(args, &members);
     for (uint32_t i = 0; i < members.count; i++) {
         *found = members.at[i];
         bool matches = strcmp(word, found->name) == 0 || strcmp(word, found->node) == 0;
@@ -51,8 +45,7 @@ static bool switch_to_member(struct ca **ca, const struct args *args,
     struct found_node node;
     struct ca *other;
     direct.endpoints = (struct args_list){.at = {member->api}, .count = 1};
-    direct.portless.count = 0;
-    if (open_for_search(&direct, &other) != CA_OK)
+    if (find_node_open(args, member->api, &other) != CA_OK)
         return false;
     bool found = find_node(other, &direct, member->node, &node);
     ca_close(found ? *ca : other);
@@ -74,7 +67,7 @@ static bool find_or_report(struct ca **ca, const struct args *args, const char *
     /* With --block, the node may still be starting, and cannot tell its name yet. */
     for (;; ca_poll(*ca, POLL_MS)) {
         bool found = find_node(*ca, args, word, target);
-        is_member = (!found || target->is_removed) && find_member(*ca, word, &member);
+        is_member = (!found || target->is_removed) && find_member(*ca, args, word, &member);
         if (is_member ? switch_to_member(ca, args, &member, target) : found)
             return true;
         if (clock_now_ms() - began_ms >= args->block_ms)
@@ -102,7 +95,7 @@ static const char *resolve_id(const struct args *args, const char *word, struct 
     struct ca *ca;
     if (word == NULL)
         return NULL;
-    if (open_for_search(args, &ca) != CA_OK)
+    if (find_node_open(args, NULL, &ca) != CA_OK)
         return word;
     bool found = find_or_report(&ca, args, word, target);
     ca_close(ca);
@@ -118,7 +111,7 @@ static const char *name_for_terminal(const struct args *args, const char *id,
         return "";
     if (strcmp(target->id, id) == 0)
         return target->name;
-    if (open_for_search(args, &ca) != CA_OK)
+    if (find_node_open(args, NULL, &ca) != CA_OK)
         return "";
     bool found = find_node(ca, args, id, target);
     ca_close(ca);
@@ -263,7 +256,7 @@ static int reinstate(const struct args *args)
 {
     struct ca *ca;
     int code = EXIT_OK;
-    if (open_for_search(args, &ca) != CA_OK)
+    if (find_node_open(args, NULL, &ca) != CA_OK)
         return EXIT_USAGE;
     for (uint32_t slot = 0; slot < args->endpoints.count; slot++) {
         int result = reinstate_one(ca, (int)slot, args->endpoints.at[slot]);
@@ -294,7 +287,7 @@ static enum node_health ask_health(const struct args *args, int slot)
     struct ca_status status;
     struct ca *ca;
     enum node_health health = NODE_DOWN;
-    if (open_for_search(args, &ca) != CA_OK)
+    if (find_node_open(args, NULL, &ca) != CA_OK)
         return health;
     if (ca_status(ca, slot, &status) == CA_OK)
         health = has_leader(&status) ? NODE_WITH_LEADER : NODE_WITHOUT_LEADER;
@@ -375,7 +368,8 @@ int verb_node(const struct args *args)
         return args_usage(
             args,
             "there are several endpoints, so NODE is required; give a name, an id or an endpoint");
-    if ((args->word_count == 1 ? args_open(args, NULL, &ca) : open_for_search(args, &ca)) != CA_OK)
+    if ((args->word_count == 1 ? args_open(args, NULL, &ca) : find_node_open(args, NULL, &ca)) !=
+        CA_OK)
         return EXIT_USAGE;
     uint64_t began_ms = clock_now_ms();
     bool found = args->word_count == 1 || find_or_report(&ca, args, args->words[1], &target);

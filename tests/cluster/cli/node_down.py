@@ -4,9 +4,9 @@ import os
 
 from kit.commands import CHANGEAGENT, execute
 from kit.files import write_file
-from kit.harness import Sandbox, check, log_of, status, tool, wait_for, wait_leader
+from kit.harness import Sandbox, ask, check, log_of, status, tool, wait_for, wait_leader
 from kit.machine import isolate
-from kit.members import add_node, id_of, member
+from kit.members import add_node, id_of, member, rows_of
 
 CONFIG = """node
     data = "{0}"
@@ -41,13 +41,20 @@ def test_a_replacement_is_found_at_its_new_address(sandbox: Sandbox) -> None:
     cluster = sandbox.cluster(3)
     leader = wait_leader(cluster.nodes)
     old = next(node for node in cluster.nodes if node is not leader)
-    argv = [CHANGEAGENT, "-e", ",".join(node.places()["api"] for node in cluster.nodes)]
+    # The removed node comes first, so that it is the one that is asked for the members.
+    argv = [CHANGEAGENT, "-e", ",".join(node.places()["api"] for node in (old, leader))]
     new = add_node(cluster)
     member([leader], "remove", id_of(old))
     wait_for("the removal", lambda: status(old)["role"] == "removed")
     places = new.places()
     member([leader], "add", places["peer"], places["key"], "name=" + old.name, "api=" + places["api"])
+    old.kill()  # it forgets its leader, and has only its own list, which lacks the replacement
+    old.start()
+    wait_for("a stale list", lambda: (ask(old.places()["api"], "members", 5) or {}).get("stale"))
     execute(*argv, "node", "ready", old.name, "--wait", "30s", code=0)
+    execute(*argv, "member", "set", old.name, "name=renamed", code=0)
+    check(rows_of([leader])[id_of(new)]["name"] == "renamed", "another member was renamed")
+    member([leader], "set", "renamed", "name=" + old.name)
     old.kill()
     execute(*argv, "node", "drain", old.name, code=0)
     check(status(new)["drained"], "another node was drained")
