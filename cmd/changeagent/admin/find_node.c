@@ -40,15 +40,19 @@ enum ca_code find_node_open(const struct args *args, const char *endpoint, struc
     return args_open(&search, NULL, ca);
 }
 
-void find_node_refresh_members(const struct args *args, struct ca_members *members)
+void find_node_refresh_members(const struct ca *ca, const struct args *args,
+                               struct ca_members *members)
 {
+    struct args quick = *args;
+    quick.timeout_ms = min_u64(args->timeout_ms, SEARCH_TIMEOUT_MS);
     for (uint32_t slot = 0; members->stale && slot < args->endpoints.count; slot++) {
         struct ca_members other;
-        struct ca *ca;
-        if (find_node_open(args, args->endpoints.at[slot], &ca) != CA_OK)
-            return;
-        if (ca_members(ca, NULL, 0, 0, 0, &other) == CA_OK && !other.stale)
+        struct ca *direct;
+        if (node_reach_of(ca, slot) == NODE_FAILED ||
+            find_node_open(&quick, args->endpoints.at[slot], &direct) != CA_OK)
+            continue;
+        if (ca_members(direct, NULL, 0, 0, 0, &other) == CA_OK && !other.stale)
             *members = other;
-        ca_close(ca);
+        ca_close(direct);
     }
 }

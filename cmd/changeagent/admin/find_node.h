@@ -17,12 +17,14 @@ struct found_node {
  * the endpoint itself. False: no node that replied matches. */
 bool find_node(struct ca *ca, const struct args *args, const char *name, struct found_node *found);
 
-/* Opens a handle for `endpoint`, or for all endpoints if that is NULL. Its timeout is short, so
- * that a dead endpoint does not delay the search at the others. */
+/* Opens a handle for `endpoint`, or for all endpoints if that is NULL. Its default timeout is
+ * short, so that a dead endpoint does not delay the search at the others. */
 enum ca_code find_node_open(const struct args *args, const char *endpoint, struct ca **ca);
 
 /* If `members` is stale, replaces it by the list of the first endpoint that has a leader. The list
- * of a removed node, for example, does not know that its name belongs to a replacement. */
-void find_node_refresh_members(const struct args *args, struct ca_members *members);
+ * of a removed node, for example, does not know that its name belongs to a replacement. Skips the
+ * endpoints that `ca` has found to be down, or to belong to another cluster. */
+void find_node_refresh_members(const struct ca *ca, const struct args *args,
+                               struct ca_members *members);
 
 #endif

@@ -228,7 +228,7 @@ static int run(struct ca *ca, const struct args *args)
         show_members(&context, &context.members);
         return EXIT_OK;
     }
-    find_node_refresh_members(args, &context.members);
+    find_node_refresh_members(ca, args, &context.members);
     int exit = read_requests(&context, &requests);
     return exit == EXIT_OK ? submit(&context, &requests) : exit;
 }

@@ -27,7 +27,7 @@ static bool find_member(struct ca *ca, const struct args *args, const char *word
     struct ca_members members;
     if (ca_members(ca, NULL, 0, 0, 0, &members) != CA_OK)
         return false;
-    find_node_refresh_members(args, &members);
+    find_node_refresh_members(ca, args, &members);
     for (uint32_t i = 0; i < members.count; i++) {
         *found = members.at[i];
         bool matches = strcmp(word, found->name) == 0 || strcmp(word, found->node) == 0;
