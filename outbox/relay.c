@@ -1,6 +1,7 @@
 #include "outbox/relay.h"
 
 #include "client/private.h"
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/service.h"
 #include "outbox/ledger.h"
@@ -13,7 +14,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { RETRY_MS = 1000, STUCK_MS = 5000, PUT_MS = 10000 };
+enum { RETRY_MS = 1000, FIRST_RESEND_MS = 20, STUCK_MS = 5000, PUT_MS = 10000 };
 
 static const char WORKS[] = "relay_works";
 
@@ -110,18 +111,29 @@ static enum err park(struct relay *relay, const struct ca_error *error)
     return ERR_NONE;
 }
 
+/* Pauses for between half of `limit_ms` and all of it. Relays behind a pool send the same put, and
+ * after equal pauses the rejection of one attempt would keep cancelling the other. */
+static void pause_randomly(uint64_t limit_ms)
+{
+    uint32_t draw;
+    random_fill(&draw, sizeof draw);
+    pause_ms(limit_ms - draw % (limit_ms / 2));
+}
+
 /* Sends relay->put, and retries until its outcome is known. Returns ERR_NOT_FOUND if it can no
  * longer be determined. */
 static enum err send_noted(struct relay *relay)
 {
     struct ca_error error = {0};
     enum put_outcome outcome;
+    uint64_t resend_ms = FIRST_RESEND_MS;
     while ((outcome = put_send(relay->ca, &relay->put, &relay->changes, &error)) == PUT_OPEN) {
         note_wait(relay, "log_waits", error.detail);
         /* The cluster may be up, and wait for a validator that is down. */
         review_set_stuck(&relay->review, relay->put.xids[0], error.name);
         review_report(&relay->review, &relay->database, relay->ca);
-        pause_ms(RETRY_MS);
+        pause_randomly(resend_ms);
+        resend_ms = min_u64(2 * resend_ms, RETRY_MS);
     }
     if (outcome == PUT_REJECTED && relay->options.parks && noted_put_only_xid(&relay->put) != 0)
         return park(relay, &error);

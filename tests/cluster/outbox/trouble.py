@@ -186,6 +186,7 @@ def test_each_row_is_logged_or_parked_once_while_pooled_relays_are_killed(sandbo
                 relay = draw.choice(relays)
                 relay.kill()
                 relay.start()
-        shop.wait_empty()
+        while waiting := shop.waiting():  # each rejection takes several puts, so a backlog builds up
+            wait_for("progress", lambda: shop.waiting() < waiting, every=0.2)
         check([change["key"] for change in changes_of(node)] == good, "the log has other rows")
         check(shop.sql("SELECT key FROM changeagent.rejected ORDER BY id").split() == bad, "other rows are parked")
