@@ -16,6 +16,7 @@ from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
 from kit.harness import (PATIENCE_S, ask_until, check, dump, has_long_form, log_of, put_until_done, status, tool,
                          wait_for, wait_leader)
 from kit.members import empty_cluster, make_node, members
+from kit.nodes import counter
 from kit.stored_state import check_contains, read_past, read_state
 
 
@@ -25,6 +26,7 @@ def check_state(node, record):
     check_contains(read_past(api, past), past, "past")
     if "erased_ts" in record:
         wait_for("the erasure", lambda: [row.get("erased_ts") for row in members(node)] == [record["erased_ts"]])
+    check(counter(node, "api", "boundary_ts") == record.get("boundary_ts", 0), "the boundary has changed")
 
 
 def test_the_files_of_every_release_open(sandbox):
