@@ -33,8 +33,7 @@ const struct option checkpointer_option_table[] = {
            "another checkpointer may take over if a checkpoint is not finished after this many "
            "seconds"),
     OPTION("hold_s", hold_s, OPTION_U64, "172800", 0, 2592000,
-           "if the next checkpoint is overdue, the log since the last one is still retained for "
-           "this many seconds"),
+           "seconds that the log since the last checkpoint is kept after the next one was due"),
     OPTION("s3_region", s3_region, OPTION_TEXT, NULL, 0, 0,
            "S3 region; if it is set, requests to the store are signed with the AWS_* keys in the "
            "environment, or those of an AWS profile"),

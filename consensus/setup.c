@@ -27,8 +27,8 @@ const struct option setup_options[] = {
     OPTION(expect, OPTION_U64, "0", 0, 9,
            "number of voters in a new cluster; 0 means the number of listed members"),
     OPTION(heartbeat_ms, OPTION_U64, "100", 10, 60000,
-           "interval between the leader's heartbeats, at most half of election_min_ms; an idle "
-           "cluster doubles it, unless it exceeds a fifth of election_min_ms"),
+           "interval between the leader's heartbeats, at most half of election_min_ms; doubled in "
+           "an idle cluster if it is set to at most a fifth of election_min_ms"),
     OPTION(election_min_ms, OPTION_U64, "500", 50, 600000, "shortest election timeout"),
     OPTION(election_max_ms, OPTION_U64, "1000", 100, 600000, "longest election timeout"),
     OPTION(catchup_rate, OPTION_MB, "20", 0, 100000,

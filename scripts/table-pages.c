@@ -121,7 +121,8 @@ static void print_routes(void)
          "examples.\nThe routes under `/v1/` are in [consul.md](consul.md).\n\n"
          "The column *permission* says what a token needs: *data* is the permission to read or "
          "write the data in question,\n*keys* is `--read-keys` for these keys, and *all* is "
-         "`--read '*'`, which includes *keys*. With *none*, no token is needed.\n\n"
+         "`--read '*'`, which includes *keys*. With *none*, no token is needed.\n"
+         "Rollbacks, aborts and reports need [further permissions](gateway.md#tokens).\n\n"
          "| route | permission | purpose |\n|---|---|---|");
 #define ROUTE(name, method, path, right, params, sentence) \
     print_route(#method, path, right, sentence);
