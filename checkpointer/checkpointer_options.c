@@ -33,7 +33,7 @@ const struct option checkpointer_option_table[] = {
            "another checkpointer may take over if a checkpoint is not finished after this many "
            "seconds"),
     OPTION("hold_s", hold_s, OPTION_U64, "172800", 0, 2592000,
-           "seconds that the log since the last checkpoint is kept after the next one was due"),
+           "the log after the newest checkpoint is kept for every_s plus this many seconds"),
     OPTION("s3_region", s3_region, OPTION_TEXT, NULL, 0, 0,
            "S3 region; if it is set, requests to the store are signed with the AWS_* keys in the "
            "environment, or those of an AWS profile"),
