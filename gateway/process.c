@@ -63,8 +63,8 @@ static const struct option options[] = {
      "tokens"},
     {"gateway", "connections", OPTION_U64, offsetof(struct process, gateway.connections), "1024", 1,
      20000,
-     "maximum number of requests in progress per client, including streams; the limit for all "
-     "clients together is twice this number"},
+     "the gateway serves twice this many requests and streams at a time; one client may use this "
+     "many, unless client_connections is set"},
     OPTION(read_threads, OPTION_U64, "24", 1, 256,
            "number of threads that read from the cluster; linearizable reads use a separate pool "
            "of twice this size"),

@@ -122,7 +122,8 @@ static void print_routes(void)
          "The column *permission* says what a token needs: *data* is the permission to read or "
          "write the data in question,\n*keys* is `--read-keys` for these keys, and *all* is "
          "`--read '*'`, which includes *keys*. With *none*, no token is needed.\n"
-         "Rollbacks, aborts and reports need [further permissions](gateway.md#tokens).\n\n"
+         "Rollbacks, releases and reports need [further permissions](gateway.md#tokens), and a "
+         "`--monitor` token has its own\nlist of routes.\n\n"
          "| route | permission | purpose |\n|---|---|---|");
 #define ROUTE(name, method, path, right, params, sentence) \
     print_route(#method, path, right, sentence);
