@@ -71,6 +71,31 @@ struct span release_plan_prefix_of(struct span key)
                : SPAN("", 0);
 }
 
+/* The prefix ends at the last "//", because it may itself contain one, or begin with a slash. */
+struct span release_plan_prefix_of_any(struct span key)
+{
+    size_t root = strlen(RELEASE_ROOT);
+    if (span_starts_with(key, SPAN_TEXT(RELEASE_ROOT)))
+        for (size_t end = key.size - 1; end > root; end--)
+            if (key.data[end - 1] == '/' && key.data[end] == '/')
+                return SPAN(key.data + root, end - root);
+    return SPAN("", 0);
+}
+
+void release_plan_skip_bulk(struct bytes *after)
+{
+    const struct span directories[] = {SPAN_TEXT("/body/"), SPAN_TEXT("/members/")};
+    struct span prefix = release_plan_prefix_of_any(SPAN(after->data, after->size));
+    if (prefix.size == 0)
+        return;
+    size_t start = strlen(RELEASE_ROOT) + prefix.size;
+    for (size_t i = 0; i < COUNT_OF(directories); i++)
+        if (span_starts_with(SPAN(after->data + start, after->size - start), directories[i])) {
+            after->size = start + directories[i].size;
+            after->data[after->size - 1] = '0'; /* the character after '/' */
+        }
+}
+
 bool release_plan_is_watched(const char *watched_prefix)
 {
     return watched_prefix != NULL && release_plan_prefix_of(SPAN_TEXT(watched_prefix)).size > 0;

@@ -185,6 +185,13 @@ void release_plan_list_key(const char *prefix, uint64_t list, char key[RELEASE_K
  * returns an empty span. */
 struct span release_plan_prefix_of(struct span key);
 
+/* The same for any key under RELEASE_ROOT, such as a slice or a policy. */
+struct span release_plan_prefix_of_any(struct span key);
+
+/* If the scan position `after` is the key of a slice or of a list of machines, moves it past all
+ * such keys of that release, which can be large. */
+void release_plan_skip_bulk(struct bytes *after);
+
 /* Returns true if `watched_prefix`, which may be NULL, is the key of a plan. This identifies the
  * NAME.release consumers. */
 bool release_plan_is_watched(const char *watched_prefix);

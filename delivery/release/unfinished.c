@@ -96,16 +96,6 @@ static enum ca_code examine_watched(struct search *search, const struct ca_consu
 
 /* ---- the keys of releases -------------------------------------------------------------------- */
 
-/* Extracts the published prefix from a key under RELEASE_ROOT, such as web/ from
- * .release/web//plan. Returns an empty span if the key contains no prefix. */
-static struct span prefix_of(struct span key)
-{
-    size_t root = strlen(RELEASE_ROOT);
-    const uint8_t *end = memmem(key.data, key.size, "//", 2);
-    bool has_prefix = end != NULL && end > key.data + root;
-    return SPAN(key.data + root, has_prefix ? (size_t)(end + 1 - key.data) - root : 0);
-}
-
 /* Adds an aborted release to `list->failed`, unless its prefix has changed since the release began.
  * If the newest change of the prefix cannot be found, the release is left out. */
 static void add_failed(struct search *search, struct span prefix, const struct release_plan *plan,
@@ -155,17 +145,6 @@ static enum ca_code add_plan(struct search *search, const struct ca_row *row)
     return code;
 }
 
-/* If the scan position `after` is inside `directory`, moves it past all keys in that directory, by
- * replacing the directory's final '/' with '0', the next ASCII character. */
-static void skip_directory(struct bytes *after, const char *directory)
-{
-    uint8_t *found = memmem(after->data, after->size, directory, strlen(directory));
-    if (found == NULL)
-        return;
-    after->size = (size_t)(found - after->data) + strlen(directory);
-    after->data[after->size - 1] = '0';
-}
-
 static enum ca_code read_page(struct search *search, struct bytes *after, bool *at_end)
 {
     struct ca_page *page;
@@ -182,15 +161,12 @@ static enum ca_code read_page(struct search *search, struct bytes *after, bool *
         const struct ca_row *row = ca_page_row(page, i);
         code = add_plan(search, row);
         if (code == CA_OK)
-            code = examine(search, prefix_of(SPAN(row->key.data, row->key.size)));
+            code = examine(search, release_plan_prefix_of_any(SPAN(row->key.data, row->key.size)));
     }
     ca_page_info(page, &info);
     *at_end = info.at_end;
     bytes_assign(after, SPAN(info.next_key, info.next_key_size));
-    if (!info.at_end) {
-        skip_directory(after, "//body/");
-        skip_directory(after, "//members/");
-    }
+    release_plan_skip_bulk(after);
     ca_page_close(page);
     return code;
 }

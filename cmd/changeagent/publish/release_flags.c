@@ -9,7 +9,6 @@
 #include <stddef.h>
 
 enum { BAKE_DEFAULT_S = 300, WAIT_DEFAULT_S = 120, EXPIRE_DEFAULT_S = 3600 };
-enum { AFTER_SIZE = CHANGE_KEY_MAX + sizeof "//polic" };
 
 /* The flags for which a prefix's release policy can store default values. */
 static const struct {
@@ -297,24 +296,10 @@ static bool check_release_key(const struct publication *target, struct span key,
            check_other(target, SPAN(key.data + root_size, key.size - affixes_size), has_stages);
 }
 
-/* Chooses the key after which the scan for policies resumes, stores it in `after`, and returns its
- * length. The keys that hold the data of an open release can be large, and sort before the
- * "//policy" key of the same prefix. To skip them, the scan resumes after "//polic", a string that
- * sorts just before "//policy". */
-static size_t choose_next_page(struct span last_key, char after[AFTER_SIZE])
-{
-    memcpy(after, last_key.data, last_key.size);
-    after[last_key.size] = '\0';
-    char *own = strstr(after, "//");
-    if (own == NULL || strcmp(own, "//polic") >= 0)
-        return last_key.size;
-    memcpy(own, "//polic", sizeof "//polic");
-    return strlen(after);
-}
-
 static int check_longer_prefixes(const struct publication *target, bool has_stages)
 {
-    char prefix[RELEASE_KEY_SIZE], after[AFTER_SIZE];
+    SCOPED(bytes) after = {0};
+    char prefix[RELEASE_KEY_SIZE];
     struct ca_scan scan = {.prefix = prefix};
     struct ca_page_info info = {0};
     bool is_allowed = true;
@@ -326,9 +311,11 @@ static int check_longer_prefixes(const struct publication *target, bool has_stag
         for (uint32_t i = 0; is_allowed && i < ca_page_count(page); i++)
             is_allowed = check_release_key(target, SPAN_OF(ca_page_row(page, i)->key), has_stages);
         ca_page_info(page, &info);
-        scan.after = after;
-        scan.after_size =
-            info.at_end ? 0 : choose_next_page(SPAN(info.next_key, info.next_key_size), after);
+        bytes_assign(&after, SPAN(info.next_key, info.next_key_size));
+        release_plan_skip_bulk(&after);
+        *bytes_reserve(&after, 1) = '\0';
+        scan.after = (const char *)after.data;
+        scan.after_size = after.size;
         ca_page_close(page);
     }
     return is_allowed ? EXIT_OK : EXIT_REFUSED;

@@ -3,6 +3,7 @@ import json
 import os
 from typing import Any
 
+import pytest
 from kit.backups import restore_in_place
 from kit.commands import CHANGEAGENT, command, execute
 from kit.files import write_files
@@ -46,22 +47,23 @@ def test_a_policy_stages_a_publish_that_has_no_flags(sandbox: Sandbox) -> None:
     check(len(listed(fleet)) == 2, "a publish without stages is listed")
 
 
-def test_a_publish_above_or_below_a_policy_does_not_get_around_it(sandbox: Sandbox) -> None:
+@pytest.mark.parametrize("app", ["app/", "/app/"])
+def test_a_publish_above_or_below_a_policy_does_not_get_around_it(sandbox: Sandbox, app: str) -> None:
     fleet = start_fleet(sandbox, [])
     source = write_files(sandbox.dir + "/source", {"web/conf.d/a": "1", "other": "1"})
-    fleet.run("release", "policy", "app/web/", "--stages", "1")
-    for other in "app/", "app/a/", "app/web/":  # the search for policies passes releases of several pages
+    fleet.run("release", "policy", app + "web/", "--stages", "1")
+    for other in app, app + "a/", app + "web/":  # the search for policies passes releases of several pages
         done = try_put(fleet.node, {"changes": [{"key": ".release/%s/body/%d" % (other, n)} for n in range(250)]})
         check(done["verb"] != "failed", done)
-    below = ["publish", str(source / "web/conf.d"), "app/web/conf.d/"]
-    above = ["publish", str(source), "app/"]
+    below = ["publish", str(source / "web/conf.d"), app + "web/conf.d/"]
+    above = ["publish", str(source), app]
     for words in below, above, above + ["--dry-run"], above + ["--large"], below + ["--in-parts"]:
         said = fleet.run(*words, code=1).stderr
-        check("app/web/ has a policy" in said and "--no-stages" in said, said)
+        check(f"{app}web/ has a policy" in said and "--no-stages" in said, said)
     said = fleet.run(*above, "--stages", "1", "--dry-run").stderr
-    check("warning: app/web/ has a policy" in said, said)
-    check(fleet.value("app/web/conf.d/a") is None, "the file is written")
-    for words in above + ["--exclude", "web"], ["publish", str(source), "app/webs/"], below + ["--no-stages"], below:
+    check(f"warning: {app}web/ has a policy" in said, said)
+    check(fleet.value(app + "web/conf.d/a") is None, "the file is written")
+    for words in above + ["--exclude", "web"], ["publish", str(source), app + "webs/"], below + ["--no-stages"], below:
         check("policy" not in fleet.run(*words).stderr, words)
 
 

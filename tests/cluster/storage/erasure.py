@@ -168,6 +168,15 @@ def test_the_files_of_an_abandoned_release_and_old_deletions_are_erased(sandbox:
     check(not marks_in(fleet.node.data), "the files of the release are still stored")
 
 
+def test_an_abandoned_release_is_erased_whatever_its_prefix(sandbox: Sandbox) -> None:
+    node, = leader_first(sandbox.cluster(1).nodes)
+    prefixes, values = ("/", "/app/", "/body/", "/body/eu/", "a//b/"), Values()
+    for prefix in prefixes:
+        values.put(node, {f".release/{prefix}/body/{slice}": 100000 for slice in range(2)})
+    erase(node)
+    check(not marks_in(node.data), f"it keeps {marks_in(node.data)}")
+
+
 def test_delete_warns_that_the_parts_of_a_large_file_remain(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, [])
     fleet.publish(version("v1") | {"a.key": os.urandom(1400000)}, "--large")
