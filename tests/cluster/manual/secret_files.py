@@ -80,7 +80,9 @@ def search() -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize("form", ["--to-boundary", "erase-history --yes"], ids=["boundary", "at_once"])
 def test_a_key_that_was_published_without_the_mark_is_erased_everywhere(sandbox: Sandbox, form: str) -> None:
+    need_program("jq")
     node = start_cluster(sandbox)
+    run("changeagent put earlier x; changeagent cluster erase-history --yes")  # the log does not begin at 1
     write_file("checkpointer.zpl", CHECKPOINTER.format(node.api, node.authority.file("operator"), sandbox.dir))
     checkpointer = "changeagent-checkpointer --config checkpointer.zpl --once"
     machines = [start_machine(sandbox, host) for host in HOSTS]
