@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
 import table
 from table import harness
@@ -21,6 +22,7 @@ from kit import retention
 
 LOOK_S = 5
 KEEP_RECORDS = 300000
+STORAGE_REPLY_MS = 10000
 
 
 def open_files(node):
@@ -43,22 +45,34 @@ def files_of(node):
     return size, sum(name.endswith(".db") and name + ".index" not in names for name in names), wal
 
 
+def fresh_status(node):
+    """(a status with current counters of storage, the milliseconds that storage took to send them)
+
+    If storage is late, the node sends the counters of the previous request. Their age is mostly our own pause."""
+    start = time.monotonic()
+    while True:
+        row = harness.status(node)
+        waited_ms = (time.monotonic() - start) * 1e3
+        if row["processes"]["api"]["storage_age_ms"] <= waited_ms + 1 or waited_ms > STORAGE_REPLY_MS:
+            return row, waited_ms
+
+
 def look(node):
-    row = harness.status(node)
-    storage, api = row["processes"]["storage"], row["processes"]["api"]
+    row, waited_ms = fresh_status(node)
+    storage = row["processes"]["storage"]
     size, unsealed, wal = files_of(node)
     return {"memory_mb": table.pss_mb(node), "open_files": open_files(node), "unsealed": unsealed, "disk_mb": size / 1e6,
             "wal_mb": wal / 2**20,
             "queue_mb": (storage.get("queue_view_bytes", 0) + storage.get("queue_keeper_bytes", 0)) / 1e6,
             "waiting_rows": storage.get("waiting_rows", 0), "behind": row["commit_index"] - row["applied_index"],
             "unwritten": storage.get("applied_index", 0) - storage.get("written_index", 0),
-            "storage_age_ms": api["storage_age_ms"]}
+            "storage_reply_ms": waited_ms}
 
 
 # measure: (slack, limit). What is a limit of the product has its number; the rest only must not grow.
 MEASURES = {"memory_mb": (10, None), "open_files": (16, 1024), "unsealed": (2, 4), "disk_mb": (200, None), "wal_mb": (16, 64),
             "queue_mb": (8, 128), "waiting_rows": (100000, None), "behind": (20000, None), "unwritten": (400000, None),
-            "storage_age_ms": (3000, 10000)}
+            "storage_reply_ms": (3000, STORAGE_REPLY_MS)}
 
 
 def judge(name, samples):
@@ -71,7 +85,7 @@ def judge(name, samples):
         wrong = "%s grows: at most %.0f in the second third, %.0f in the last" % (name, before, after)
     if limit is not None and max(samples) > limit:
         wrong = "%s went to %.0f; %d is its limit" % (name, max(samples), limit)
-    return "%-15s %10.1f %10.1f %10.1f" % (name, max(samples[:third]), before, after), wrong
+    return "%-16s %10.1f %10.1f %10.1f" % (name, max(samples[:third]), before, after), wrong
 
 
 def ended_within(process, seconds):
