@@ -129,6 +129,8 @@ def test_the_states_of_sync_of_every_release_continue(sandbox: Sandbox) -> None:
         fleet.publish(version("v3"), "--wait-for", "state.*", "--expect", "3")
         for name, machine in machines.items():
             machine.check_reloads(*expected[name], "v3")
+            machine.end(signal.SIGTERM)
+        node.stop()
 
 
 @each_release(LEVEL7)

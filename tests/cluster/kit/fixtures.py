@@ -31,9 +31,15 @@ def part_of(archive, part):
     return archive.replace(".tar.gz", "-%s.tar.gz" % part)
 
 
+def works_in(process, directory):
+    return process.poll() is None and os.path.realpath("/proc/%d/cwd" % process.pid).startswith(directory + "/")
+
+
 def extract(sandbox, archive, part):
     """Returns the directory with a part that belongs to a data directory, such as its backup."""
     directory = os.path.join(sandbox.dir, part)
+    for process in sandbox.processes:  # a `sync` that is left running would take the lock of the new files
+        check(not works_in(process, directory), "process %d still works in %s" % (process.pid, directory))
     shutil.rmtree(directory, ignore_errors=True)
     subprocess.run(["tar", "-xpzf", part_of(archive, part), "-C", sandbox.dir], check=True)
     return directory
