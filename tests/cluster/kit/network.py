@@ -36,6 +36,14 @@ def sweep():
         ip("netns", "delete", match.group(0), check=False)
 
 
+def nets_with_sockets():
+    """The kernel retransmits the last bytes of a closed socket for minutes, also after its network is gone. They would
+    reach the next network with the same addresses."""
+    sockets = subprocess.check_output(["ss", "-Htn", "state", "connected", "exclude", "time-wait", "dst",
+                                       "198.18.0.0/16"], text=True)
+    return set(re.findall(r"198\.18\.\d+", sockets))
+
+
 class Network:
     """Opened once, closed once; close() takes everything away, also after half an open()."""
 
@@ -81,8 +89,11 @@ class Network:
         ip("-n", self.hub, "link", "add", CLIENTS, "type", "veth", "peer", "name", link, "netns", str(os.getpid()))
         ip("link", "set", link, "up")
         ip("-n", self.hub, "link", "set", CLIENTS, "up")
+        taken = nets_with_sockets()
         for third in range(256):
             self.net = "198.18.%d" % third
+            if self.net in taken:
+                continue
             if ip("route", "add", self.net + ".0/24", "dev", link, check=False).returncode == 0:
                 break
         else:
