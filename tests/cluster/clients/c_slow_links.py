@@ -8,9 +8,10 @@ import zmq
 from kit.buffering_proxy import BufferingProxy
 from kit.commands import CHANGEAGENT, cli, command, endpoints_of, execute
 from kit.files import text_of, write_file, write_files
-from kit.harness import Sandbox, check, has_long_form, long_only, tool, wait_for
+from kit.harness import Sandbox, check, has_long_form, log_of, long_only, tool, wait_for
 from kit.nodes import Paused, one_node, wait_level
 from kit.slow_link import SlowLink
+from kit.stalls import excused_if, repeated_if_disturbed
 from kit.sync import read_tree
 
 OVERHEAD = 1.3
@@ -95,7 +96,13 @@ def test_c_library_follows_a_large_change_on_a_slow_link(sandbox: Sandbox) -> No
     check(moved <= OVERHEAD * 700000, "%d bytes" % moved)
 
 
+def count_disruptions(nodes: list[tool.Node]) -> int:
+    """Counts elections, and processes that gave each other up. A watcher rightly tries another node after those."""
+    return sum(log_of(node).count(event) for node in nodes for event in ("event=role ", "event=link_down "))
+
+
 @has_long_form
+@repeated_if_disturbed
 def test_c_library_watches_with_little_idle_traffic_and_still_fails_over(sandbox: Sandbox) -> None:
     link = SlowLink(sandbox)
     nodes = near_nodes(link, 3)
@@ -105,11 +112,13 @@ def test_c_library_watches_with_little_idle_traffic_and_still_fails_over(sandbox
     # While it starts, a watcher may try several nodes. It is idle once it has closed the spare connections.
     connections = link.command("ss", "-Htn", "state", "established")
     wait_for("a single connection", lambda: execute(*connections, code=0).stdout.count("\n") == 1, every=0.2)
+    disruptions = count_disruptions(nodes)
     time.sleep(2)  # so that the next 5 s contain one reply
     before, began = link.counters(), time.monotonic()
     time.sleep(5)  # one long poll
     per_day = (link.counters() - before).down * 86400 / (time.monotonic() - began)
-    check(0 < per_day < 15e6, "%.1f MB a day" % (per_day / 1e6))
+    with excused_if(lambda: count_disruptions(nodes) > disruptions):
+        check(0 < per_day < 15e6, "%.1f MB a day" % (per_day / 1e6))
     for number, survivor in enumerate(nodes if sandbox.long else nodes[:1]):
         with Paused([node.processes()["api"] for node in nodes if node is not survivor]):
             command(survivor, "put", "on", "--key", "app/after%d" % number)
