@@ -64,6 +64,7 @@ def test_sync_leaves_a_node_that_has_no_long_poll_left(sandbox: Sandbox) -> None
             for polls in full:
                 polls.fill()
             machine.fleet.publish(version(name), "--wait-for", "edge.*")
+        machine.end(signal.SIGKILL)  # the next attempt uses the same consumer name
     begin_at(followers, [leader.places()["api"]], deliver)
 
 
