@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import time
@@ -32,7 +33,11 @@ def part_of(archive, part):
 
 
 def works_in(process, directory):
-    return process.poll() is None and os.path.realpath("/proc/%d/cwd" % process.pid).startswith(directory + "/")
+    try:
+        return process.poll() is None and \
+            pathlib.Path(os.readlink("/proc/%d/cwd" % process.pid)).is_relative_to(os.path.realpath(directory))
+    except FileNotFoundError:  # it has just exited
+        return False
 
 
 def extract(sandbox, archive, part):
