@@ -15,7 +15,7 @@ from kit.harness import ROOT, ask, ask_until, check, load_module, put_map, statu
 from kit.members import member
 from kit.node_library import need_library
 from kit.nodes import one_node, wait_level
-from kit.releases import LEVEL, LEVELS, VERSION_1_1, older_programs, start_with
+from kit.releases import LEVEL, LEVELS, VERSION_1_1, older_programs, other_release, start_with
 
 LANGUAGES = "c", "python", "node"
 NO_HASH = "0" * 64
@@ -115,7 +115,7 @@ def test_a_retired_node_does_not_fail_a_write_while_the_new_site_restarts(sandbo
     check(all(reply["result"] == "ok" for reply in replies), repr(replies))
 
 
-@pytest.mark.parametrize("release", [None, VERSION_1_1], ids=["this", "1.1"])
+@pytest.mark.parametrize("release", [None, pytest.param(VERSION_1_1, marks=other_release)], ids=["this", "1.1"])
 def test_a_hash_proves_a_position_that_the_fork_does_not(sandbox, release):
     """A killed survivor may not know that its last changes are committed, and 1.1.0 never says so."""
     programs = older_programs(release) if release else tool.BIN

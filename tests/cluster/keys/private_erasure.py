@@ -232,6 +232,7 @@ def test_sync_does_not_rewrite_a_large_file_for_a_private_change(sandbox: Any) -
     same((files_with(file.parent, "leftover"), os.stat(file.path).st_mode & 0o777), ([], 0o644))
 
 
+@other_release
 def test_sync_rewrites_a_large_file_of_an_earlier_release_once_it_has_a_private_value(sandbox: Any) -> None:
     shell, earlier = Shell(sandbox), os.path.join(older_programs(VERSION_1_1), "changeagent")
     file = large_targets(shell, earlier)[1]

@@ -18,7 +18,7 @@ from kit.harness import Sandbox, ask, check, log_of, wait_for, wait_leader
 from kit.keys import expect, request, scan_at, trim, try_put
 from kit.members import add_node, empty_cluster, member, words_to_add
 from kit.nodes import counter, wait_level
-from kit.releases import LEVEL, VERSION_1_1, older_programs, run_older, start_with
+from kit.releases import LEVEL, VERSION_1_1, older_programs, other_release, run_older, start_with
 from kit.stages import staged, start_fleet, version
 
 TO = "--to-boundary"
@@ -210,6 +210,7 @@ def test_wrong_orders_change_nothing(sandbox: Sandbox) -> None:
     check(node.operator.ask("status")["processes"]["storage"]["erasing"] == 0, "an erasure has begun")
 
 
+@other_release
 def test_a_member_of_1_1_prevents_it_and_its_command_still_erases_everything(sandbox: Sandbox) -> None:
     old, *new = nodes = sandbox.cluster(3, start=False).nodes
     start_with(older_programs(VERSION_1_1), [old])
