@@ -281,6 +281,7 @@ enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct messag
     if (resumes)
         subscriptions_resume(api);
     set_position(&api->state, &message->feed);
+    subscriptions_set_history(api);
     if (message->feed.has_changed_keys)
         value_cache_remove(&api->value_cache, message->feed.changed_keys);
     else

@@ -114,19 +114,25 @@ static void emit_to_all(struct feed *feed, const struct feed_topic *topic,
         feed->emit_to_tenants(feed->owner, SPAN(topic->name, topic->size), message);
 }
 
+/* A follower ends if it is given another history, so the text is empty while that is unknown. */
+static struct span print_history(const struct node_state *state, char text[17])
+{
+    text[0] = '\0';
+    if (state->founded && node_state_knows_history(state))
+        snprintf(text, 17, "%016llx", (unsigned long long)state->history);
+    return SPAN_TEXT(text);
+}
+
 static void fill_progress(struct feed *feed, const struct feed_topic *topic,
                           const struct node_state *state, uint64_t contact_ms, struct message *out)
 {
-    snprintf(feed->history, sizeof feed->history, "%016llx", (unsigned long long)state->history);
     *out = (struct message){.type = MESSAGE_PROGRESS};
     out->progress.head = state->last_id;
     /* The newest change on `a` and `h` is the head of the log. */
     out->progress.prev = topic->name[0] == 't' ? topic->last_id : state->last_id;
     out->progress.ts = state->ts;
     out->progress.contact_ms = contact_ms;
-    /* A follower ends if it is given another history. While it is unknown, it is left out. */
-    if (state->founded && node_state_knows_history(state))
-        out->progress.history = SPAN_TEXT(feed->history);
+    out->progress.history = print_history(state, feed->history);
 }
 
 static void publish_progress(struct feed *feed, struct feed_topic *topic,
@@ -338,9 +344,12 @@ static void publish_change(struct feed *feed, uint64_t id, uint64_t ts, const st
 {
     struct message message = {.type = MESSAGE_EVENT};
     fill_event(&message.event, id, ts, change, link->hash);
+    message.event.history = SPAN_TEXT(feed->event_history);
+    bool is_withheld = message.event.history.size == 0;
     if (feed->all) {
         message.event.prev = id - 1;
-        emit(feed, SPAN("a", 1), &message);
+        if (!is_withheld)
+            emit(feed, SPAN("a", 1), &message);
         find(feed, SPAN("a", 1))->dirty = true;
     }
     for (uint32_t i = 0; feed->tags > 0 && i < change->tags.count && i < link->tag_count; i++) {
@@ -349,10 +358,20 @@ static void publish_change(struct feed *feed, uint64_t id, uint64_t ts, const st
         if (topic == NULL)
             continue;
         message.event.prev = load_u64(link->previous + (size_t)i * 8);
-        emit_to_all(feed, topic, &message);
+        if (!is_withheld)
+            emit_to_all(feed, topic, &message);
         topic->last_id = id;
         topic->known = topic->dirty = true;
     }
+}
+
+void feed_set_history(struct feed *feed, const struct node_state *state, uint64_t contact_ms)
+{
+    char text[sizeof feed->event_history] = {0};
+    if (span_is(print_history(state, text), feed->event_history))
+        return;
+    memcpy(feed->event_history, text, sizeof text);
+    feed_publish_progress(feed, state, contact_ms);
 }
 
 void feed_publish(struct feed *feed, const struct effect *effect)

@@ -22,7 +22,8 @@ struct feed {
     bool all, progress; /* somebody follows `a`, `h` */
     bool live;          /* the effects that storage sends contain their changes */
     struct bytes body;
-    char history[17]; /* of the last progress */
+    char history[17];       /* of the last progress */
+    char event_history[17]; /* empty while it is unknown */
 };
 
 void feed_open(struct feed *feed, void (*emit)(void *, struct span, struct span), void *owner);
@@ -80,7 +81,12 @@ void feed_reset_requests(struct feed *feed);
 void feed_set_tag_head(struct feed *feed, struct span tag, uint64_t id,
                        const struct node_state *state, uint64_t contact_ms);
 
-/* Sends the changes of one applied entry. */
+/* Sets the history of the events that follow. A subscriber's socket can stay connected across a
+ * fork, and older subscribers learn a history only from progress, so that is sent first. */
+void feed_set_history(struct feed *feed, const struct node_state *state, uint64_t contact_ms);
+
+/* Sends the changes of one applied entry. While the history is unknown, they are withheld, and the
+ * next progress reveals the gap. */
 void feed_publish(struct feed *feed, const struct effect *effect);
 
 /* Sends a message CHECKPOINT on topic `c`. */

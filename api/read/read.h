@@ -167,6 +167,7 @@ void subscriptions_on_topic(void *owner, struct span topic, bool on,
                             const struct frontend_subscriber *subscriber);
 /* Resumes the live stream. Call this when the feed from storage starts to include changes. */
 void subscriptions_resume(struct api *api);
+void subscriptions_set_history(struct api *api); /* before the effects of each feed */
 /* Asks storage for the id of the newest change of each subscribed tag, skipping the tags for which
  * the id is already known. Does nothing while such a request is in flight. */
 void subscriptions_request_tag_heads(struct api *api);

@@ -37,6 +37,11 @@ void subscriptions_resume(struct api *api)
     feed_resume(&api->feed, &api->state, contact_ms(api));
 }
 
+void subscriptions_set_history(struct api *api)
+{
+    feed_set_history(&api->feed, &api->state, contact_ms(api));
+}
+
 /* Copies the tags into the request, because the feed keeps a tag only until its last subscriber
  * leaves. */
 static void copy_tags(struct tag_heads_request *request, const struct texts *tags)

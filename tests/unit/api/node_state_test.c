@@ -29,6 +29,7 @@ uint64_t status_contact_ms(const struct api *api) { return 0; }
 void status_on_consensus_lost(struct api *api) {}
 void subscriptions_request_tag_heads(struct api *api) {}
 void subscriptions_resume(struct api *api) {}
+void subscriptions_set_history(struct api *api) {}
 void writes_flush(struct api *api) {}
 void writes_give_up_all(struct api *api, const char *detail) {}
 void writes_propose_again(struct api *api) {}

@@ -25,6 +25,7 @@ static void begin(struct feed *feed)
     frames = 0;
     feed_open(feed, on_emit, NULL);
     feed_resume(feed, &state, 3);
+    feed_set_history(feed, &state, 3);
 }
 
 /* One applied change with these tags, and the previous id of each. */
@@ -185,3 +186,40 @@ TEST(progress_follows_a_change_and_always_goes_to_h)
 }
 
 TEST_MAIN()
+
+TEST(events_name_their_history_and_follow_a_heartbeat_that_announces_it)
+{
+    struct feed feed;
+    struct node_state forked = state;
+    begin(&feed);
+    feed_subscribe(&feed, SPAN("h", 1), true, &state, 3);
+    feed_subscribe(&feed, SPAN("a", 1), true, &state, 3);
+    frames = 0;
+    forked.history = 6;
+    feed_set_history(&feed, &forked, 3);
+    feed_set_history(&feed, &forked, 3);
+    CHECK(frames == 1 && last_topic[0] == 'h');
+    CHECK(span_is(last.progress.history, "0000000000000006"));
+    apply_change(&feed, 8, SPAN("x", 1), 7);
+    CHECK(last.type == MESSAGE_EVENT && span_is(last.event.history, "0000000000000006"));
+    feed_close(&feed);
+}
+
+TEST(an_event_of_an_unknown_history_is_withheld_and_shows_as_a_gap)
+{
+    struct feed feed;
+    struct node_state joining = state;
+    begin(&feed);
+    feed_subscribe(&feed, SPAN("tx\0", 3), true, &state, 3);
+    feed_subscribe(&feed, SPAN("a", 1), true, &state, 3);
+    joining.log_history = 6;
+    feed_set_history(&feed, &joining, 3);
+    frames = 0;
+    apply_change(&feed, 8, SPAN("x", 1), 7);
+    CHECK(frames == 0);
+    feed_subscribe(&feed, SPAN("a", 1), false, &state, 3);
+    joining.history = 6;
+    feed_set_history(&feed, &joining, 3);
+    CHECK(frames == 1 && last_topic[0] == 't' && last.progress.prev == 8);
+    feed_close(&feed);
+}
