@@ -21,18 +21,24 @@ static bool has_path_condition(struct span body)
     return false;
 }
 
+static const char *explain_report_level(uint64_t needed)
+{
+    if (needed == SETTINGS_LEVEL_FORK_MARKS)
+        return "proven, accept: need cluster.feature_level 14; upgrade all servers to 1.3.0 or "
+               "later";
+    if (needed == SETTINGS_LEVEL_STATUS)
+        return "flags, detail: need cluster.feature_level 9; upgrade all servers to 0.5.0 or later";
+    return "live, expire_s, starting: need cluster.feature_level 7; upgrade all servers to 0.4.0 "
+           "or later";
+}
+
 static struct refusal check_consumer_body(uint64_t feature_level, struct span body)
 {
     const char *detail = NULL;
     struct consumer_report report;
     enum err err = table_check(&consumer_reports_table, body, &detail);
     if (consumer_reports_parse(body, &report) == ERR_NONE && feature_level < report.feature_level)
-        return REFUSED(ERR_UNSUPPORTED,
-                       report.feature_level == SETTINGS_LEVEL_STATUS
-                           ? "flags, detail: need cluster.feature_level 9; upgrade all servers to "
-                             "0.5.0 or later"
-                           : "live, expire_s, starting: need cluster.feature_level 7; upgrade all "
-                             "servers to 0.4.0 or later");
+        return REFUSED(ERR_UNSUPPORTED, explain_report_level(report.feature_level));
     if (feature_level >= consumer_reports_table.feature_level)
         return REFUSED(err, detail);
     enum err earlier_err = table_check(&consumers_table, body, &detail);

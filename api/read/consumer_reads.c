@@ -124,7 +124,8 @@ enum err consumers_on_table(void *owner, uint32_t neighbour, const struct messag
     if (err == ERR_NONE) {
         struct message_consumer_page_read read = {.at_end = true};
         consumer_set_import(&set, table);
-        read.count = consumer_listing_encode_unpaged(&set, consumers_owner(owner, &pending->route),
+        read.count = consumer_listing_encode_unpaged(&(struct table_context){0}, &set,
+                                                     consumers_owner(owner, &pending->route),
                                                      pending->query.keys.prefix, &rows);
         read.rows = bytes_span(&rows);
         finish(owner, pending, &read);

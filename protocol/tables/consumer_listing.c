@@ -1,5 +1,6 @@
 #include "protocol/tables/consumer_listing.h"
 
+#include "protocol/tables/consumer_forks.h"
 #include "protocol/tables/consumer_rejections.h"
 
 enum { UNPAGED_NAME_MAX = 39 };
@@ -16,13 +17,17 @@ static void encode_flag(const char *name, struct bytes *out)
     wire_pack_bool(out, true);
 }
 
-static void encode_position(const struct consumer_row *row, uint32_t more_fields, struct bytes *out)
+static void encode_position(const struct table_context *log, const struct consumer_row *row,
+                            uint32_t more_fields, struct bytes *out)
 {
-    wire_pack_map(out, 4 + more_fields);
+    bool is_before_fork = consumer_forks_is_before_fork(log, row);
+    wire_pack_map(out, 4 + is_before_fork + more_fields);
     encode_text("name", row->name, out);
     wire_pack_counter(out, "position", row->position);
     wire_pack_counter(out, "acked", row->acked);
     wire_pack_counter(out, "hold_s", row->hold_s);
+    if (is_before_fork)
+        encode_flag("before_fork", out);
 }
 
 static bool is_in_unpaged(const struct consumer_row *row, struct span owner)
@@ -50,7 +55,8 @@ static uint32_t count_older_rows(const struct consumer_set *set, struct span own
     return count;
 }
 
-static uint32_t encode_all(const struct consumer_set *set, struct span owner, struct bytes *out)
+static uint32_t encode_all(const struct table_context *log, const struct consumer_set *set,
+                           struct span owner, struct bytes *out)
 {
     const struct consumer_slots owned = slots_of(set, owner);
     uint32_t count = 0;
@@ -61,7 +67,7 @@ static uint32_t encode_all(const struct consumer_set *set, struct span owner, st
         bool needs_room = !consumer_set_is_older_row(&row);
         if (!is_in_unpaged(&row, owner) || (needs_room && room == 0))
             continue;
-        encode_position(&row, 0, out);
+        encode_position(log, &row, 0, out);
         room -= needs_room;
         count++;
     }
@@ -150,13 +156,13 @@ uint32_t consumer_listing_next(const struct consumer_search *search, uint32_t sl
     return (uint32_t)min_u64(next_in(search->names, slot), rejection);
 }
 
-void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,
-                             struct bytes *out)
+void consumer_listing_encode(const struct table_context *log, const struct consumer_row *row,
+                             const char *lockout, const char *state, struct bytes *out)
 {
     struct span failure = lockout != NULL ? SPAN_TEXT(lockout) : row->failure;
     bool has_failed = failure.size > 0, is_starting = row->kind == CONSUMER_STARTING;
     bool is_rejected = lockout != NULL || consumer_set_is_rejection(row);
-    encode_position(row,
+    encode_position(log, row,
                     row->has_prefix + 2u * has_failed + (state != NULL) + (row->live > 0) +
                         (row->expire_s > 0) + is_starting + is_rejected + (row->flags != 0) +
                         (row->detail.size > 0),
@@ -183,16 +189,17 @@ void consumer_listing_encode(const struct consumer_row *row, const char *lockout
         encode_text("detail", row->detail, out);
 }
 
-uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
+uint32_t consumer_listing_encode_unpaged(const struct table_context *log,
+                                         const struct consumer_set *set, struct span owner,
                                          struct span name, struct bytes *out)
 {
     if (name.size == 0)
-        return encode_all(set, owner, out);
+        return encode_all(log, set, owner, out);
     struct consumer_row row;
     if (!consumer_set_find(set, name, &row) || consumer_set_is_rejection(&row) ||
         !consumers_is_owned(name, owner))
         return 0;
-    encode_position(&row, 0, out);
+    encode_position(log, &row, 0, out);
     return 1;
 }
 

@@ -34,8 +34,8 @@ uint32_t consumer_listing_next(const struct consumer_search *search, uint32_t sl
 
 /* Appends one row of the reply `consumer_page_is`. `lockout` is the result of
  * consumer_expiry_lockout(). `lockout` and `state` may be NULL. */
-void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,
-                             struct bytes *out);
+void consumer_listing_encode(const struct table_context *log, const struct consumer_row *row,
+                             const char *lockout, const char *state, struct bytes *out);
 
 /* Appends the rows of the unpaged reply `consumers_are`, without the header of their array, and
  * returns the number of rows. If `name` is given, at most one row is appended. Otherwise the rows
@@ -43,7 +43,8 @@ void consumer_listing_encode(const struct consumer_row *row, const char *lockout
  * there are too many, watchers and consumers with long names are omitted first. The other rows take
  * priority because they may belong to clients of an earlier release, which read their stored
  * position from this list. */
-uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
+uint32_t consumer_listing_encode_unpaged(const struct table_context *log,
+                                         const struct consumer_set *set, struct span owner,
                                          struct span name, struct bytes *out);
 
 /* Returns false if the unpaged list omits a row that a client of an earlier release may need in

@@ -3,6 +3,7 @@
 #include "common/utf8.h"
 #include "protocol/log/certificate.h"
 #include "protocol/log/cursor.h"
+#include "protocol/tables/consumer_forks.h"
 #include "protocol/tables/consumer_rejections.h"
 #include "protocol/tables/settings.h"
 
@@ -23,7 +24,9 @@ enum {
     SENDER,
     UNTIL_S,
     FLAGS,
-    DETAIL
+    DETAIL,
+    PROVEN,
+    ACCEPT
 };
 
 const char consumer_reports_expiry_rule[] =
@@ -35,6 +38,7 @@ static const char starting_rule[] =
 static const char sender_rule[] = "sender, until_s: are set by the node";
 static const char status_rule[] =
     "flags, detail: must be a number, and at most 200 bytes of UTF-8; they need a prefix";
+static const char accept_rule[] = "accept: must be true, and be sent with only name and history";
 
 static const char failure_rule[] = "failure: must be 1 to 200 bytes of UTF-8; it needs a prefix, "
                                    "and failed_at and live need a failure";
@@ -59,10 +63,12 @@ static bool is_rejection(struct span name)
 }
 
 /* Parses a consumer name. Also accepts NAME@CLIENT, the name of a row that records a rejected
- * watcher (consumer_rejections.h), so that such a row can be removed. */
+ * watcher (consumer_rejections.h), so that such a row can be removed, and CONSUMER_FORKS_ALL. */
 static enum err parse_name(const struct wire_value *value, void *to)
 {
     struct span name = value->bytes;
+    if (value->kind == WIRE_TEXT && span_is(name, CONSUMER_FORKS_ALL))
+        return borrow_text(value, name.size, to);
     bool is_valid = value->kind == WIRE_TEXT && is_rejection(name)
                         ? consumer_reports_is_name(consumer_rejections_name(name)) &&
                               consumer_reports_is_name(consumer_rejections_client(name)) &&
@@ -131,6 +137,13 @@ static enum err check_level_7(const struct table_request *parsed, const char **d
 
 static enum err check(const struct table_request *parsed, const char **detail)
 {
+    const struct consumer_report *report = (const void *)parsed->values;
+    if (table_given(parsed, ACCEPT))
+        return report->accept && table_given(parsed, HISTORY) && parsed->field_count == 3
+                   ? ERR_NONE
+                   : table_reject(ERR_BAD_REQUEST, accept_rule, detail);
+    if (span_is(report->name, CONSUMER_FORKS_ALL))
+        return table_reject(ERR_BAD_REQUEST, name_rule, detail);
     if (table_only_key_given(parsed))
         return ERR_NONE;
     TRY(check_level_7(parsed, detail));
@@ -139,7 +152,6 @@ static enum err check(const struct table_request *parsed, const char **detail)
     if ((table_given(parsed, FAILURE) && !table_given(parsed, PREFIX)) ||
         (table_given(parsed, FAILED_AT) && !table_given(parsed, FAILURE)))
         return table_reject(ERR_BAD_REQUEST, failure_rule, detail);
-    const struct consumer_report *report = (const void *)parsed->values;
     bool has_position = table_given(parsed, POSITION) || table_given(parsed, PREFIX);
     bool has_more = table_given(parsed, HISTORY) || table_given(parsed, HOLD_S) || report->move;
     if (has_more && !has_position)
@@ -296,6 +308,12 @@ static void extend(struct consumer_row *row, const struct step *step)
     memcpy(row->writer, step->origin->writer, sizeof row->writer);
 }
 
+static bool has_log_history(const struct step *step)
+{
+    uint64_t history;
+    return cursor_parse_history(step->report.history, &history) && history == step->log->history;
+}
+
 static enum err store(const struct step *step)
 {
     const struct consumer_report *report = &step->report;
@@ -303,14 +321,16 @@ static enum err store(const struct step *step)
     struct consumer_row row;
     bool is_known = consumer_set_find(step->set, report->name, &row);
     row.name = report->name;
-    uint64_t history;
-    if (!report->starting &&
-        (!cursor_parse_history(report->history, &history) || history != log->history))
+    if (!report->starting && !has_log_history(step))
         return ERR_HISTORY;
     if ((report->position != CONSUMER_UNCHANGED && report->position > log->last_id) ||
         report->failed_at > log->last_id)
         return ERR_AHEAD;
+    bool needs_mark =
+        is_known && !report->move && consumer_forks_needs_mark(log, &row, report->proven);
     merge(&row, report, log);
+    if (row.history == log->history)
+        row.is_marked = needs_mark;
     if (!row.has_prefix && row.position + 1 < log->first_id)
         return ERR_TRUNCATED;
     if (!is_known)
@@ -354,6 +374,8 @@ void consumer_reports_encode(const struct consumer_report *report, struct bytes 
         [UNTIL_S] = unless_zero(report->until_s),
         [FLAGS] = {.kind = report->flags != 0 ? WIRE_U64 : WIRE_NIL, .number = report->flags},
         [DETAIL] = table_optional_text(report->detail.size > 0 ? report->detail : (struct span){0}),
+        [PROVEN] = {.kind = report->proven ? WIRE_BOOL : WIRE_NIL, .flag = true},
+        [ACCEPT] = {.kind = report->accept ? WIRE_BOOL : WIRE_NIL, .flag = true},
     };
     table_encode_body(&consumer_reports_table, values, is_removal(report) ? 1 : COUNT_OF(values),
                       out);
@@ -370,9 +392,9 @@ enum err consumer_reports_parse(struct span body, struct consumer_report *report
     if (!table_given(&parsed, HOLD_S))
         report->hold_s = CONSUMER_UNCHANGED;
     report->feature_level =
-        is_rejection(report->name) ? SETTINGS_LEVEL_FLEETS : parsed.feature_level;
+        max_u64(parsed.feature_level, is_rejection(report->name) ? SETTINGS_LEVEL_FLEETS : 0);
     if (names_follower(report) || report->sender.size > CERTIFICATE_SHORT_NAME_MAX)
-        report->feature_level = SETTINGS_LEVEL_LONG_NAMES;
+        report->feature_level = max_u64(report->feature_level, SETTINGS_LEVEL_LONG_NAMES);
     return ERR_NONE;
 }
 
@@ -409,6 +431,9 @@ enum err consumer_reports_apply(struct consumer_set *set, struct span body,
         report->prefix.data != NULL && context->feature_level >= SETTINGS_LEVEL_FLEETS;
     if (!consumer_reports_may_send(report, step.owner))
         return deny(&step);
+    if (report->accept)
+        return has_log_history(&step) ? consumer_forks_accept(context, set, report->name, updates)
+                                      : ERR_HISTORY;
     if (!is_removal(report))
         TRY(store(&step));
     bool was_rejected = consumer_rejections_remove(set, report->name, updates);
@@ -444,6 +469,10 @@ static const struct column columns[] = {
     [FLAGS] = {FIELD(flags, COLUMN_U64), status_rule, .feature_level = SETTINGS_LEVEL_STATUS},
     [DETAIL] = {FIELD(detail, COLUMN_TEXT), status_rule, .parse = parse_detail,
                 .feature_level = SETTINGS_LEVEL_STATUS},
+    [PROVEN] = {FIELD(proven, COLUMN_FLAG), "proven: must be a boolean",
+                .feature_level = SETTINGS_LEVEL_FORK_MARKS},
+    [ACCEPT] = {FIELD(accept, COLUMN_FLAG), accept_rule,
+                .feature_level = SETTINGS_LEVEL_FORK_MARKS},
     {0},
 };
 
@@ -455,6 +484,6 @@ const struct table_def consumer_reports_table = {
     .columns = columns,
     .body_max = 2048,
     .rule = "body: must be a msgpack map {name, position, history, hold_s, move, prefix, failure, "
-            "failed_at, live, expire_s, starting, flags, detail} of a consumer",
+            "failed_at, live, expire_s, starting, flags, detail, proven, accept} of a consumer",
     .check = check,
 };

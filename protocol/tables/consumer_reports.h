@@ -3,7 +3,8 @@
  * The body of such an entry is called a report. It has the fields described in consumers.h, allows
  * a longer name, and adds the fields that a watcher (a consumer of a key prefix) sends: {prefix,
  * failure, failed_at}. Level 7 adds {live, expire_s, starting}, and {sender, until_s}, which the
- * api sets for a client with a certificate. Level 9 adds the status, {flags, detail}. */
+ * api sets for a client with a certificate. Level 9 adds the status, {flags, detail}. Level 14 adds
+ * {proven, accept}, for positions from before a fork (consumer_forks.h). */
 #ifndef PROTOCOL_TABLES_CONSUMER_REPORTS_H
 #define PROTOCOL_TABLES_CONSUMER_REPORTS_H
 
@@ -35,6 +36,8 @@ struct consumer_report {
     struct span sender;     /* the name in the certificate; omitted if empty */
     uint64_t flags;         /* omitted from the body if 0 */
     struct span detail;     /* omitted from the body if empty */
+    bool proven;            /* the follower has crossed the last fork with a proof */
+    bool accept;            /* the report only accepts the stored position */
     uint64_t feature_level; /* the level that the report needs; set by consumer_reports_parse() */
 };
 

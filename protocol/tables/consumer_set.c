@@ -15,7 +15,7 @@ struct saved_row {
     uint32_t flags, prefix_size;
 };
 
-enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2, SAVED_STATUS = 4 };
+enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2, SAVED_STATUS = 4, SAVED_MARK = 8 };
 
 /* The fields added by feature level 7. The struct is not saved if all of them are zero. */
 struct saved_extension {
@@ -66,7 +66,7 @@ static struct saved_row numbers_of(const struct consumer_row *row)
         .history = row->history,
         .failure_history = row->failure_history,
         .flags = (row->has_prefix ? SAVED_PREFIX : 0) | (is_extended ? SAVED_EXTENSION : 0) |
-                 (has_status ? SAVED_STATUS : 0),
+                 (has_status ? SAVED_STATUS : 0) | (row->is_marked ? SAVED_MARK : 0),
         .prefix_size = (uint32_t)row->prefix.size,
     };
 }
@@ -511,6 +511,7 @@ enum err consumer_set_apply_update(struct consumer_set *set, const struct consum
     struct consumer_row row = {
         .name = update->name,
         .has_prefix = (saved.flags & SAVED_PREFIX) != 0,
+        .is_marked = (saved.flags & SAVED_MARK) != 0,
         .position = saved.position,
         .acked = saved.acked,
         .hold_s = saved.hold_s,

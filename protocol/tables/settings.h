@@ -29,8 +29,9 @@
  * Level 10: there can be more than 10,000 named consumers (consumer_set.h).
  * Level 11: the history can be erased (erasure.h).
  * Level 12: the fork of a new history counts only committed changes (members.h).
- * Level 13: an erasure can end at an earlier point, the boundary (erasure.h). */
-#define SETTINGS_FEATURE_LEVEL 13
+ * Level 13: an erasure can end at an earlier point, the boundary (erasure.h).
+ * Level 14: a follower's position from before a fork is marked (consumer_forks.h). */
+#define SETTINGS_FEATURE_LEVEL 14
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,
@@ -53,6 +54,7 @@ enum {
     SETTINGS_LEVEL_ERASURE = 11,
     SETTINGS_LEVEL_COMMITTED_FORK = 12,
     SETTINGS_LEVEL_BOUNDARY = 13,
+    SETTINGS_LEVEL_FORK_MARKS = 14,
     SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 

@@ -73,6 +73,7 @@ struct table_request {
 /* The state of the log at the entry that is being applied. */
 struct table_context {
     uint64_t ts, first_id, last_id, history;
+    uint64_t parent; /* the previous history, or 0 */
     /* The name of the sending client; empty for an operator, and for a sender that is not in the
      * table of clients. */
     struct span owner;

@@ -3,6 +3,7 @@
 #include "common/worker.h"
 #include "protocol/log/terms.h"
 #include "protocol/tables/consumer_expiry.h"
+#include "protocol/tables/consumer_forks.h"
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_rejections.h"
 
@@ -14,6 +15,7 @@ struct listing {
     const struct message_read_consumer_page *request;
     struct key_prefixes readable;
     struct consumer_expiry expiry;
+    struct table_context log;
     struct bytes rows;
     struct message_consumer_page_read *reply;
 };
@@ -41,16 +43,6 @@ static bool is_listed(const struct listing *listing, const struct consumer_row *
            !consumer_expiry_is_due(&listing->expiry, row);
 }
 
-/* Returns true if change ids that a consumer reported in `history` are valid in the current log. A
- * restore starts a new history. Ids from an older history are not trusted, because the consumer may
- * be using changes that the restore lost, whatever its stored position is. Rows written below
- * feature level 5 have history 0, and are trusted only while the log is in its first history. */
-static bool is_present_history(const struct listing *listing, uint64_t history)
-{
-    const struct apply_mark *at = &listing->service->writer->buffer.at;
-    return history == at->history || (history == 0 && at->parent == 0);
-}
-
 /* Sets *reaches if the consumer's state at `id` includes `change`. An `id` below `change` also
  * qualifies if the consumer's prefix has not changed in between. This second case is checked only
  * if the client may read the prefix, because the answer reveals at what point the prefix has
@@ -60,7 +52,7 @@ static enum err check_state(const struct listing *listing, const struct consumer
                             bool *is_complete)
 {
     uint64_t bound = change;
-    bool is_comparable = is_present_history(listing, history);
+    bool is_comparable = consumer_forks_is_present_history(&listing->log, history);
     if (is_comparable && id < bound && may_read_prefix(listing, row))
         TRY(prefix_bounds_find(listing->bounds, row->prefix, change, id, &bound, is_complete));
     *reaches = is_comparable && id >= bound;
@@ -120,7 +112,8 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
             TRY(decide(listing, &row, &state));
         if (request->change > 0 && state == NULL)
             return listing->reply->count > 0 ? ERR_NONE : ERR_BUSY;
-        consumer_listing_encode(&row, consumer_expiry_lockout(&listing->expiry, &row), state,
+        consumer_listing_encode(&listing->log, &row,
+                                consumer_expiry_lockout(&listing->expiry, &row), state,
                                 &listing->rows);
         listing->reply->count++;
     }
@@ -138,10 +131,13 @@ static enum err list(struct listing *listing)
     const struct consumer_set *set = apply_tables_consumers(&buffer->tables, &copy);
     listing->expiry = (struct consumer_expiry){max_u64(buffer->at.ts, request->now),
                                                buffer->at.history, &buffer->tables.revocations};
+    listing->log = (struct table_context){.history = buffer->at.history,
+                                          .parent = buffer->at.parent,
+                                          .feature_level = buffer->at.settings.feature_level};
     if (!request->is_unpaged)
         return fill_page(listing, set);
-    listing->reply->count =
-        consumer_listing_encode_unpaged(set, request->owner, request->pattern, &listing->rows);
+    listing->reply->count = consumer_listing_encode_unpaged(&listing->log, set, request->owner,
+                                                            request->pattern, &listing->rows);
     listing->reply->at_end =
         request->pattern.size > 0 || consumer_listing_fits_older_rows(set, request->owner);
     return ERR_NONE;

@@ -11,7 +11,8 @@ static inline void kit_list_consumers(const struct consumers *table, struct span
     SCOPED(consumer_set) set = {0};
     SCOPED(bytes) rows = {0};
     consumer_set_import(&set, table);
-    wire_pack_array(out, consumer_listing_encode_unpaged(&set, owner, (struct span){0}, &rows));
+    wire_pack_array(out, consumer_listing_encode_unpaged(&(struct table_context){0}, &set, owner,
+                                                         (struct span){0}, &rows));
     bytes_append_span(out, bytes_span(&rows));
 }
 

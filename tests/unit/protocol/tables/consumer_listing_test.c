@@ -24,11 +24,13 @@ TEST(a_long_name_is_in_the_unpaged_list_only_if_it_is_requested)
     SCOPED(bytes) rows = {0};
     const struct span all = {0}, name = SPAN_TEXT("a.34567890123456789012345678901234567890");
     consumer_set_store(&set, &(struct consumer_row){.name = name});
-    CHECK(consumer_listing_encode_unpaged(&set, all, all, &rows) == 0);
-    CHECK(consumer_listing_encode_unpaged(&set, SPAN_TEXT("a"), name, &rows) == 1);
-    CHECK(consumer_listing_encode_unpaged(&set, SPAN_TEXT("b"), name, &rows) == 0);
+    CHECK(consumer_listing_encode_unpaged(&(struct table_context){0}, &set, all, all, &rows) == 0);
+    CHECK(consumer_listing_encode_unpaged(&(struct table_context){0}, &set, SPAN_TEXT("a"), name,
+                                          &rows) == 1);
+    CHECK(consumer_listing_encode_unpaged(&(struct table_context){0}, &set, SPAN_TEXT("b"), name,
+                                          &rows) == 0);
     consumer_set_store(&set, &(struct consumer_row){.name = SPAN(name.data, 39)});
-    CHECK(consumer_listing_encode_unpaged(&set, all, all, &rows) == 1);
+    CHECK(consumer_listing_encode_unpaged(&(struct table_context){0}, &set, all, all, &rows) == 1);
 }
 
 TEST(a_search_visits_every_match_and_few_other_rows)

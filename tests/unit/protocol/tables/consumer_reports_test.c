@@ -1,6 +1,7 @@
 /* Reports of consumers from feature level 5 on: positions, prefixes, failures and limits. */
 #include "protocol/tables/consumer_reports.h"
 
+#include "protocol/tables/consumer_forks.h"
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_rejections.h"
 #include "protocol/tables/settings.h"
@@ -240,4 +241,92 @@ TEST(a_name_expires_unless_its_sender_is_locked_out_or_the_cluster_was_restored)
     at_log.ts += 100 * TABLE_NS_PER_S;
     at_log.history = 0xdef;
     CHECK(report_as("f", "f", 0, 0) == ERR_NONE && has("e.restored"));
+}
+
+/* ---- positions from before a fork ------------------------------------------------------------ */
+
+static bool is_before_fork(const char *name)
+{
+    struct consumer_row stored;
+    CHECK(consumer_set_find(&copy, SPAN_TEXT(name), &stored));
+    return consumer_forks_is_before_fork(&at_log, &stored);
+}
+
+static void fork_with_followers(uint64_t feature_level)
+{
+    at_log.feature_level = feature_level;
+    CHECK(report("a", NULL, 20) == ERR_NONE && report("b", NULL, 20) == ERR_NONE);
+    CHECK(report("watcher", "p/", 20) == ERR_NONE && !is_before_fork("a"));
+    at_log.parent = at_log.history;
+    at_log.history = 0xdef;
+}
+
+static enum err report_proof(const char *name, uint64_t position)
+{
+    struct consumer_report body = report_of(name, NULL, position);
+    body.proven = true;
+    return apply(&body);
+}
+
+static enum err accept_position(const char *name)
+{
+    struct consumer_report body = report_of(name, NULL, NONE);
+    body.accept = true;
+    return apply(&body);
+}
+
+TEST(a_report_without_a_proof_marks_a_position_from_before_a_fork)
+{
+    fork_with_followers(SETTINGS_LEVEL_FORK_MARKS);
+    CHECK(is_before_fork("a") && is_before_fork("b") && !is_before_fork("watcher"));
+    CHECK(report("a", NULL, 30) == ERR_NONE && report_proof("b", 20) == ERR_NONE);
+    CHECK(report("new", NULL, 30) == ERR_NONE && report("b", NULL, 30) == ERR_NONE);
+    CHECK(is_before_fork("a") && !is_before_fork("b") && !is_before_fork("new"));
+    CHECK(report_proof("a", 40) == ERR_NONE && is_before_fork("a"));
+    struct consumer_report move = report_of("a", NULL, 15);
+    move.move = true;
+    CHECK(apply(&move) == ERR_NONE && !is_before_fork("a"));
+}
+
+TEST(a_proof_covers_only_the_last_fork)
+{
+    fork_with_followers(SETTINGS_LEVEL_FORK_MARKS);
+    at_log.parent = 0x123;
+    CHECK(report_proof("a", 30) == ERR_NONE && is_before_fork("a"));
+}
+
+TEST(a_report_that_stores_no_position_leaves_room_for_a_proof)
+{
+    fork_with_followers(SETTINGS_LEVEL_FORK_MARKS);
+    CHECK(report("a", NULL, 0) == ERR_NONE && is_before_fork("a"));
+    CHECK(report_proof("a", 20) == ERR_NONE && !is_before_fork("a"));
+}
+
+TEST(an_acceptance_changes_no_position_and_no_time)
+{
+    fork_with_followers(SETTINGS_LEVEL_FORK_MARKS);
+    CHECK(report("a", NULL, 20) == ERR_NONE);
+    at_log.first_id = 500;
+    at_log.ts = 200;
+    CHECK(accept_position("c") == ERR_NOT_FOUND &&
+          report(CONSUMER_FORKS_ALL, NULL, 600) == ERR_BAD_REQUEST);
+    at_log.owner = SPAN_TEXT("b");
+    CHECK(accept_position(CONSUMER_FORKS_ALL) == ERR_DENIED && accept_position("a") == ERR_DENIED);
+    CHECK(accept_position("b") == ERR_NONE && is_before_fork("a") && !is_before_fork("b"));
+    at_log.owner = (struct span){0};
+    at_log.history = 0x123;
+    CHECK(accept_position(CONSUMER_FORKS_ALL) == ERR_HISTORY);
+    at_log.history = 0xdef;
+    CHECK(accept_position(CONSUMER_FORKS_ALL) == ERR_NONE && !is_before_fork("a"));
+    CHECK(row()->position == 20 && row()->acked == 100);
+    CHECK(consumer_set_at(&set, 2).history == 0xabc); /* the watcher still has to report */
+}
+
+TEST(nothing_is_marked_below_feature_level_14)
+{
+    fork_with_followers(SETTINGS_LEVEL_FORK_MARKS - 1);
+    CHECK(report_proof("a", 30) == ERR_BAD_REQUEST && accept_position("a") == ERR_BAD_REQUEST);
+    CHECK(report("a", NULL, 30) == ERR_NONE && !is_before_fork("b"));
+    at_log.feature_level++;
+    CHECK(!is_before_fork("a") && is_before_fork("b"));
 }
