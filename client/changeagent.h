@@ -61,7 +61,7 @@ struct ca_error {
     uint32_t unmet;    /* CA_CONFLICT: which condition does not hold; 1 is the first */
     const struct ca_checkpoint *checkpoint; /* CA_TRUNCATED: to start from, or NULL; lent by ca */
     uint64_t earliest_id; /* CA_TRUNCATED of a read at a point: the earliest point available */
-    uint64_t fork_id;     /* E_HISTORY: the last change that is known to have survived */
+    uint64_t fork_id;     /* E_HISTORY: the last change that is known to have survived, or 0 */
     char spare[CA_SPARE - 16];
 };
 

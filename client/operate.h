@@ -330,11 +330,12 @@ struct ca_consumer_info {
     uint64_t position, acked, hold_s; /* as in struct ca_consumer */
     uint64_t failed_at;               /* the id of the state that failed */
     enum ca_consumer_state state;
-    uint32_t expire_s; /* as in struct ca_watch_options */
-    uint64_t live;     /* see ca_watch_fail_live */
-    bool is_starting;  /* it has announced itself, and has not reported a state since */
-    bool is_rejected;  /* the cluster does not accept its reports; `failure` says why */
-    char padding[6];
+    uint32_t expire_s;   /* as in struct ca_watch_options */
+    uint64_t live;       /* see ca_watch_fail_live */
+    bool is_starting;    /* it has announced itself, and has not reported a state since */
+    bool is_rejected;    /* the cluster does not accept its reports; `failure` says why */
+    bool is_before_fork; /* a follower that may have processed changes which a fork discarded */
+    char padding[5];
     uint64_t flags;     /* enum ca_report_flag */
     const char *detail; /* of the flags, or NULL */
     char spare[CA_SPARE - sizeof(uint32_t) - 3 * sizeof(uint64_t) - sizeof(const char *)];

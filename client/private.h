@@ -147,6 +147,10 @@ struct consumer_report;
 enum ca_code consumer_put_report(struct ca *ca, const struct consumer_report *report,
                                  struct ca_result *result);
 
+/* Declares that the stored position of this consumer, or with NULL of all consumers, has survived
+ * every restore and failover. Returns the errors of ca_consumer_set, or CA_NOT_FOUND. */
+enum ca_code consumer_accept_positions(struct ca *ca, const char *name);
+
 /* Sets the boundary, or orders all members to erase history, and does not wait for them.
  * A member has finished when its erased_ts in ca_members has reached result->ts. Returns the errors
  * of ca_settings_set. */

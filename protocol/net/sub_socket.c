@@ -149,7 +149,7 @@ bool sub_socket_receive(struct sub_socket *sub, struct span *topic, struct span 
             return false;
         sub->source_fd = zmq_msg_get(frame_of(sub, 0), ZMQ_SRCFD);
         sub->has_sample = false;
-        if (count != 2)
+        if (count > 2)
             continue;
         *topic = SPAN(zmq_msg_data(frame_of(sub, 0)), zmq_msg_size(frame_of(sub, 0)));
         *body = SPAN(zmq_msg_data(frame_of(sub, 1)), zmq_msg_size(frame_of(sub, 1)));

@@ -33,8 +33,9 @@ MUST_USE enum err sub_socket_open(struct sub_socket *sub_socket, void *context,
                                   const char *endpoint, const struct curve_keys_text *keys);
 void sub_socket_close(struct sub_socket *sub_socket);
 
-/* Lends the next message until the next call for this socket. One without exactly two frames is
- * dropped. False: there is none. */
+/* Lends the next message until the next call for this socket. The welcome message, with which
+ * each connection begins, has an empty body. A message with more than two frames is dropped. False:
+ * there is none. */
 bool sub_socket_receive(struct sub_socket *sub_socket, struct span *topic, struct span *body);
 
 /* Would sub_socket_receive find a message? Also makes `fd` report the next one. */

@@ -168,6 +168,7 @@ static enum ca_code list(struct driver *driver, const json_t *in, json_t *out)
     const char *tags[TEXTS_LIMIT];
     struct ca_query query = {.tags = tags,
                              .tag_count = texts(in, "tags", tags),
+                             .cursor = text(in, "cursor"),
                              .reverse = json_is_true(json_object_get(in, "reverse"))};
     struct ca_page_info info = {0};
     json_t *rows = rows_of(out);

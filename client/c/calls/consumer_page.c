@@ -60,6 +60,7 @@ static const struct reply_column columns[] = {
     REPLY_COLUMN("flags", WIRE_U64, row_reader, info.flags),
     REPLY_COLUMN("starting", WIRE_BOOL, row_reader, info.is_starting),
     REPLY_COLUMN("rejected", WIRE_BOOL, row_reader, info.is_rejected),
+    REPLY_COLUMN("before_fork", WIRE_BOOL, row_reader, info.is_before_fork),
     {0},
 };
 

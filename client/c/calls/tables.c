@@ -3,6 +3,7 @@
 
 #include "client/c/calls/reply_rows.h"
 #include "common/text.h"
+#include "protocol/tables/consumer_forks.h"
 #include "protocol/tables/registry.h"
 
 #include <stdlib.h>
@@ -461,6 +462,18 @@ enum ca_code ca_consumer_set(struct ca *ca, const char *name, uint64_t position,
                                           .hold_s = hold_s,
                                           .move = is_moved};
     return consumer_put_report(ca, &place, result);
+}
+
+enum ca_code consumer_accept_positions(struct ca *ca, const char *name)
+{
+    enum ca_code code = learn_history(ca);
+    const struct consumer_report report = {.name =
+                                               SPAN_TEXT(name != NULL ? name : CONSUMER_FORKS_ALL),
+                                           .history = SPAN_TEXT(ca->history),
+                                           .position = CONSUMER_UNCHANGED,
+                                           .hold_s = CONSUMER_UNCHANGED,
+                                           .accept = true};
+    return code == CA_OK ? consumer_put_report(ca, &report, NULL) : code;
 }
 
 enum ca_code ca_consumer_remove(struct ca *ca, const char *name, struct ca_result *result)

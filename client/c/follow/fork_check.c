@@ -27,12 +27,13 @@ static void end_with_loss(struct fork_check *check)
                          ? "the position belongs to another history of this log, and changes may "
                            "have been lost; rebuild your state, for example from a checkpoint"
                          : "the cursor belongs to another cluster");
-    if (check->is_same_cluster && check->parent == check->position.history)
+    if (check->is_same_cluster && check->parent == check->position.history) {
         snprintf(check->error.detail, sizeof check->error.detail,
                  "a restore or failover may have lost the changes after %" PRIu64
                  "; rebuild your state, for example from a checkpoint",
                  check->fork_id);
-    check->error.fork_id = check->fork_id;
+        check->error.fork_id = check->fork_id;
+    }
     check->phase = FORK_FINISHED;
 }
 

@@ -35,6 +35,9 @@ struct ca_follow {
      * which loads the state from a checkpoint (stream_state.h). Cleared if the follower turns out
      * to be a named consumer with a stored position. */
     bool needs_reset;
+    /* A stored position from before a fork is no reason to clear `needs_reset`. This is cleared if
+     * no state can be loaded, and the consumer then resumes at that position after all. */
+    bool resets_old_position;
     /* No changes are returned to the program for now, because the named consumer's position must
      * first be read from the cluster or updated there. */
     bool is_held_back;

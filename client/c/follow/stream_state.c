@@ -11,6 +11,8 @@
 #include <stdlib.h>
 
 enum { PAUSE_MS = 1000, PAUSE_MS_MAX = 30000, BUSY_MS = 1, IDLE_MS = 100 };
+/* A consumer that can resume tries the listed files three times, the last time after this pause. */
+enum { OLD_POSITION_PAUSE_MS = 2 * PAUSE_MS };
 
 enum phase {
     /* The log is being read. Some errors lead to a reset, in which the caller discards its data and
@@ -28,8 +30,8 @@ struct stream_state {
     /* The error that caused the reset. Zeroed for the initial reset of a follower without a
      * cursor. */
     struct ca_error cause;
-    /* True if the named consumer's stored position must be removed as soon as a checkpoint has been
-     * downloaded. */
+    /* True if the named consumer's stored position must be removed as soon as the state is at
+     * hand. */
     bool forgets_position;
     struct temporary_file copy;
     struct checkpoint_loader loader;
@@ -65,10 +67,33 @@ static void leave_log(struct ca_follow *follow)
     follow_moved(&follow->core, clock_now_ms());
 }
 
+static void close_copy(struct stream_state *state)
+{
+    checkpoint_file_close(state->file);
+    checkpoint_loader_close(&state->loader);
+    temporary_file_close(&state->copy);
+    state->file = NULL;
+}
+
+/* Gives up the reset of a consumer whose position is from before a fork, because no state can be
+ * loaded. The consumer resumes with a warning. */
+static enum ca_code resume_old_position(struct ca_follow *follow)
+{
+    close_copy(follow->state);
+    follow->state->phase = PHASE_LOG;
+    follow->state->pause_ms = follow->busy_ms = 0;
+    follow->resets_old_position = false;
+    follow->needs_reset = true; /* in case the position has been removed meanwhile */
+    stream_place_restart(follow);
+    return CA_AGAIN;
+}
+
 static enum ca_code end_with(struct ca_follow *follow, enum ca_code code, enum err err,
                              const char *detail)
 {
     struct ca *ca = follow->ca;
+    if (follow->resets_old_position)
+        return resume_old_position(follow);
     (void)client_fail(ca, code, err, detail);
     ca->error.first_id = follow->state->loader.list.first_id;
     follow->error = ca->error;
@@ -113,6 +138,7 @@ static enum ca_code begin_load(struct ca_follow *follow)
      * program would continue with a half-loaded state. */
     state->forgets_position = follow->place != NULL && state->cause.code == CA_TRUNCATED &&
                               (state->tags.count > 0 || follow->ca->reads_some);
+    state->forgets_position |= follow->resets_old_position;
     leave_log(follow);
     state->phase = PHASE_LOAD;
     state->due_ms = state->reset_ms + PAUSE_MS;
@@ -125,12 +151,10 @@ static enum ca_code begin_load(struct ca_follow *follow)
 
 /* ---- the reset ------------------------------------------------------------------------------- */
 
-static void close_copy(struct stream_state *state)
+static void forget_position(struct ca_follow *follow)
 {
-    checkpoint_file_close(state->file);
-    checkpoint_loader_close(&state->loader);
-    temporary_file_close(&state->copy);
-    state->file = NULL;
+    follow->state->forgets_position = follow->resets_old_position = false;
+    stream_place_suspend(follow, true);
 }
 
 /* Starts to read the log from its first change, because there is no checkpoint. CA_RESET makes the
@@ -152,8 +176,14 @@ static enum ca_code start_without(struct ca_follow *follow)
     return CA_AGAIN;
 }
 
-static enum ca_code reset_to_start(struct ca_follow *follow)
+static enum ca_code reset_to_start(struct ca_follow *follow, uint32_t wait_ms)
 {
+    if (follow->state->forgets_position)
+        forget_position(follow);
+    if (stream_place_holds_back(follow, clock_now_ms())) {
+        client_poll(follow->ca, wait_ms);
+        return CA_AGAIN;
+    }
     follow->state->phase = PHASE_LOG;
     follow->state->reset_ms = clock_now_ms();
     follow->position.has_hash = true;
@@ -191,8 +221,7 @@ static enum ca_code start_with(struct ca_follow *follow)
     if (err == ERR_NONE && state->file == NULL)
         err = open_file(state);
     if (err == ERR_NONE && state->forgets_position) {
-        state->forgets_position = false;
-        stream_place_suspend(follow, true);
+        forget_position(follow);
         return CA_AGAIN;
     }
     if (err == ERR_NONE)
@@ -235,6 +264,9 @@ static enum ca_code pause(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;
     uint32_t node = CLIENT_ANY;
+    if (follow->resets_old_position && state->loader.list.count > 0 &&
+        state->pause_ms >= OLD_POSITION_PAUSE_MS)
+        return resume_old_position(follow);
     (void)endpoints_next(&follow->ca->endpoints, state->loader.node % CLIENT_ANY, &node);
     checkpoint_loader_close(&state->loader);
     open_loader(follow, node);
@@ -324,7 +356,7 @@ enum ca_code stream_state_next(struct ca_follow *follow, uint32_t wait_ms,
     case PHASE_ROWS:
         return next_row(follow, row);
     case PHASE_FIRST_PAGE:
-        return follow->page != NULL ? reset_to_start(follow) : begin_load(follow);
+        return follow->page != NULL ? reset_to_start(follow, wait_ms) : begin_load(follow);
     default:
         return begin_load(follow);
     }
@@ -338,6 +370,7 @@ enum ca_code stream_state_open(struct ca_follow *follow, bool has_cursor)
     state->copy.fd = -1;
     for (uint32_t i = 0; i < follow->topics.tags; i++)
         state->tags.at[state->tags.count++] = topics_tag(&follow->topics, i);
+    follow->resets_old_position = follow->place != NULL;
     if (has_cursor)
         return CA_OK;
     follow->position.has_hash = false; /* there is no cursor before the reset */

@@ -8,9 +8,9 @@
 #include "client/c/follow/stream.h"
 
 /* Makes an open follower load its state from checkpoints. The follower begins with a reset, unless
- * `has_cursor` is true or the follower is a named consumer with a position stored in the cluster.
- * Fails with CA_NOMEM, or with CA_REFUSED if the temporary file for a checkpoint cannot be
- * created. */
+ * `has_cursor` is true or the follower is a named consumer with a position stored in the cluster
+ * since the last fork. Fails with CA_NOMEM, or with CA_REFUSED if the temporary file for a
+ * checkpoint cannot be created. */
 enum ca_code stream_state_open(struct ca_follow *follow, bool has_cursor);
 
 /* Returns true if stream_state_next has something to do before the log is read. */

@@ -19,7 +19,7 @@ export class ChangeagentError extends Error {
   /** For Truncated: a checkpoint from which the state can be loaded, if the cluster has one. */
   readonly checkpoint: Fields | undefined;
   /** For E_HISTORY, which means that the log was replaced, as by a restore. `history` identifies the current log,
-   * `parent` identifies the log that it forked from, and `forkId` is the last change that both logs share. */
+   * `parent` identifies the log that it forked from, and `forkId` is the last change that is known to have survived, or 0. */
   readonly history: string;
   readonly parent: string;
   readonly forkId: number;

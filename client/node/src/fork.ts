@@ -8,6 +8,7 @@ import { NO_HASH, parseCursor, printCursor, type Cursor } from "./codec.js";
 import { Request, type Engine } from "./engine.js";
 import { NoLeader, Refused, type ChangeagentError } from "./errors.js";
 import type { Fields } from "./msgpack.js";
+import { hideUnrelatedFork } from "./replies.js";
 import { findHistory } from "./survey.js";
 
 function undecided(): NoLeader {
@@ -50,7 +51,7 @@ export class ForkCheck {
   }
 
   #refusal(detail: string, fork: Fields): Refused {
-    return new Refused("E_HISTORY", detail, undefined, { ...fork, history: this.history });
+    return new Refused("E_HISTORY", detail, undefined, { ...hideUnrelatedFork(fork, this.position), history: this.history });
   }
 
   #ask(request: Request): Promise<Fields> {

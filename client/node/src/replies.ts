@@ -1,5 +1,6 @@
 /** Checks what nodes send, and turns failures into exceptions. Pure. */
 import type { Attempt } from "./attempt.js";
+import type { Cursor } from "./codec.js";
 import { DECODED_MAX, decompress } from "./encodings.js";
 import { ChangeagentError, Conflict, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated } from "./errors.js";
 import { decodeMap, decodeValue, type Fields } from "./msgpack.js";
@@ -92,6 +93,11 @@ function classOf(attempt: Attempt, asksOutcome: boolean): typeof ChangeagentErro
   if (attempt.error === "E_TRUNCATED") return Truncated;
   if (attempt.error === "E_PRECONDITION") return Conflict;
   return attempt.retryable ? TimedOut : Refused;
+}
+
+/** A node's fork_id says nothing about a position in a history other than the parent. */
+export function hideUnrelatedFork(reply: Fields, position: Cursor | undefined): Fields {
+  return position && position.history !== reply.parent ? { ...reply, fork_id: 0 } : reply;
 }
 
 /** Builds the error for a failed request. `refusal` is the last `failed` reply, if any. Its detail is used only if it

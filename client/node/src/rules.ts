@@ -55,6 +55,11 @@ export class Rules {
     return this.#joined.size === this.topics;
   }
 
+  /** Whether this topic has joined, or, without one, any topic. */
+  hasJoined(topic?: number): boolean {
+    return topic === undefined ? this.#joined.size > 0 : this.#joined.has(topic);
+  }
+
   /** After a trim, checks whether a change on `topic` was missed. `prev` is the topic's last change up to `head`. */
   #prove(topic: number, head: number, prev: number): Verdict {
     if (prev > this.position) return "missed";

@@ -8,7 +8,7 @@ import { CheckpointLoader, type Loaded } from "./checkpoint_loader.js";
 import type { Client } from "./client.js";
 import { Request } from "./engine.js";
 import { ChangeagentError, NoLeader, OutcomeOpen, TimedOut, Truncated } from "./errors.js";
-import type { Start } from "./follow.js";
+import { OLD_POSITION, type Start } from "./follow.js";
 import { Follower } from "./follower.js";
 import { Handover } from "./handover.js";
 import { encode, type Fields } from "./msgpack.js";
@@ -18,12 +18,15 @@ import type { Ask } from "./watcher.js";
 
 /** The least time between two resets. */
 const RESET_MS = 1000;
+/** How often a consumer that can resume at a position from before a fork tries the listed files. */
+const OLD_POSITION_ATTEMPTS = 3;
 
 type Next = IteratorResult<StateEvent, undefined>;
 type Events<Result = void> = AsyncGenerator<StateEvent, Result>;
 
 function needsReset(error: unknown): error is ChangeagentError {
-  return error instanceof Truncated || (error instanceof ChangeagentError && ["E_HISTORY", "E_AHEAD"].includes(error.code));
+  return error instanceof Truncated ||
+    (error instanceof ChangeagentError && ["E_HISTORY", "E_AHEAD", OLD_POSITION].includes(error.code));
 }
 
 /** Iterates over the events needed to maintain a copy of the newest change of each key. It continues through trims and
@@ -98,7 +101,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     try {
       const resumes = this.#start.cursor || (await this.#hasStoredPosition());
       this.#closing.signal.throwIfAborted();
-      if (resumes) this.#openLog(this.#start);
+      if (resumes) this.#openLog({ ...this.#start, resetsOldPosition: true });
       for (;;) {
         const cause = this.#follower && (yield* this.#readLog(this.#follower));
         this.#closing.signal.throwIfAborted();
@@ -150,32 +153,44 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
 
   async *#reset(cause: ChangeagentError | undefined): Events {
     const { engine } = this.#client, { tags } = this.#start, { signal } = this.#closing, isTrimmed = cause instanceof Truncated;
+    const mayResume = cause?.code === OLD_POSITION;
     if (isTrimmed && this.#loadedCursor && this.#cursor === this.#loadedCursor)
       engine.warn("checkpoint loaded too late:", "the log after it was trimmed in the meantime; raise every_s of the checkpointer");
-    if (cause && !isTrimmed) {
+    if (cause && !isTrimmed && !mayResume) {
       // The log was replaced, so other reads must not wait for change ids that were seen in the old log.
       engine.seen = 0;
       await this.#removePosition();
     }
     await sleep(Math.max(0, this.#resetMs + RESET_MS - nowMs()), undefined, { signal });
-    const loader = new CheckpointLoader(engine, this.#ask, tags, signal), loaded = await loader.load();
-    if (!loaded) {
-      if (isTrimmed || (loader.firstId > 1 && tags.length === 0) || !(await this.#logIsComplete())) {
-        throw new Truncated("E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run " +
-          "changeagent-checkpointer, or follow the log from its oldest change", undefined, { first_id: loader.firstId });
-      }
-      yield this.#beginReset(0, "");
+    const loader = new CheckpointLoader(engine, this.#ask, tags, signal);
+    let loaded: Loaded | undefined;
+    try {
+      loaded = await this.#findState(loader, isTrimmed, mayResume ? OLD_POSITION_ATTEMPTS : Infinity);
+    } catch (error) {
+      if (!mayResume || signal.aborted) throw error;
+      this.#continuation = this.#start; // it resumes with a warning
       return;
     }
     try {
       // Remove the consumer's stored position before delivering the checkpoint. Otherwise a consumer that is
       // interrupted would restart from its old position. Another node might accept that position, if it has trimmed no
       // change with these tags. The consumer would then continue with only some of the checkpoint's rows.
-      if (isTrimmed && loader.selectedTags.length > 0) await this.#removePosition();
-      yield* this.#readRows(loaded);
+      if (mayResume || (isTrimmed && loader.selectedTags.length > 0)) await this.#removePosition();
+      if (loaded) yield* this.#readRows(loaded);
+      else yield this.#beginReset(0, "");
     } finally {
-      loaded.file.close();
+      loaded?.file.close();
     }
+  }
+
+  /** Returns a checkpoint, or undefined if the log itself has the whole state. */
+  async #findState(loader: CheckpointLoader, isTrimmed: boolean, attemptsMax: number): Promise<Loaded | undefined> {
+    const loaded = await loader.load(attemptsMax);
+    if (!loaded && (isTrimmed || (loader.firstId > 1 && this.#start.tags.length === 0) || !(await this.#logIsComplete()))) {
+      throw new Truncated("E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run " +
+        "changeagent-checkpointer, or follow the log from its oldest change", undefined, { first_id: loader.firstId });
+    }
+    return loaded;
   }
 
   async *#readRows({ file, cursor, id }: Loaded): Events {

@@ -9,6 +9,7 @@ from typing import Callable, Optional
 
 from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print
 from ._engine import Engine
+from ._replies import hide_unrelated_fork
 from ._request import Reply, Request
 from ._survey import Survey
 from .errors import Error, NoLeader, Refused
@@ -47,7 +48,8 @@ class ForkCheck:
         self._ask({"verb": "list", "cursor": cursor, "limit": 1, "headers_only": True}, handler)
 
     def _fail(self, detail: str) -> None:
-        self.error = Refused("E_HISTORY", detail, None, {"history": self.history, **self._fork})
+        fork = hide_unrelated_fork(self._fork, self.position)
+        self.error = Refused("E_HISTORY", detail, None, {"history": self.history, **fork})
 
     def _fail_with_loss(self) -> None:
         cause = "the position belongs to another history of this log, and changes may have been lost"

@@ -8,7 +8,7 @@ import msgpack
 
 from . import errors
 from ._attempt import Attempt
-from ._codec import describe_needs
+from ._codec import Cursor, describe_needs
 from ._encodings import DECODED_MAX, decompress
 from ._request import Reply, Request
 from .types import Write
@@ -30,7 +30,8 @@ REPLY_TYPES: Dict[str, Any] = {
     "fork_committed": bool, "encoding": str, "encoded": bytes, "decoded_size": int}
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
-    "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str}
+    "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str,
+    "history": str}
 FIELDS_MAX = 1024  # the maximum number of fields in a reply or a change
 REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
            "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
@@ -166,6 +167,11 @@ def _class_of(attempt: Attempt, asks_outcome: bool) -> Type[errors.Error]:
         return errors.TimedOut
     named = {"E_NO_LEADER": errors.NoLeader, "E_TRUNCATED": errors.Truncated, "E_PRECONDITION": errors.Conflict}
     return named.get(attempt.error, errors.TimedOut if attempt.retryable else errors.Refused)
+
+
+def hide_unrelated_fork(reply: Reply, position: Optional[Cursor]) -> Reply:
+    """A node's fork_id says nothing about a position in a history other than the parent."""
+    return {**reply, "fork_id": 0} if position and position.history != reply.get("parent") else reply
 
 
 def error_of(attempt: Attempt, verb: str, refusal: Optional[Mapping[str, Any]], write: Optional[Write],

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Callable, List, Optional, Sequence, Union
 from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print, pack
 from ._credentials import readable_tags
 from ._engine import Engine
-from ._follow import ALL_FOREIGN, NEW_CONSUMER, Follower, Start, Stream
+from ._follow import ALL_FOREIGN, NEW_CONSUMER, OLD_POSITION, Follower, Start, Stream
 from ._request import Reply, Request
 from .errors import Error, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated
 from .types import Reset, StateEvent
@@ -19,12 +19,14 @@ if TYPE_CHECKING:
     from ._checkpoint_loader import Loader
 
 PAUSE_MS, PAUSE_MS_MAX, POLL_MS = 1000, 30000, 10
+# A consumer that can resume tries the listed files three times, the last time after this pause.
+OLD_POSITION_PAUSE_MS = 2 * PAUSE_MS
 LOG = "log"                # the phase in which the log is followed
 LIST = "list"              # the list of checkpoints is requested
 LOAD = "load"              # a checkpoint is copied
 FIRST_PAGE = "first page"  # there is no checkpoint, so the log is read to see whether it has the whole state
 ROWS = "rows"              # the reset and the rows are delivered
-NEED_RESET = ("E_TRUNCATED", "E_HISTORY", "E_AHEAD", NEW_CONSUMER)
+NEED_RESET = ("E_TRUNCATED", "E_HISTORY", "E_AHEAD", NEW_CONSUMER, OLD_POSITION)
 PASSING = (TimedOut, NoLeader, OutcomeOpen)
 
 
@@ -41,6 +43,7 @@ class StateFollower:
         self._request: Optional[Request] = None
         self._was_trimmed = False            # whether a trim caused the reset
         self._forgets = False                # the consumer's position must be removed before anything else happens
+        self._may_resume = False             # the consumer has a stored position, but that is from before a fork
         self._slot = -1                      # the index of the node to ask for the list of checkpoints; -1 for any node
         self._due_ms = self._pause_ms = 0
         self._reset_ms = -PAUSE_MS
@@ -55,7 +58,7 @@ class StateFollower:
         self.is_stopped = False
         self.undo: Union[int, Follower, None] = None
         if start.cursor or start.consumer:
-            self._follow(start, now_ms)
+            self._follow(start._replace(resets_old_position=True), now_ms)
         else:
             self._begin_reset(None, now_ms)
 
@@ -78,6 +81,18 @@ class StateFollower:
         self.error = error
         self._release()
 
+    def _end_or_resume(self, error: Error) -> None:
+        """Handles the lack of a state to load."""
+        if self._may_resume:
+            self._resume_old_position()
+        else:
+            self._end(error)
+
+    def _resume_old_position(self) -> None:
+        self._release()
+        self._phase, self._pause_ms, self._may_resume = LOG, 0, False
+        self._follow(self._start, self._engine.now_ms)
+
     def _ask(self, fields: Reply, done: Callable[[Reply, Optional[Error]], None], now_ms: int) -> None:
         def ended(request: Request, reply: Optional[Reply]) -> None:
             if self._request is request:
@@ -98,6 +113,7 @@ class StateFollower:
             self._end(cause)
             return
         loaded = cursor_parse(self._resume)
+        self._may_resume |= cause is not None and cause.name == OLD_POSITION
         self._was_trimmed = isinstance(cause, Truncated)
         if self._was_trimmed and loaded and loaded.id and self.log and self.log.position.id == loaded.id:
             self._engine.log("checkpoint loaded too late:", "the log after it was trimmed in the meantime; increase "
@@ -127,14 +143,15 @@ class StateFollower:
             self._engine.log_wait("follower", error)
             self._pause()
         elif error is not None and error.name != "E_UNKNOWN_VERB":
-            self._end(error)
+            self._end_or_resume(error)
         elif checkpoints:
             self._loader = self._loader or self._loading.Loader(tags, self._engine.timeout_ms / 1000, self._engine.log)
             self._loader.start(checkpoints)
             self._phase = LOAD
         elif self._was_trimmed or (first_id > 1 and not tags):
-            self._end(Truncated("E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run "
-                                "changeagent-checkpointer, or follow the log with oldest=True", reply=reply))
+            self._end_or_resume(Truncated(
+                "E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run "
+                "changeagent-checkpointer, or follow the log with oldest=True", reply=reply))
         # The application drops its rows at a reset, so first read a page to verify that no matching change was trimmed.
         else:
             self._follow(Start(tags), self._engine.now_ms)
@@ -145,17 +162,19 @@ class StateFollower:
         assert position is not None
         self._pause_ms, self._reset_ms, self._resume = 0, now_ms, cursor
         self._events, self._next_event, self._after = [Reset(position.id)], 0, 0 if has_rows else None
-        self._phase = ROWS
+        self._phase, self._forgets, self._may_resume = ROWS, self._forgets or self._may_resume, False
 
     def _step_load(self, now_ms: int) -> None:
         assert self._loader is not None
         if self._loader.is_busy:
             return
         result = self._loader.result
-        if result is None:
+        if result is None and self._may_resume and self._pause_ms >= OLD_POSITION_PAUSE_MS:
+            self._resume_old_position()
+        elif result is None:
             self._pause()
         elif isinstance(result, Error):
-            self._end(result)
+            self._end_or_resume(result)
         else:
             # Remove the consumer's stored position before delivering the checkpoint. Otherwise, if delivery were
             # interrupted, the consumer would restart from its old position. Another node might accept that position,

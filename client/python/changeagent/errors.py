@@ -19,7 +19,7 @@ class Error(Exception):
     checkpoint: Optional[Mapping[str, Any]]  # Truncated: describes a checkpoint to restart from, if one exists
     history: str                        # E_HISTORY: the id of the log's current history; a restore starts a new one
     parent: str                         # E_HISTORY: the history from which the current history was forked
-    fork_id: int                        # E_HISTORY: the last change that `history` and `parent` share
+    fork_id: int                        # E_HISTORY: the last change that is known to have survived, or 0
     unmet: int                          # Conflict: the number of the failed condition, counting from 1
     current: int                        # Conflict: newest change id of the condition's key, tag or prefix, or 0
 
