@@ -54,7 +54,7 @@ struct args {
     const struct verb_row *argument_flag;  /* the ARGUMENT flag that was given */
     struct args_list argument_values;      /* its values; commands find them in `words` */
     bool has_key_argument;                 /* `key` was given as the argument KEY|PREFIX/ */
-    bool once, no_wait, in_parts;
+    bool once, no_wait, in_parts, accepts_positions;
     uint64_t check_timeout_ms;
     uint32_t default_timeout_ms; /* set by a command: see args_open */
     struct confirm_args confirm; /* of delete and erase-history */

@@ -40,6 +40,8 @@ static void print_troubles(void *owner, const char *line)
                       strncmp(line, "consumer ", 9) == 0 || strncmp(line, "stale ", 6) == 0 ||
                       strncmp(line, "watch ", 6) == 0 || strncmp(line, "certificate ", 12) == 0 ||
                       strncmp(line, "warning: ", 9) == 0 ||
+                      strncmp(line, "follower continues ", 19) == 0 ||
+                      strncmp(line, "follower ignores ", 17) == 0 ||
                       strncmp(line, "waiting for a repair", 20) == 0;
     if (is_warning || (is_about_waiting(line) && isatty(STDERR_FILENO)))
         print_stderr("%s", line);

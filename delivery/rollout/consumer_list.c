@@ -104,6 +104,8 @@ void consumer_list_write_details(struct json_out *json, const struct ca_consumer
         json_out_flag(json, "starting", true);
     if (info->is_rejected)
         json_out_flag(json, "rejected", true);
+    if (info->is_before_fork)
+        json_out_flag(json, "before_fork", true);
     if (info->flags != 0)
         json_out_number(json, "flags", info->flags);
     if (info->detail != NULL)

@@ -67,6 +67,7 @@ void cluster_summary_add_consumers(struct cluster_summary *summary,
         group->failed += consumer->failure != NULL;
         group->rejected += consumer->is_rejected && consumer->failure != NULL;
         group->trimmed += consumer->prefix == NULL && consumer->position + 1 < page->first_id;
+        group->before_fork += consumer->is_before_fork;
         if (lag == 0 || consumer->state == CA_CONSUMER_HAS)
             continue;
         group->behind++;

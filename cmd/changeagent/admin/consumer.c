@@ -1,4 +1,5 @@
 /* consumer.c - the `consumer` command: lists, updates and removes named consumers. */
+#include "client/private.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/admin/print_rows.h"
 #include "cmd/changeagent/grid.h"
@@ -51,6 +52,8 @@ static void add_consumer(struct grid *table, const struct ca_consumer_page *page
         grid_name(table, SPAN_TEXT(consumer->prefix[0] != '\0' ? consumer->prefix : "(all keys)"));
     if (consumer->is_rejected && consumer->failure != NULL)
         grid_remark(table, "cannot report: %s", consumer->failure);
+    else if (consumer->is_before_fork)
+        grid_remark(table, "position from before a restore or failover");
     else if (consumer->is_starting)
         grid_remark(table, "starting");
     else if (release_plan_is_watched(consumer->prefix) &&
@@ -128,9 +131,22 @@ static void warn_if_running(struct ca *ca, const char *name)
                      name, RECENT_S);
 }
 
+static int accept_positions(struct ca *ca, const struct args *args)
+{
+    if (args->position != NULL || args->for_time != NULL)
+        return args_usage(args, "--accept-positions cannot be used with --position or --for");
+    if (consumer_accept_positions(ca, args->words[1]) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return args->word_count > 1 ? show_changed(ca, args) : show_consumers(ca, args, NULL);
+}
+
 static int set_consumer(struct ca *ca, const struct args *args)
 {
     uint64_t hold_s = CA_UNCHANGED, position = CA_UNCHANGED;
+    if (args->accepts_positions)
+        return accept_positions(ca, args);
+    if (args->word_count < 2)
+        return args_usage(args, "NAME is missing");
     if (args->position == NULL && args->for_time == NULL)
         return args_usage(args, "--position or --for is missing");
     if (args->for_time != NULL && strcmp(args->for_time, "0") == 0)

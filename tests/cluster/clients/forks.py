@@ -2,74 +2,22 @@
 import concurrent.futures
 import json
 import os
+import re
+import shutil
 import signal
 
 import pytest
 from kit.backups import backup, restore_in_place
 from kit.changes import write, write_many
 from kit.commands import CHANGEAGENT, cli, endpoints_of, execute
+from kit.connections import connections_of, port_of
 from kit.credentials import start_keyed_nodes
-from kit.files import text_of
+from kit.files import read_text, text_of, write_file
+from kit.forks import LANGUAGES, check_next, check_stopped, cursor_at, force, open_followers, take, two_sites
 from kit.gateway import Gateway
-from kit.harness import ROOT, ask, ask_until, check, load_module, put_map, status, tool, wait_for, wait_leader
-from kit.members import member
-from kit.node_library import need_library
+from kit.harness import ask, ask_until, check, put_map, status, tool, wait_for, wait_leader
 from kit.nodes import one_node, wait_level
-from kit.releases import LEVEL, LEVELS, VERSION_1_1, older_programs, other_release, start_with
-
-LANGUAGES = "c", "python", "node"
-NO_HASH = "0" * 64
-
-
-def open_followers(sandbox, nodes, count, access=None, **start):
-    """Returns a driver of each library, whose follower has delivered `count` changes."""
-    need_library()
-    run, drivers = load_module("conformance", os.path.join(ROOT, "tests", "conformance", "run")), {}
-    for language in LANGUAGES:
-        drivers[language] = driver = run.Driver(language, open(os.path.join(sandbox.dir, language + ".log"), "a"))
-        sandbox.processes.append(driver.process)
-        driver.call("open", **{"timeout_ms": 10000, "endpoints": [node.places()["api"] for node in nodes],
-                               **(access or {})})
-        driver.call("follow", **start)
-    check_next(drivers, count)
-    return drivers
-
-
-def take(drivers, count, ms=50000):
-    return {language: driver.call("take", count=count, ms=ms) for language, driver in drivers.items()}
-
-
-def check_next(drivers, count, last_id=None):
-    for language, reply in take(drivers, count).items() if count else ():
-        check(len(reply["rows"]) == count and last_id in (None, reply["rows"][-1]["id"]), "%s: %r" % (language, reply))
-
-
-def check_stopped(drivers, fork_id):
-    for language, reply in take(drivers, 1).items():
-        check(reply.get("name") == "E_HISTORY" and reply["fork_id"] == fork_id and not reply["rows"] and
-              "after %d; rebuild" % fork_id in reply["detail"], "%s: %r" % (language, reply))
-
-
-def two_sites(sandbox, programs=None, level=LEVEL):
-    """Returns a voter and a replica that have ten changes."""
-    old, new = nodes = sandbox.cluster(2, start=False).nodes
-    start_with(programs or tool.BIN, nodes)
-    wait_level(wait_leader(nodes), level)
-    member(nodes, "set", status(new)["node"], "role=replica")
-    write_many(wait_leader([old]), 10, "a", key="k")
-    ask_until(new.places()["api"], "head", "head_is", min_id=10)
-    return old, new
-
-
-def force(node, programs=tool.BIN):
-    execute(os.path.join(programs, "changeagent"), "node", "force-new-cluster", "--data", node.data, "--yes", code=0)
-    start_with(programs, [node])
-    wait_leader([node])
-
-
-def cursor_at(node, id, hides_hash=False):
-    cursor = ask_until(node.places()["api"], "list", "list_is", since=id - 1, limit=1)["next"]
-    return cursor[:-64] + NO_HASH if hides_hash else cursor
+from kit.releases import LEVEL, LEVELS, VERSION_1_1, VERSION_1_2, older_programs, other_release, start_with
 
 
 def test_followers_cross_a_lossless_failover_and_ignore_the_old_site(sandbox):
@@ -204,3 +152,62 @@ def test_the_gateway_judges_each_cursor_by_itself(sandbox):
         check(len(page["changes"]) == 1 and page["next"] == cursor_at(node, 11), json.dumps(page))
     error = gateway.json("GET", "/changes?cursor=" + cursors[2], status=410)
     check((error["code"], error["forkId"]) == ("E_HISTORY", 10), "%r" % error)
+
+
+def empty_and_join(node, survivor, programs):
+    node.kill()
+    shutil.rmtree(node.data)
+    config = re.sub(r"(?m)^ +(expect|member) =.*\n", "", read_text(node.config))
+    write_file(node.config, re.sub(r"(?m)^node\n", 'node\n    join = "%s"\n' % survivor.places()["api"], config))
+    start_with(programs, [node])
+
+
+@pytest.mark.parametrize("release", [None, VERSION_1_2], ids=["this", "1.2"])
+def test_a_follower_takes_no_event_from_its_node_after_that_has_joined_another_history(sandbox, release):
+    """libzmq connects the SUB socket again by itself, and the emptied node applies the whole new log."""
+    programs = older_programs(release) if release else tool.BIN
+    old, new = two_sites(sandbox, programs, LEVELS.get(release, LEVEL))
+    new.stop()
+    followers = open_followers(sandbox, [old], 10)
+    take(followers, 0, ms=700)  # they subscribe
+    check_next(followers, 1, write(old, {"data": "discarded"}))
+    old.kill()
+    force(new, programs)
+    write_many(new, 3, "a")
+    new.stop()
+    empty_and_join(old, new, programs)
+    for driver in followers.values():
+        wait_for("a subscriber", lambda: any(connection.port == port_of(old.places()["stream"])
+                                             for connection in connections_of([driver.process.pid])))
+    start_with(programs, [new])
+    ask_until(old.places()["api"], "head", "head_is", min_id=13)
+    check_stopped(followers, 10)
+
+
+def test_fork_id_is_given_only_for_a_position_of_the_parent(sandbox):
+    node, saved = wait_level(one_node(sandbox)), sandbox.dir + "/backup"
+    gateway = Gateway(sandbox, [node])
+    write_many(node, 10, "a")
+    backup(node, saved)
+    lost = cursor_at(node, write(node, {"data": "lost"}))
+    restore_in_place(sandbox, node, saved)
+    write_many(node, 10, "a")
+    backup(node, saved + "2")
+    restore_in_place(sandbox, node, saved + "2")
+    drivers = open_followers(sandbox, [node], 0, cursor=lost)
+    for language, reply in take(drivers, 1).items():
+        for error in (reply, drivers[language].call("list", cursor=lost)):
+            check((error["name"], error["fork_id"]) == ("E_HISTORY", 0), "%s: %r" % (language, error))
+    for name in ("cursor", "before"):
+        error = gateway.json("GET", "/changes?%s=%s" % (name, lost), status=410)
+        check(error["code"] == "E_HISTORY" and "forkId" not in error, "%r" % error)
+
+
+def test_follow_says_that_it_has_crossed_a_fork(sandbox):
+    old, new = two_sites(sandbox)
+    cursor = cursor_at(old, 9)
+    old.kill()
+    new.stop()
+    force(new)
+    said = execute(CHANGEAGENT, "follow", "--cursor", cursor, "--count", "1", "-e", endpoints_of([new]), code=0).stderr
+    check("follower continues in a new history after change 9" in said, said)

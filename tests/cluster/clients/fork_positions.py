@@ -1,0 +1,161 @@
+"""A position that a named consumer stored before a restore or failover proves nothing, because its later reports may
+have been lost together with the changes that it had processed."""
+import json
+import os
+import shutil
+
+import pytest
+from kit.changes import write
+from kit.checkpoints import Maker
+from kit.commands import CHANGEAGENT, endpoints_of, execute
+from kit.consumers import consumer_rows, place, wait_position
+from kit.files import text_of
+from kit.forks import LANGUAGES, check_next, force, open_followers, take, two_sites
+from kit.gateway import Gateway
+from kit.harness import check, tool, wait_for
+from kit.metrics import scrape_until
+from kit.node_library import need_sqlite
+from kit.releases import LEVEL, LEVELS, VERSION_1_2, older_programs
+from kit.retention import trim_with_noise
+
+WARNING = "was stored before a restore or failover"
+
+
+def command(node, *words, **more):
+    return execute(CHANGEAGENT, *words, "-e", endpoints_of([node]), **more)
+
+
+def named_by_doctor(node):
+    findings = map(json.loads, command(node, "doctor", "-o", "json").stdout.splitlines())
+    return {name for finding in findings if finding.get("kind") == "consumer_before_fork"
+            for name in finding["text"].rpartition(": ")[2].split(", ")}
+
+
+def marked(node):
+    return {row["name"] for row in consumer_rows(node) if row.get("before_fork")}
+
+
+def start_consumers(sandbox, nodes, **options):
+    """Starts a consumer in each library, which has the name of its language."""
+    drivers = open_followers(sandbox, nodes, 0)
+    for language, driver in drivers.items():
+        driver.call("unfollow")
+        driver.call("follow", consumer=language, **options)
+    return drivers
+
+
+def stop(drivers):
+    for driver in drivers.values():
+        driver.call("ack")
+        driver.call("unfollow")
+
+
+def make_checkpoint(sandbox, node):
+    need_sqlite()
+    store = os.path.join(sandbox.dir, "store")
+    os.mkdir(store)
+    Maker(sandbox, [node], "maker", store).must("checkpoint_listed")
+    return store
+
+
+def warned(sandbox):
+    return {language for language in LANGUAGES if WARNING in text_of(os.path.join(sandbox.dir, language + ".log"))}
+
+
+def fail_over_sleeping_consumers(sandbox, **stored):
+    """Returns the survivor, at which each consumer has position 10, and which has a new change 11."""
+    old, new = two_sites(sandbox)
+    for language in LANGUAGES:
+        place(old, language, 10, **stored)
+    wait_position(new, LANGUAGES[-1], 10)
+    new.stop()
+    old.kill()
+    force(new)
+    write(new, {"key": "new", "data": "x"})
+    return new
+
+
+def test_a_consumer_that_resumes_warns_and_stays_named_until_it_is_accepted(sandbox):
+    node = fail_over_sleeping_consumers(sandbox)
+    check(named_by_doctor(node) == set(LANGUAGES), "doctor does not name the stopped consumers")
+    drivers = start_consumers(sandbox, [node])
+    check_next(drivers, 1, 11)
+    stop(drivers)
+    for language in LANGUAGES:
+        wait_position(node, language, 11)
+    check(warned(sandbox) == named_by_doctor(node) == set(LANGUAGES), "resuming has hidden the loss")
+    check("before a restore or failover" in command(node, "consumer", "list", code=0).stdout, "no remark")
+    scrape_until(Gateway(sandbox, [node]), "the metric", lambda metrics: sum(metrics.all("consumers_before_fork")) == 3)
+
+    command(node, "consumer", "set", "c", "--for", "1h", code=0)
+    node.kill()
+    node.start()
+    check(marked(node) == set(LANGUAGES), "a hold or a restart has cleared the mark")
+    command(node, "consumer", "set", "c", "--position", "5", code=0)
+    command(node, "consumer", "set", "python", "--accept-positions", code=0)
+    check(marked(node) == {"node"}, "a move and an acceptance each clear one mark")
+    command(node, "consumer", "set", "nobody", "--accept-positions", code=3)
+    command(node, "consumer", "set", "c", "--accept-positions", "--position", "1", code=2)
+    command(node, "consumer", "set", "--position", "1", code=2)
+
+
+def test_accepted_positions_stay_where_they_are_even_behind_a_trim(sandbox):
+    node = fail_over_sleeping_consumers(sandbox)
+    trim_with_noise(node, 10)
+    before = consumer_rows(node)
+    command(node, "consumer", "set", "--accept-positions", code=0)
+    check([dict(row, before_fork=True) for row in consumer_rows(node)] == before and not marked(node), repr(before))
+    drivers = start_consumers(sandbox, [node], tags=["late"], checkpoint=True)
+    check_next(drivers, 1, write(node, {"tags": ["late"], "data": "x"}))
+    check(not warned(sandbox) and not named_by_doctor(node), "a warning remains")
+
+
+@pytest.mark.parametrize("source", ["log", "checkpoint"])
+def test_a_consumer_of_the_state_is_reset(sandbox, source):
+    node = fail_over_sleeping_consumers(sandbox)
+    if source == "checkpoint":
+        make_checkpoint(sandbox, node)
+    drivers = start_consumers(sandbox, [node], checkpoint=True)
+    for language, reply in take(drivers, 1).items():
+        check(reply["rows"] == [{"reset": True}], "%s: %r" % (language, reply))
+    check(not consumer_rows(node), "a crash would resume with half of the state")
+    check_next(drivers, 11 if source == "log" else 2, 11)
+    stop(drivers)
+    for language in LANGUAGES:
+        wait_position(node, language, 11)
+    check(not marked(node) and not warned(sandbox), "a reset leaves no doubt")
+
+
+@pytest.mark.parametrize("obstacle", ["hold", "trim", "lost store"])
+def test_a_consumer_that_cannot_be_reset_resumes_with_a_warning(sandbox, obstacle):
+    node = fail_over_sleeping_consumers(sandbox, **({"hold_s": 3600} if obstacle == "hold" else {}))
+    if obstacle == "trim":
+        trim_with_noise(node, 10)
+    if obstacle == "lost store":
+        shutil.rmtree(make_checkpoint(sandbox, node))
+    drivers = start_consumers(sandbox, [node], tags=["a"], checkpoint=True)
+    last = write(node, {"tags": ["a"], "data": "x"})
+    for language, reply in take(drivers, 1).items():
+        check([row.get("id") for row in reply["rows"]] == [last], "%s: %r" % (language, reply))
+    check(warned(sandbox) == marked(node) == set(LANGUAGES), "%r %r" % (warned(sandbox), marked(node)))
+
+
+@pytest.mark.parametrize("release", [None, VERSION_1_2], ids=["this", "1.2"])
+def test_a_running_consumer_proves_its_position_without_a_new_change(sandbox, release):
+    """A node of 1.2.0 rejects the proof, and gets the report without it."""
+    programs = older_programs(release) if release else tool.BIN
+    old, new = two_sites(sandbox, programs, LEVELS.get(release, LEVEL))
+    drivers = start_consumers(sandbox, [old, new], checkpoint=True)
+    check_next(drivers, 11, 10)
+
+    def reported_after(ts):
+        check(not any(reply["rows"] or reply["result"] != "ok" for reply in take(drivers, 0, ms=100).values()), "rows")
+        return sum(row["position"] == 10 and row["acked"] > ts for row in consumer_rows(new)) == len(LANGUAGES)
+    wait_for("the positions", lambda: reported_after(0))
+    last_report = max(row["acked"] for row in consumer_rows(new))
+    new.stop()
+    old.kill()
+    force(new, programs)
+    wait_for("the proofs", lambda: reported_after(last_report))
+    check(not marked(new) and not named_by_doctor(new) and not warned(sandbox), repr(consumer_rows(new)))
+    check_next(drivers, 1, write(new, {"data": "next"}))
