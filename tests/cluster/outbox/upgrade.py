@@ -1,0 +1,119 @@
+"""What the relay of an earlier release has stored in PostgreSQL and in the cluster is taken over by this release."""
+import os
+import unittest.mock
+
+import pytest
+from kit.backups import backup, restore_in_place
+from kit.harness import Sandbox, ask_until, check, tool, wait_for, wait_leader
+from kit.nodes import wait_level
+from kit.outbox import RELAY, Postgres, Relay, Session, arrived, check_arrived, schema_of
+from kit.releases import LEVEL, LEVELS, VERSION_1_2, each_release, older_node, older_programs
+from kit.validators import Validator, set_validator
+
+PARK = "--on-rejection", "park"
+PRICE = "INSERT INTO changeagent.outbox (key, data) VALUES ('%s', '{\"eur\":%d}');"  # the validator rejects 0
+STORED = """
+SELECT xid, id, type, key, delete, tags, headers, ctype, data, data_bytes FROM changeagent.outbox ORDER BY id;
+SELECT txid, born, ids, unfinished, sent, lost FROM changeagent.relay;
+SELECT xid, id, key, data, reason, rejected_at, superseded FROM changeagent.rejected ORDER BY id;"""
+
+
+def prices(*values: int) -> list[str]:
+    return ['{"eur":%d}' % value for value in values]
+
+
+def reports(node: tool.Node) -> dict[str, str]:
+    rows = ask_until(node.places()["api"], "consumer_page", "consumer_page_is").get("consumers", [])
+    return {row["name"]: row.get("failure") for row in rows}
+
+
+def wait_report(node: tool.Node, text: str) -> None:
+    """The report keeps its name, and there is no second one."""
+    wait_for("the report %r" % text, lambda: reports(node) == ({"outbox.shop": text} if text else {}), every=0.1)
+
+
+def send(shop: Postgres, *statements: str) -> None:
+    shop.sql("".join(statements))
+    shop.wait_empty()
+
+
+def upgrade_schema(shop: Postgres) -> None:
+    before = shop.sql(STORED)
+    shop.sql(schema_of(RELAY))
+    check(shop.sql(STORED) == before, "--schema has changed %r to %r" % (before, shop.sql(STORED)))
+
+
+def leave_put_unfinished(sandbox: Sandbox, shop: Postgres, node: tool.Node, relay: Relay) -> None:
+    """The relay is killed when a row has reached the log, but has not left the outbox."""
+    relay.kill()
+    shop.sql(PRICE % ("noted", 4))
+    reader = Session(sandbox, shop.place())
+    reader.sql("BEGIN; SELECT FROM changeagent.outbox FOR SHARE")
+    relay.start()
+    wait_for("the put", lambda: prices(4)[0] in arrived(node))
+    relay.kill()
+    reader.sql("COMMIT")
+    check(shop.sql("SELECT ids = ARRAY(SELECT id FROM changeagent.outbox) FROM changeagent.relay") == "t",
+          "no put is under way: %s" % shop.sql(STORED))
+
+
+@each_release(VERSION_1_2)
+@pytest.mark.parametrize("first", ["schema", "relay"])
+def test_waiting_parked_and_lost_rows_survive_the_upgrade(sandbox: Sandbox, release: str, first: str) -> None:
+    programs, saved = older_programs(release), sandbox.dir + "/backup"
+    earlier = os.path.join(programs, "changeagent-outbox")
+    node = wait_level(older_node(sandbox, release), LEVELS[release])
+    set_validator(node, url=Validator().url, prefix="")
+    with Postgres(schema=earlier) as shop:
+        relay = Relay(sandbox, shop, [node], "earlier", argv=[earlier, *PARK])
+        send(shop, PRICE % ("kept", 1), PRICE % ("parked", 0), PRICE % ("replaced", 0))
+        backup(node, saved)
+        send(shop, PRICE % ("lost", 2))
+        relay.kill()
+        with unittest.mock.patch("kit.backups.CHANGEAGENTD", os.path.join(programs, "changeagentd")):
+            restore_in_place(sandbox, node, saved)
+        relay.start()
+        send(shop, PRICE % ("after", 3))
+        report = "rows after change 1 may be lost; parked rows: 2"
+        wait_report(node, report)
+        leave_put_unfinished(sandbox, shop, node, relay)
+        shop.sql("BEGIN;" + PRICE % ("waits", 5) + PRICE % ("replaced", 6) + "COMMIT;")
+        shop.sql("BEGIN;" + PRICE % ("with", 8) + PRICE % ("rejected", 0) + "COMMIT;")
+
+        node.restart()
+        wait_level(wait_leader([node]), LEVEL)
+        wait_report(node, report)
+        if first == "schema":
+            upgrade_schema(shop)
+        relay = Relay(sandbox, shop, [node], argv=[RELAY, *PARK])
+        shop.wait_empty()
+        relay.kill()
+        relay.start()  # it reports when it starts, and otherwise only every 10 s
+        wait_report(node, "rows after change 1 may be lost; parked rows: 3")
+        if first == "relay":
+            upgrade_schema(shop)
+        send(shop, PRICE % ("last", 7))
+        check_arrived(node, prices(1, 3, 4, 5, 6, 7))
+        parked = shop.sql("SELECT key, superseded FROM changeagent.rejected ORDER BY id").split()
+        check(parked == ["parked|f", "replaced|t", "with|f", "rejected|f"], "the parked rows are %r" % parked)
+
+        relay.kill()
+        shop.sql("DELETE FROM changeagent.rejected; UPDATE changeagent.relay SET lost = NULL")
+        relay.start()
+        wait_report(node, "")
+
+
+@each_release(VERSION_1_2)
+def test_the_cursor_of_an_earlier_relay_reveals_a_loss(sandbox: Sandbox, release: str) -> None:
+    earlier, saved = os.path.join(older_programs(release), "changeagent-outbox"), sandbox.dir + "/backup"
+    node = wait_level(older_node(sandbox, release), LEVELS[release])
+    with Postgres(schema=earlier) as shop:
+        relay = Relay(sandbox, shop, [node], "earlier", argv=[earlier])
+        send(shop, PRICE % ("kept", 1))
+        backup(node, saved)
+        send(shop, PRICE % ("lost", 2))
+        relay.kill()
+        restore_in_place(sandbox, node, saved)
+        upgrade_schema(shop)
+        Relay(sandbox, shop, [node])
+        wait_report(node, "rows after change 1 may be lost")
