@@ -47,6 +47,12 @@ def read_state(api, writes):
     return as_json(state)
 
 
+def read_fork(api):
+    """Where the history has left its parent. A restore changes this, so it is not part of read_state()."""
+    head = ask_until(api, "head", "head_is")
+    return {name: head[name] for name in ("parent", "fork_id", "fork_committed")}
+
+
 def read_past(api, points):
     """Returns the keys under app/ at each of these ids."""
     return as_json({point: ask_until(api, "scan_at", "scan_at_is", prefix="app/", id=int(point))["changes"]

@@ -17,7 +17,7 @@ from kit.harness import (PATIENCE_S, ask_until, check, dump, has_long_form, log_
                          wait_for, wait_leader)
 from kit.members import empty_cluster, make_node, members
 from kit.nodes import counter
-from kit.stored_state import check_contains, read_past, read_state
+from kit.stored_state import check_contains, read_fork, read_past, read_state
 
 
 def check_state(node, record):
@@ -47,6 +47,8 @@ def test_the_files_of_every_release_open(sandbox):
             check_state(node, wanted)
         else:
             check(len(dump(node)) == wanted["last_id"], "%s: not every change can be read" % archive)
+        if "fork" in wanted:
+            check_contains(read_fork(node.places()["api"]), wanted["fork"], "fork")
         settings = ask_until(node.places()["api"], "settings", "settings_are")["settings"]
         del wanted["settings"]["cluster.feature_level"]  # it rises by itself
         check(wanted["settings"].items() <= settings.items(), "%s: %r" % (archive, settings))
