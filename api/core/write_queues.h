@@ -28,7 +28,8 @@ struct queued_write {
     bool inherits;   /* the write needs a lookup, as a deletion without tags does */
     /* The write is unordered, and needs a lookup only to keep its keys private (private_mark.h). */
     bool needs_no_order;
-    bool is_retry; /* the client has sent this write before */
+    bool is_retry;   /* the client has sent this write before */
+    bool is_resumed; /* it is among the retries that start its round (deletions.c) */
     /* The write was created (`born`) before a write that precedes it in the queue. This happens
      * when a client resends a write that it had saved. */
     bool is_old;

@@ -52,9 +52,10 @@ static void release_first(struct api *api, struct write_queue *queue)
     writes_propose(api, write);
 }
 
-/* ---- the side queue -------------------------------------------------------------------------- */
+enum key_choice { KEYS_ALL, KEYS_DELETED };
 
-static void add_keys(struct string_table *keys, const struct queued_write *queued)
+static void add_keys(struct string_table *keys, const struct queued_write *queued,
+                     enum key_choice choice)
 {
     const struct entry entry = entry_of(queued);
     struct change_walk walk;
@@ -63,20 +64,15 @@ static void add_keys(struct string_table *keys, const struct queued_write *queue
         return;
     change_walk_begin(&walk, entry.body);
     while (change_walk_next(&walk, &change))
-        if (change.key.size > 0)
+        if (change.key.size > 0 && (choice == KEYS_ALL || change.removes))
             (void)string_table_add(keys, change.key);
 }
 
-/* Returns true if the write belongs in the side queue: it needs a validator, or touches one of
- * `keys`, the keys of the writes in the side queue. */
-static bool belongs_aside(const struct api *api, const struct queued_write *queued,
-                          const struct string_table *keys)
+static bool touches_any(const struct queued_write *queued, const struct string_table *keys)
 {
     const struct entry entry = entry_of(queued);
     struct change_walk walk;
     struct change change;
-    if (queued->is_validated || writes_concerns_validator(api, &entry))
-        return true;
     if (entry.kind != ENTRY_DATA || keys->count == 0)
         return false;
     change_walk_begin(&walk, entry.body);
@@ -84,6 +80,18 @@ static bool belongs_aside(const struct api *api, const struct queued_write *queu
         if (change.key.size > 0 && string_table_find(keys, change.key) != STRING_TABLE_NONE)
             return true;
     return false;
+}
+
+/* ---- the side queue -------------------------------------------------------------------------- */
+
+/* Returns true if the write belongs in the side queue: it needs a validator, or touches one of
+ * `keys`, the keys of the writes in the side queue. */
+static bool belongs_aside(const struct api *api, const struct queued_write *queued,
+                          const struct string_table *keys)
+{
+    const struct entry entry = entry_of(queued);
+    return queued->is_validated || writes_concerns_validator(api, &entry) ||
+           touches_any(queued, keys);
 }
 
 /* Returns true if the first write of a main queue can be proposed directly, without a round. This
@@ -108,10 +116,10 @@ static uint32_t set_aside(struct api *api, struct write_queue *queue)
     memcpy(keys.key, api->fingerprint_key, sizeof keys.key);
     const struct queued_write *at = queue->side != NULL ? queue->side->first : NULL;
     for (; at != NULL; at = at->next)
-        add_keys(&keys, at);
+        add_keys(&keys, at, KEYS_ALL);
     while (queue->first != NULL) {
         if (belongs_aside(api, queue->first, &keys)) {
-            add_keys(&keys, queue->first);
+            add_keys(&keys, queue->first, KEYS_ALL);
             write_queues_set_aside(&api->write_queues, queue);
         } else if (needs_no_round(api, queue)) {
             release_first(api, queue);
@@ -199,11 +207,13 @@ enum chain_step { CHAIN_NAME, CHAIN_SKIP, CHAIN_WAIT };
  * at a time. So if `queued` has no deadline, it skips `before` and may overtake it. If `queued` has
  * a deadline, `before` becomes its predecessor, but is skipped in two cases: the deadline of
  * `before` had already passed on arrival, or the queue contains a write that relies on the proof
- * described above (a deletion without tags, or a put without a deadline). */
+ * described above (a deletion without tags, or a put without a deadline).
+ *
+ * If `queued` is resumed (see send_round), no earlier write counts as resent. */
 static enum chain_step step_to(const struct queued_write *before, const struct queued_write *queued)
 {
     const struct pending_write *earlier = before->write;
-    bool is_repeated = before->is_retry || before->is_old;
+    bool is_repeated = (before->is_retry || before->is_old) && !queued->is_resumed;
     bool follows_timed_put = earlier->deadline_ms != 0 && !is_repeated && !earlier->inherits_tags &&
                              !queued->write->inherits_tags;
     bool has_deletion = queued->queue->deleting > 0;
@@ -259,14 +269,28 @@ static bool send_next(struct api *api, struct queued_write *queued, struct key_t
 }
 
 /* Proposes the writes of a round. Stops if proposals take too much memory; a timer then restarts
- * the round. */
+ * the round.
+ *
+ * A client that has lost its node resends all its writes in flight, and a round for each would take
+ * too long. So the retries at the start of a round are *resumed*: they are chained like new writes.
+ * If one of them was applied earlier, those after it can overtake a stale retry, which that write
+ * has overtaken already. A deletion would then remove a later put, so the resumed writes end at the
+ * first one that touches a deleted key. */
 static void send_round(struct api *api, struct write_queue *queue, struct key_tags *known)
 {
+    SCOPED(string_table) deleted = {0};
     struct queued_write *queued = queue->first;
-    for (uint32_t i = 0; i < queue->round; i++, queued = queued->next)
+    bool is_resumed = true;
+    memcpy(deleted.key, api->fingerprint_key, sizeof deleted.key);
+    for (uint32_t i = 0; i < queue->round; i++, queued = queued->next) {
+        is_resumed = is_resumed && queued->is_retry && !touches_any(queued, &deleted);
+        queued->is_resumed = is_resumed;
+        if (is_resumed)
+            add_keys(&deleted, queued, KEYS_DELETED);
         if (api->write_queues.proposal_bytes > PENDING_WRITES_BYTES_MAX ||
             !send_next(api, queued, known))
             break;
+    }
     queue->window =
         queue->window < WRITE_QUEUE_WINDOW_MAX / 2 ? queue->window * 2 : WRITE_QUEUE_WINDOW_MAX;
 }
