@@ -130,6 +130,18 @@ class Play:
             self.wait(2 * self.rtt_ms)
 
 
+# ---- the limit of requests in flight ----
+
+def test_retries_are_sent_although_no_new_request_may_be(driver: Driver) -> None:
+    play, most = Play(driver), 4096
+    for _ in range(most + 1):
+        driver("start", "put", play.now)
+    play.step()
+    assert len(play.sent) == most
+    play.cut()
+    assert [put["attempt"] for put in play.sent[most:]] == [2] * most
+
+
 # ---- time limits ----
 
 def test_a_reply_that_moves_is_awaited_and_so_are_those_behind_it(driver: Driver) -> None:

@@ -180,7 +180,8 @@ export class Client {
         else reject(request.error);
       };
       this.engine.start(request, nowMs());
-      if (this.engine.waiting >= SEND_AT) this.sockets.step();
+      // A longer queue could not be sent. Another step for each further request would take quadratic time.
+      if (this.engine.waiting === SEND_AT) this.sockets.step();
       else this.work();
     });
   }
