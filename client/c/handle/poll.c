@@ -237,8 +237,19 @@ static void tick(struct ca *ca)
 
 /* ---- polling --------------------------------------------------------------------------------- */
 
+/* The descriptor of a ZeroMQ socket stays readable until the socket is used. A follower that does
+ * not read its stream for now would therefore keep ca_fd readable. */
+static void clear_unread_streams(struct ca *ca)
+{
+    for (struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next)
+        if (follow->slot != CLIENT_ANY &&
+            (follow->core.state == FOLLOW_CATCHING_UP || follow->is_held_back))
+            (void)sub_socket_readable(&follow->socket);
+}
+
 static uint32_t run_once(struct ca *ca)
 {
+    clear_unread_streams(ca);
     uint32_t found = requests_receive(ca);
     tick(ca);
     found += requests_send(ca);
