@@ -272,6 +272,14 @@ static void update_private_keys(struct private_keys *keys, const struct message_
     keys->is_complete = feed->has_all_private_keys;
 }
 
+/* The clients are also sent if only a holder or a rule has changed. */
+static bool may_change_permissions(const struct node_state *state, const struct message_feed *feed)
+{
+    return feed->revocations_changed ||
+           (feed->lists_changed &&
+            !span_equal(feed->clients, table_save(&clients_table, &state->clients)));
+}
+
 enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct api *api = owner;
@@ -287,8 +295,7 @@ enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct messag
     else
         value_cache_clear(&api->value_cache);
     update_private_keys(&api->private_keys, &message->feed);
-    api->tenant_stream.is_suspended =
-        message->feed.lists_changed || message->feed.revocations_changed;
+    api->tenant_stream.is_suspended = may_change_permissions(&api->state, &message->feed);
     while (effect_next(&rest, &effect)) {
         key_reads_on_effect(api, &effect);
         note_effect(&api->state, &effect);

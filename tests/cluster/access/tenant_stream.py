@@ -1,4 +1,5 @@
 """Tenants subscribe with a stock SUB socket at the keyed request endpoint."""
+import os
 import resource
 
 import msgpack
@@ -7,7 +8,7 @@ from kit.changes import write
 from kit.clocks import set_clock
 from kit.commands import cli
 from kit.credentials import Client, sign, start_keyed_nodes
-from kit.harness import check, context, status, wait_for, wait_leader
+from kit.harness import ask_until, check, context, status, wait_for, wait_leader
 from kit.shell import same
 from kit.slow_fleet import API_MB_MAX, api_peak_mb
 
@@ -104,6 +105,25 @@ def test_a_new_certificate_a_revocation_and_an_expiry_apply_to_open_subscription
     for each in old, new, expiring:
         each.set("h", True)
         same(each.next()["topic"], "h")
+
+
+def test_a_holder_that_moves_costs_a_tenant_no_event(sandbox):
+    node, acme = start(sandbox)
+    acme.ask("head")
+    (subscriber := Subscriber(node, acme, "tacme")).expect("progress")
+    with context.socket(zmq.DEALER) as writer:  # it does not wait for replies, so the puts are applied together
+        writer.connect(node.places()["api"])
+        born = ask_until(node.places()["api"], "hello", "hello_is")["born"]
+        for number in range(1, 51):
+            for body, more in ({"changes": [{"tags": ["acme"]}]}, {}), (
+                    {"name": "archive", "from": number, "for_s": 60}, {"holder": True}):
+                writer.send(msgpack.packb({"verb": "put", "txid": os.urandom(16), "born": born,
+                                           "body": msgpack.packb(body), **more}))
+        for _ in range(100):
+            same(msgpack.unpackb(writer.recv_multipart()[-1])["verb"], "put_done")
+    tagged(node, "acme")
+    for number in range(1, 52):
+        subscriber.expect("event", id=number)
 
 
 def test_a_removed_node_tells_its_subscribers(sandbox):

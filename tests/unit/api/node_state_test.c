@@ -9,10 +9,13 @@
 
 static struct api tested;
 static struct node_state seen;
+static struct clients one_client = {.at = {{.name = "a", .key = {1}}}, .count = 1};
+static bool was_suspended;
 
 void writes_on_effect(struct api *api, const struct effect *effect)
 {
     seen = api->state;
+    was_suspended = api->tenant_stream.is_suspended;
 }
 
 /* clang-format off */
@@ -37,7 +40,7 @@ void writes_request_outcomes(struct api *api) {}
 /* clang-format on */
 
 /* Handles a feed with the put of change 5 at log index 8, which is not the last entry applied. */
-static void feed_one_put(void)
+static void feed_one_put(struct message_feed tables)
 {
     static const uint8_t hash[HASH_SIZE] = {1}, cluster[CLUSTER_ID_SIZE] = {2};
     uint8_t settings[SETTINGS_COUNT * 8];
@@ -48,6 +51,7 @@ static void feed_one_put(void)
     effect_encode(&put, &effects);
     settings_save(&settings_default, settings);
     tested.state = (struct node_state){.applied_index = 7, .history = 1, .first_id = 1};
+    tested.state.clients = one_client;
     const struct message message = {.type = MESSAGE_FEED,
                                     .feed = {.applied_index = 9,
                                              .ts = 90,
@@ -58,6 +62,9 @@ static void feed_one_put(void)
                                              .parent = 1,
                                              .fork_id = 4,
                                              .effects = bytes_span(&effects),
+                                             .lists_changed = tables.lists_changed,
+                                             .clients = tables.clients,
+                                             .revocations_changed = tables.revocations_changed,
                                              .settings = SPAN(settings, sizeof settings)}};
     CHECK(node_state_on_feed(&tested, 0, &message) == ERR_NONE);
 }
@@ -65,16 +72,35 @@ static void feed_one_put(void)
 /* With a lower index, a busy storage looks for the hash before it has the change. */
 TEST(the_hash_for_an_abort_is_read_at_the_index_of_the_feed)
 {
-    feed_one_put();
+    feed_one_put((struct message_feed){0});
     CHECK(seen.last_id == 5 && seen.applied_index == 9);
 }
 
 TEST(a_reply_has_the_history_and_the_time_of_the_feed)
 {
-    feed_one_put();
+    feed_one_put((struct message_feed){0});
     CHECK(seen.founded && seen.history == 2 && seen.fork_id == 4);
     CHECK(seen.ts == 90 && seen.outcome_floor == 30 && seen.first_id == 3);
     CHECK(tested.state.ts == 90 && tested.state.hash[0] == 1);
+}
+
+static bool is_suspended_by(struct message_feed tables)
+{
+    feed_one_put(tables);
+    return was_suspended;
+}
+
+TEST(events_for_tenants_are_suspended_only_if_permissions_may_have_changed)
+{
+    static struct clients other = {.at = {{.name = "a", .key = {2}}}, .count = 1};
+    struct message_feed lists = {.lists_changed = true};
+    CHECK(!is_suspended_by((struct message_feed){0}));
+    CHECK(is_suspended_by((struct message_feed){.revocations_changed = true}));
+    CHECK(is_suspended_by(lists)); /* the client is removed */
+    lists.clients = table_save(&clients_table, &other);
+    CHECK(is_suspended_by(lists));
+    lists.clients = table_save(&clients_table, &one_client);
+    CHECK(!is_suspended_by(lists));
 }
 
 static bool is_stale_after(uint64_t leader, uint64_t leader_commit, uint64_t applied_index)
