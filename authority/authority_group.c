@@ -201,20 +201,26 @@ static void sign_new_name(struct folder *folder, uint64_t until_s, struct group_
     folder->new_today++;
 }
 
-/* If the request has a certificate that may be adopted, reads it into `shown`, which borrows from
- * `body`, completes the facts as if it were on record, and returns true. Nothing is adopted while
- * the authority is replaced, because the reason may be that a thief can sign with the old one. */
-static bool adopt(const struct folder *folder, const struct group_request *request,
-                  struct bytes *body, struct certificate *shown, struct signer_facts *facts)
+/* Returns true if the request has a certificate that this authority has signed, and reads it into
+ * `shown`, which borrows from `body`. None counts while the authority is replaced, because the
+ * reason may be that a thief can sign with the old one. */
+static bool read_shown(const struct folder *folder, const struct group_request *request,
+                       struct bytes *body, struct certificate *shown)
 {
     struct authorities trusted = {.count = 1};
     struct span text = bytes_span(&request->content.certificate);
     const char *reason;
     memcpy(trusted.at[0], folder->own.keys.public_key, SIGNING_KEY_SIZE);
-    if (request->is_malformed || folder->signing.also != NULL ||
-        certificate_verify(text, &trusted, body, &reason) != ERR_NONE ||
-        certificate_read(bytes_span(body), shown, &reason) != ERR_NONE ||
-        !signer_rules_adopts(facts, shown) || is_taken(folder, shown->name))
+    return !request->is_malformed && folder->signing.also == NULL &&
+           certificate_verify(text, &trusted, body, &reason) == ERR_NONE &&
+           certificate_read(bytes_span(body), shown, &reason) == ERR_NONE;
+}
+
+/* If `shown` may be adopted, completes the facts as if it were on record, and returns true. */
+static bool adopt(const struct folder *folder, const struct group_request *request,
+                  const struct certificate *shown, struct signer_facts *facts)
+{
+    if (!signer_rules_adopts(facts, shown) || is_taken(folder, shown->name))
         return false;
     facts->holder.kind = SIGNER_KIND_MACHINE;
     facts->holder.name = shown->name;
@@ -253,7 +259,12 @@ static void answer(struct folder *folder, struct group_request *request)
                                  .is_day_full = folder->new_today >= group->per_day};
     facts.is_up_to_date =
         facts.holder.kind == SIGNER_KIND_MACHINE && is_up_to_date(folder, &facts.holder, &file);
-    bool is_adopted = adopt(folder, request, &body, &shown, &facts);
+    bool has_shown = read_shown(folder, request, &body, &shown);
+    bool is_adopted = has_shown && adopt(folder, request, &shown, &facts);
+    if (has_shown && signer_rules_lost_renewal(&facts, &shown)) {
+        facts.holder.until_s = shown.until;
+        facts.is_up_to_date = false;
+    }
     const struct signer_decision decision = signer_rules_decide(&facts);
     switch (decision.step) {
     case SIGNER_STEP_REFUSE:

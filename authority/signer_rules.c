@@ -94,6 +94,12 @@ bool signer_rules_adopts(const struct signer_facts *facts, const struct certific
            memcmp(shown->key, facts->request->key, KEY_SIZE) == 0;
 }
 
+bool signer_rules_lost_renewal(const struct signer_facts *facts, const struct certificate *shown)
+{
+    return shown->until > facts->holder.until_s && span_equal(shown->name, facts->holder.name) &&
+           memcmp(shown->key, facts->holder.key, KEY_SIZE) == 0;
+}
+
 /* A renewed certificate always expires later than the previous certificate, even if --for has been
  * reduced, because clients and nodes prefer the certificate that expires last. */
 struct signer_decision signer_rules_decide(const struct signer_facts *facts)

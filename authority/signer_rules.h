@@ -64,6 +64,10 @@ enum signer_kind signer_rules_kind(struct span group, const struct certificate *
  * because `authority revoke` could then succeed and miss a ticket that works afterwards. */
 bool signer_rules_adopts(const struct signer_facts *facts, const struct certificate *shown);
 
+/* Returns true if `shown` is a renewal of the holder's certificate that a restore has lost. The
+ * caller checks its signature. */
+bool signer_rules_lost_renewal(const struct signer_facts *facts, const struct certificate *shown);
+
 struct signer_decision signer_rules_decide(const struct signer_facts *facts);
 
 /* Returns true if the authority may remove all records of `holder`. */
