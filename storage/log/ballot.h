@@ -44,7 +44,7 @@ MUST_USE enum err ballot_set_newest(struct ballot *ballot, const char *newest);
 MUST_USE enum err ballot_install(struct ballot *ballot, uint64_t generation, const char *newest);
 
 /* Marks the directory as damaged: a new incarnation without a vote, at least in this term. `reason`
- * stays until the node is admitted again. `newest` is the newest segment that recovery kept. */
+ * stays even if the node is admitted again. `newest` is the newest segment that recovery kept. */
 MUST_USE enum err ballot_mark_damaged(struct ballot *ballot, const char *reason,
                                       uint64_t incarnation, uint64_t term, const char *newest);
 

@@ -70,7 +70,7 @@ static void print_log(const struct new_history *new_history)
                " entries that may or may not have reached a majority; all of them "
                "are kept\n",
                journal->last_index - mark->index);
-    if (new_history->recovery.found.damage != NULL)
+    if (new_history->recovery.found.damage != NULL && !new_history->is_member)
         printf("DAMAGED: %s. Everything after the damage is lost\n",
                new_history->recovery.found.damage);
 }

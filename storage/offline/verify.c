@@ -5,6 +5,7 @@
 #include "common/service.h"
 #include "common/text.h"
 #include "protocol/log/cursor.h"
+#include "protocol/log/members.h"
 #include "storage/file/file_digest.h"
 #include "storage/file/generation.h"
 #include "storage/file/wal_scan.h"
@@ -107,6 +108,19 @@ static void apply_record(struct verify *verify, const char *file, struct span re
     verify_state_mark(verify);
 }
 
+/* Corruption gives a node a new incarnation, so a configuration with it has admitted the node
+ * again. */
+static void note_admission(struct verify *verify, struct span record)
+{
+    struct entry entry;
+    struct members members;
+    if (entry_kind_of(record) != ENTRY_CONFIG || entry_decode(record, &entry) != ERR_NONE ||
+        members_decode(entry.body, &members) != ERR_NONE)
+        return;
+    for (uint32_t i = 0; i < members.count; i++)
+        verify->is_admitted |= members.at[i].incarnation == verify->ballot.incarnation;
+}
+
 static void take_record(struct verify *verify, const char *file, struct span record)
 {
     uint64_t index = entry_index_of(record), term = entry_term_of(record);
@@ -126,6 +140,7 @@ static void take_record(struct verify *verify, const char *file, struct span rec
     verify->last_index = index;
     verify->has_hash = true;
     memcpy(verify->log_hash, entry_hash_of(record), HASH_SIZE);
+    note_admission(verify, record);
     if (verify->exact)
         apply_record(verify, file, record);
 }
@@ -261,6 +276,8 @@ static void check_base(struct verify *verify, const char *file, struct segment *
     if (segment->first <= 1)
         return;
     enum err err = segment_read_base(segment, &base);
+    for (struct span rest = bytes_span(&base.configs), record; entry_next(&rest, &record);)
+        note_admission(verify, record);
     if (err != ERR_NONE)
         verify_report_damage(verify, file, err,
                              "it does not record which state it continues from: %s", err_name(err));
@@ -513,9 +530,6 @@ static void open_ballot(struct verify *verify)
     verify->has_ballot = err == ERR_NONE;
     if (err != ERR_NONE)
         verify_report_damage(verify, path, err, "it cannot be read: %s", err_name(err));
-    else if (!ballot_may_vote(&verify->ballot))
-        verify_report_damage(verify, path, ERR_CORRUPT, "the node no longer votes: %s",
-                             verify->ballot.damage);
     else
         printf("ok   %s: term %" PRIu64 ", newest segment %s\n", path, verify->ballot.term,
                verify->ballot.newest);
@@ -541,6 +555,9 @@ static void check_ballot(struct verify *verify)
     uint64_t copy;
     if (!verify->has_ballot)
         return;
+    if (!ballot_may_vote(&verify->ballot) && !verify->is_admitted)
+        verify_report_damage(verify, "ballot.db", ERR_CORRUPT, "the node no longer votes: %s",
+                             verify->ballot.damage);
     if (verify->ballot.term < verify->last_term)
         verify_report_damage(verify, "ballot.db", ERR_CORRUPT,
                              "its term %" PRIu64 " is below that of the log, %" PRIu64,

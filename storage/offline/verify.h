@@ -31,6 +31,7 @@ struct verify {
     bool exact;        /* `apply` has taken every entry from 1 on */
     bool has_hash;     /* `log_hash` is that of last_index */
     bool mark_checked; /* `apply` has passed the applied index of state.db */
+    bool is_admitted;  /* a configuration has the incarnation of the ballot */
     uint64_t first_index, last_index, last_term;
     uint8_t log_hash[HASH_SIZE];
     struct segment_index index; /* of the current segment, built from the log */

@@ -4,6 +4,7 @@ import re
 import shutil
 import subprocess
 
+from kit.commands import CHANGEAGENT, CORRUPT, execute
 from kit.harness import (PATIENCE_S, SILENT_S, Skipped, check, has_long_form, leads, log_of, long_only, must_stay,
                          probe_status, put_until_done, status, tool, wait_for, wait_leader)
 from kit.members import wait_voters
@@ -105,6 +106,7 @@ def test_a_copied_directory_does_not_vote(sandbox):
     put_until_done(third.places()["api"], "the other two go on")
     check(outside(copied), "it came in by itself")
     copied.stop()  # what an operator does then
+    check("no longer votes" in execute(CHANGEAGENT, "verify", copied.data, code=CORRUPT).stdout, "another fault")
     cluster.write_config(copied, cluster.members(), {"node": {"name": copied.name, "data": copied.data,
                                                               "join": third.places()["api"]}})
     copied.start()
@@ -113,6 +115,10 @@ def test_a_copied_directory_does_not_vote(sandbox):
     cluster.nodes[0].kill()  # now its vote is needed
     wait_leader([copied, third])
     put_until_done(copied.places()["api"], "the third one may go")
+    copied.stop()
+    execute(CHANGEAGENT, "verify", copied.data, code=0)
+    said = execute(CHANGEAGENT, "node", "force-new-cluster", "--data", copied.data, input="no\n").stdout
+    check("members that are removed" in said and "DAMAGED" not in said, said)
 
 
 @long_only
