@@ -35,8 +35,8 @@ struct local_copy {
     sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about, *all_rows, *staged_rows;
     sqlite3_stmt *overlay, *mark_key; /* for overlay.h */
     /* Statements for the marker keys that show an unfinished large publish (see prefix_marker.h).
-     * `each_marker` returns the key and value of each marker that would exist after a commit. It
-     * may also return keys that are not markers. */
+     * `each_marker` returns the key, value and time of each marker that would exist after a commit,
+     * shortest key first. It may also return keys that are not markers. */
     sqlite3_stmt *each_marker, *put_marker, *drop_marker;
     sqlite3_stmt *find_value;
     struct bytes tags, headers, value;

@@ -1,5 +1,6 @@
 #include "delivery/sync/marker_hold.h"
 
+#include "client/operate.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
 #include "common/clock.h"
@@ -11,10 +12,26 @@
 
 enum { OVERDUE_MS = 60000 };
 
+/* Notes the first overdue marker of a longer prefix. Its age is taken from the log, so that
+ * `sync --once` knows it too. */
+static void note_partial(struct failure *partial, sqlite3_stmt *marker, struct ca *ca)
+{
+    struct span key = sqlite_file_column(marker, 0);
+    uint64_t age_ms =
+        sub_or_zero(ca_log_time(ca), (uint64_t)sqlite3_column_int64(marker, 2)) / 1000000;
+    if (partial->text[0] == '\0' && age_ms >= OVERDUE_MS &&
+        prefix_marker_decode(sqlite_file_column(marker, 1)).has_base)
+        failure_set(partial, ERR_TIMEOUT,
+                    "it has only a part of an overdue large publish; repeat the publish of %.*s or "
+                    "run `changeagent rollback --large` for it",
+                    (int)(key.size - strlen(PREFIX_MARKER_NAME)), (const char *)key.data);
+}
+
 /* Finds the marker with the lowest `base`. A marker is a key that exists while a large publish is
  * unfinished, and its `base` is the change id of the last complete state before that publish.
  * Markers without a base are ignored, because their writers have not changed any key yet. */
-static enum err find_marker(struct local_copy *copy, struct prefix_marker *oldest)
+static enum err find_marker(struct local_copy *copy, struct ca *ca, struct prefix_marker *oldest,
+                            struct failure *partial)
 {
     size_t own_size = strlen(copy->options.prefix) + strlen(PREFIX_MARKER_NAME);
     for (;;) {
@@ -23,8 +40,12 @@ static enum err find_marker(struct local_copy *copy, struct prefix_marker *oldes
         if (!has_row)
             return ERR_NONE;
         struct span key = sqlite_file_column(copy->each_marker, 0);
-        if (!prefix_marker_is_key(key) || (!copy->options.is_private && key.size != own_size))
+        if (!prefix_marker_is_key(key))
             continue;
+        if (!copy->options.is_private && key.size != own_size) {
+            note_partial(partial, copy->each_marker, ca);
+            continue;
+        }
         struct prefix_marker marker =
             prefix_marker_decode(sqlite_file_column(copy->each_marker, 1));
         if (!oldest->has_base || (marker.has_base && marker.base < oldest->base))
@@ -98,9 +119,12 @@ enum err marker_hold_check(struct marker_hold *hold, struct local_copy *copy, st
 {
     struct prefix_marker marker = {0};
     struct cursor base;
-    TRY(find_marker(copy, &marker));
+    struct failure partial = {0};
+    TRY(find_marker(copy, ca, &marker, &partial));
     if (!marker.has_base) {
-        *hold = (struct marker_hold){0};
+        if (partial.text[0] != '\0' && hold->partial.text[0] == '\0')
+            print_stderr("sync: warning: %s: %s", copy->options.path, partial.text);
+        *hold = (struct marker_hold){.partial = partial};
         return ERR_NONE;
     }
     if (hold->since_ms == 0)

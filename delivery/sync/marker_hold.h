@@ -18,6 +18,9 @@ struct marker_hold {
     /* True once `sync` has warned that it cannot read the state from before the publish. */
     bool has_warned;
     struct failure overdue; /* error message, set once the marker has existed for too long */
+    /* Set without a hold, while an SQLite file has a part of an overdue publish of a longer prefix.
+     */
+    struct failure partial;
 };
 
 /* Call this for each CA_WATCH_SYNCED event, before the commit. If `since_ms` is not 0 afterwards,

@@ -3,9 +3,11 @@ import hashlib
 import json
 import os
 
+from kit.clocks import set_clock, start_with_clock
+from kit.commands import check_exit, command_at
 from kit.files import text_of
 from kit.harness import check, long_only, wait_for
-from kit.keys import expect, node_and_model, trim, try_put
+from kit.keys import Model, expect, node_and_model, trim, try_put
 from kit.nodes import wait_level
 from kit.sync import PREFIX, Target, put_files
 
@@ -114,6 +116,27 @@ def test_sync_of_a_shorter_prefix_waits_for_a_marker_only_with_a_directory(sandb
     directory.once()
     database.once()
     check(directory.files() == {"sub/a": b"1"} and database.files()["sub/a"] == b"2", "the wrong states")
+
+
+def test_machines_names_an_sqlite_file_with_a_part_of_an_overdue_publish(sandbox):
+    node, model = sandbox.cluster(1, start=False).nodes[0], Model()
+    start_with_clock(node, 0)
+    wait_level(node)
+    running, once = (Target(sandbox, node, name, sqlite=True) for name in ("running", "once"))
+    base = put_files(model, node, {"eu/d/a": b"1"})
+    put_files(model, node, {"eu/d/" + MARKER: marker(base), "eu/" + MARKER: marker(base), "eu/d/a": b"2"})
+    once.once("--consumer", "once")
+    check_exit(node, "machines")
+    set_clock(node, 57)
+    last = put_files(model, node, {"us/" + MARKER: marker(base), "us/a": b"1"})
+    running.start("--consumer", "running")
+    wait_for("the report", lambda: command_at([node], "machines", "running")[0] == 1, every=0.2)
+    once.once("--consumer", "once")
+    said = check_exit(node, "machines", code=1)
+    check("2 edited" in said and said.count("app/eu/ ") == 2, said)
+    check_exit(node, "rollout", last, "--expect", 2, "--wait", "60s")
+    put_files(model, node, {"eu/d/" + MARKER: None, "eu/" + MARKER: None})
+    wait_for("the recovery", lambda: command_at([node], "machines", "running")[0] == 0, every=0.1)
 
 
 def test_sync_waits_if_the_base_of_a_marker_was_trimmed(sandbox):
