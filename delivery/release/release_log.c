@@ -127,11 +127,14 @@ enum ca_code release_log_next(struct release_log *log, struct release_record *re
         code = code == CA_OK ? read_previous(log, key, &row) : code;
         if (code != CA_OK || row == NULL)
             return code != CA_OK ? code : CA_AGAIN;
-        if (release_plan_decode(&record->plan, SPAN_OF(row->data)))
+        bool is_plan = release_plan_decode(&record->plan, SPAN_OF(row->data));
+        /* A trim keeps the plan that was current then, which find_beginning cannot list. */
+        if (is_plan && strcmp(record->plan.id, log->listed_id) != 0)
             break;
-        removed_id = row->id;
+        removed_id = is_plan ? 0 : row->id;
         removed_ns = row->ts;
     }
+    memcpy(log->listed_id, record->plan.id, sizeof log->listed_id);
     bool has_expired = removed_id != 0 && release_plan_is_open(&record->plan, record->plan.history);
     record->state = state_of(log, &record->plan, removed_id != 0);
     record->is_open = removed_id == 0 && release_plan_is_open(&record->plan, log->history);

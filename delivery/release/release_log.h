@@ -31,6 +31,7 @@ struct release_log {
     bool is_partial;
 
     uint64_t history, before;
+    char listed_id[RELEASE_ID_SIZE]; /* of the release that was returned last */
     struct ca_page *page;
     bool at_end;
     struct writer_cache writers;

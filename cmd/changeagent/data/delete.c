@@ -89,12 +89,15 @@ static void warn_of_parts(struct deletion *deletion, struct span key)
     SCOPED(bytes) index_key = {0};
     struct ca_page *index = NULL;
     struct span name = key;
-    if (split_file_parse_key(key, &name, NULL) == SPLIT_KEY_INDEX ||
-        (deletion->count == 1 &&
-         ca_get_key(deletion->ca, split_file_index_key(key, &index_key), &index) == CA_OK))
+    if (split_file_parse_key(key, &name, NULL) == SPLIT_KEY_INDEX)
         print_stderr("delete: warning: the parts of a large file remain; to delete them, use "
                      "--prefix %.*s//",
                      (int)name.size, (const char *)name.data);
+    else if (deletion->count == 1 &&
+             ca_get_key(deletion->ca, split_file_index_key(key, &index_key), &index) == CA_OK)
+        print_stderr("delete: warning: the large file was not deleted, because it is stored in "
+                     "parts under other keys; to delete it, use --prefix %.*s//",
+                     (int)key.size, (const char *)key.data);
     ca_page_close(index);
 }
 

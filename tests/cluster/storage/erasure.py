@@ -168,6 +168,15 @@ def test_the_files_of_an_abandoned_release_and_old_deletions_are_erased(sandbox:
     check(not marks_in(fleet.node.data), "the files of the release are still stored")
 
 
+def test_a_release_that_was_open_during_an_erasure_is_listed_once(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    fleet.publish(version("v2"), *staged(1), "--no-promote")
+    erase(fleet.node)
+    fleet.release("promote")
+    listed = fleet.run("release", "list", "app/", "-o", "ndjson").stdout.splitlines()
+    check(len(listed) == 1 and "promoted" in listed[0], listed)
+
+
 def test_an_abandoned_release_is_erased_whatever_its_prefix(sandbox: Sandbox) -> None:
     node, = leader_first(sandbox.cluster(1).nodes)
     prefixes, values = ("/", "/app/", "/body/", "/body/eu/", "a//b/"), Values()
@@ -180,8 +189,8 @@ def test_an_abandoned_release_is_erased_whatever_its_prefix(sandbox: Sandbox) ->
 def test_delete_warns_that_the_parts_of_a_large_file_remain(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, [])
     fleet.publish(version("v1") | {"a.key": os.urandom(1400000)}, "--large")
-    for key in "app/a.key", "app/a.key//index":
-        check("--prefix app/a.key//" in fleet.run("delete", key).stderr, "no warning for " + key)
+    for key, text in ("app/a.key", "was not deleted"), ("app/a.key//index", "remain"):
+        check_exit(fleet.node, "delete", key, says=[text, "--prefix app/a.key//"])
     check(not fleet.run("delete", "app/other").stderr, "a warning for a plain key")
 
 
