@@ -1,10 +1,12 @@
 #include "cmd/changeagent/admin/erase_readers.h"
 
+#include "client/private.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/args.h"
 #include "common/clock.h"
 #include "delivery/release/unfinished.h"
 #include "doctor/doctor_rules.h"
+#include "doctor/status_counter.h"
 #include "protocol/tables/table.h"
 
 #include <inttypes.h>
@@ -13,6 +15,7 @@ enum {
     READERS_WAIT_MS = 5000,
     FOLLOWERS_WAIT_MS = 15000, /* one whose tags are quiet moves its position only every 10 s */
     POLL_MS = 250,
+    STATUS_WAIT_MS = 2000,
 };
 
 struct readers {
@@ -145,6 +148,43 @@ static enum ca_code print_unfinished(struct ca *ca, const struct readers *reader
     return code;
 }
 
+static bool print_low_disk(const struct ca_status *status)
+{
+    bool is_low = status_counter(status, "storage", "disk_free_bytes") <
+                  status_counter(status, "storage", "disk_low_bytes");
+    if (is_low)
+        print_stderr("the disk of %s is low, so this member may lose the state at the boundary",
+                     status->name[0] != '\0' ? status->name : status->node);
+    return is_low;
+}
+
+/* Names the members whose disks are low, and adds them to *count. */
+static enum ca_code print_low_disks(struct ca *ca, uint32_t *count)
+{
+    struct ca_members members = {0};
+    bool is_checked[CA_MEMBERS_MAX] = {0};
+    enum ca_code code = ca_members(ca, NULL, 0, 0, 0, &members);
+    for (uint32_t slot = 0; code == CA_OK && node_reach_of(ca, slot) != NODE_ABSENT; slot++) {
+        struct ca_status status;
+        struct node_visit visit = node_visit_begin(ca, slot, STATUS_WAIT_MS);
+        bool is_member =
+            ca_status(ca, (int)slot, &status) == CA_OK && strcmp(status.role, "removed") != 0;
+        for (uint32_t i = 0; is_member && i < members.count; i++)
+            if (!is_checked[i] && strcmp(members.at[i].node, status.node) == 0) {
+                is_checked[i] = true;
+                *count += print_low_disk(&status);
+            }
+        ca_status_close(&status);
+        node_visit_end(ca, &visit);
+    }
+    for (uint32_t i = 0; i < members.count; i++)
+        if (!is_checked[i] && strcmp(members.at[i].role, "none") != 0)
+            print_stderr("warning: the disk of %s cannot be checked, because the member is down or "
+                         "is not among the endpoints",
+                         members.at[i].name[0] != '\0' ? members.at[i].name : members.at[i].peer);
+    return code;
+}
+
 static int refuse_if_needed(uint32_t count, bool is_forced)
 {
     if (count == 0 || is_forced)
@@ -182,7 +222,7 @@ int erase_readers_check_boundary(struct ca *ca, bool is_forced, const struct ca_
     if (boundary->id < max_u64(settings->first_id, 1))
         return EXIT_OK; /* these changes are trimmed already */
     if (!wait_for_readers(ca, &readers) || ca_rules(ca, &rules) != CA_OK ||
-        print_unfinished(ca, &readers, &count) != CA_OK)
+        print_unfinished(ca, &readers, &count) != CA_OK || print_low_disks(ca, &count) != CA_OK)
         return args_fail(ca_last_error(ca));
     if (min_age_s > boundary->age_s)
         print_stderr("retention.min_age_s keeps changes for %" PRIu64 " s", min_age_s);

@@ -13,8 +13,8 @@
 int erase_readers_check(struct ca *ca, bool is_forced, const struct ca_settings *settings);
 
 /* The same for an erasure up to the boundary. Because the operator can wait, every loss counts as a
- * conflict: also that of a consumer without a hold, of retention.min_age_s, and of an unfinished
- * large publish. */
+ * conflict: also that of a consumer without a hold, of retention.min_age_s, of an unfinished large
+ * publish, and of a member with a low disk. */
 int erase_readers_check_boundary(struct ca *ca, bool is_forced, const struct ca_settings *settings,
                                  const struct erase_boundary *boundary);
 

@@ -49,6 +49,8 @@ static const char *find_contradiction(const struct args *args)
     bool has_cursor = args->cursor != NULL && *args->cursor != '\0';
     if ((args->since > 0) + has_cursor + args->now > 1)
         return "give only one of --since, --cursor and --now";
+    if (args->oldest && (args->has_since || args->since_time != NULL || has_cursor || args->now))
+        return "give only one of --since, --since-time, --cursor, --oldest and --now";
     if (args->last > 0 && (args->limit > 0 || args->all))
         return "--last sets the number of changes, so it cannot be used with --limit or --all";
     return NULL;
@@ -105,6 +107,16 @@ static void set_next_page(struct ca_query *query, const struct ca_page_info *inf
     query->at_time = 0; /* the cursor has the position */
 }
 
+/* Moves the start of a query that has failed with CA_TRUNCATED to the oldest change. Returns false
+ * for a later page, because that would leave a gap in the output. */
+static bool skip_trimmed(const struct ca_error *error, struct ca_query *query)
+{
+    bool skips = query->cursor == NULL && error->first_id > query->since + 1;
+    if (skips)
+        query->since = error->first_id - 1;
+    return skips;
+}
+
 /* Prints all pages with --all, else the first that is not empty: a node may end a page before the
  * first match. */
 static enum ca_code list_pages(struct ca *ca, const struct args *args, struct ca_query query)
@@ -115,6 +127,10 @@ static enum ca_code list_pages(struct ca *ca, const struct args *args, struct ca
         struct ca_page_info info;
         struct ca_page *page;
         enum ca_code code = ca_list_keys(ca, &query, &filter, &page);
+        if (code == CA_TRUNCATED && args->oldest && query.before != NULL)
+            return CA_OK; /* reading backwards has reached the oldest change */
+        if (code == CA_TRUNCATED && args->oldest && skip_trimmed(ca_last_error(ca), &query))
+            continue;
         if (code != CA_OK)
             return code;
         ca_page_info(page, &info);
@@ -141,7 +157,11 @@ int verb_list(const struct args *args)
     if (args->latest && (args->has_until || args->until_time != NULL))
         print_stderr("list: warning: --latest omits keys that were changed after the end of the "
                      "range; for the state at that point, use `changeagent scan --at`");
-    return finish(ca, list_pages(ca, args, query));
+    enum ca_code code = list_pages(ca, args, query);
+    int exit = finish(ca, code);
+    if (code == CA_TRUNCATED && !args->oldest)
+        print_stderr("to list the changes that are still in the log, start with --oldest");
+    return exit;
 }
 
 int verb_count(const struct args *args)

@@ -7,6 +7,7 @@ import subprocess
 
 from kit.commands import cli
 from kit.harness import check, tool
+from kit.keys import trim
 from kit.node_library import NODE_LIBRARY, need_library
 from kit.python_library import changeagent
 from kit.shell import Shell, same
@@ -56,3 +57,16 @@ def test_command_hints_of_the_libraries(sandbox):
         await c.close();""" % (json.dumps(NODE_LIBRARY), json.dumps(endpoint))
     message = subprocess.check_output(["node", "--input-type=module", "-e", program], text=True, timeout=100)
     check(PORT_HINT in message, message)
+
+
+def test_list_starts_at_the_oldest_change_of_a_trimmed_log(sandbox):
+    shell = Shell(sandbox)
+    ids = [shell.put("k", "x") for _ in range(5)]
+    same(shell.ids("list", "--oldest"), ids)
+    kept = ids[trim(shell.node, 3) - 1:]
+    shell.fails(7, "--oldest", "list", "--all")
+    same(shell.ids("list", "--oldest", "--all", "--limit", 2), kept)
+    same(shell.ids("list", "k", "--oldest", "--all", "--limit", 2, "--reverse"), kept[::-1])
+    same(shell.ids("list", "--oldest", "--last", 5), kept)
+    for start in ["--since", 0], ["--since", "-1h"], ["--now"]:
+        shell.fails(2, "only one", "list", "--oldest", *start)

@@ -8,13 +8,13 @@ import msgpack
 import pytest
 from kit.backups import restored
 from kit.checkpoints import Consumer, Maker
-from kit.commands import CHANGEAGENT, check_exit, command
+from kit.commands import CHANGEAGENT, check_exit, command, command_at
 from kit.consumers import place
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.disks import verify
 from kit.erasure import Values, erase, finished, leader_first, marks_in, start_filled, start_with_faults, wait_finished
 from kit.files import directory_in
-from kit.harness import Sandbox, ask, check, log_of, wait_for, wait_leader
+from kit.harness import Sandbox, ask, check, log_of, status, wait_for, wait_leader
 from kit.keys import expect, request, scan_at, trim, try_put
 from kit.members import add_node, empty_cluster, member, words_to_add
 from kit.nodes import counter, wait_level
@@ -111,6 +111,19 @@ def test_only_those_who_need_earlier_changes_prevent_it(sandbox: Sandbox) -> Non
     erase(node, TO, "--force")
     boundary.check(node)
     check("harmless-holder" in command(node, "holder", "list"), "the holder at the boundary is removed")
+
+
+def test_a_member_with_a_low_disk_prevents_it(sandbox: Sandbox) -> None:
+    cluster = sandbox.cluster(3)
+    *roomy, low = leader_first(cluster.nodes)
+    low.stop()
+    cluster.write_config(low, cluster.members(), {"storage": {"disk_low_mib": 1 << 20}})
+    low.start()
+    Boundary(wait_level(roomy[0], LEVEL), Values().fill(roomy[0]))
+    wait_for("a low disk", lambda: "room on the disk" in status(low).get("waits_for", ""))
+    code, said = command_at([*roomy, low, low], "cluster", "erase-history", TO, "--yes")
+    check(code == 10 and [said.count(node.name + " is low") for node in (*roomy, low)] == [0, 0, 1], said)
+    check("cannot be checked" in erase(roomy[0], TO, code=1, wait_s=1), "no warning of the members that were not asked")
 
 
 def test_another_team_keeps_its_rollback_release_archive_and_checkpoint(sandbox: Sandbox) -> None:
