@@ -89,7 +89,7 @@ static enum MHD_Result send_stream(struct http_request *request)
 {
     struct MHD_Response *response =
         MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, read_stream, request, NULL);
-    add_header(response, "Content-Type", "text/event-stream");
+    add_header(response, "Content-Type", "text/event-stream; charset=utf-8");
     add_header(response, "Cache-Control", "no-store");
     add_header(response, "Connection", request->closes ? "close" : "");
     add_header(response, "X-Accel-Buffering", "no"); /* otherwise nginx buffers the events */

@@ -120,7 +120,7 @@ def test_gateway_parses_accept(sandbox):
             ("/changes", "text/event-stream;q=0, application/json", "application/json"),
             ("/changes", "application/json, text/event-stream; q=0.5", "application/json"),
             ("/changes", 'text/event-streaming, a/b;c=",text/event-stream,"', "application/json"),
-            ("/changes", "application/json;q=0.9 , Text/Event-Stream", "text/event-stream"),
+            ("/changes", "application/json;q=0.9 , Text/Event-Stream", "text/event-stream; charset=utf-8"),
             ("/", "text/html;q=0.000", "application/json"), ("/", "*/*", "application/json"),
             ("/", "text/html,application/xml;q=0.9,*/*;q=0.8", "text/html"),
             ("/metrics", "application/openmetrics-text;version=1.0.0;q=0.1,text/plain", "text/plain"),
