@@ -78,24 +78,37 @@ static void put_line(struct put_lines *put, struct ca_change *change, uint64_t l
     serve(put, 0);
 }
 
-/* Warns if the line starts with a UTF-16 byte-order mark. This is not an error, because a line may
- * contain any bytes, but splitting UTF-16 at each 0x0A byte garbles it. */
-static void warn_of_utf16(struct span line)
+/* Without a byte-order mark, UTF-16 is recognized by the zero byte beside each LF. */
+static bool looks_like_utf16(struct span line, bool is_first)
 {
-    if (line.size >= 2 &&
-        (memcmp(line.data, "\xff\xfe", 2) == 0 || memcmp(line.data, "\xfe\xff", 2) == 0))
+    return (line.size > 0 && (line.data[0] == 0 || line.data[line.size - 1] == 0)) ||
+           (is_first && (span_starts_with(line, SPAN_TEXT("\xff\xfe")) ||
+                         span_starts_with(line, SPAN_TEXT("\xfe\xff"))));
+}
+
+/* Warns and returns true if the input is probably not split as intended. This is not an error,
+ * because a line may contain any bytes. */
+static bool warn_of_format(struct span line, bool is_first)
+{
+    if (looks_like_utf16(line, is_first))
         print_stderr("put: warning: the input looks like UTF-16, but is split and written as "
                      "bytes; convert it with `iconv -f UTF-16 -t UTF-8`");
+    else if (is_first && memchr(line.data, '\r', line.size) != NULL &&
+             memchr(line.data, 0, line.size) == NULL)
+        print_stderr("put: warning: the first line contains CR, but only LF or CR LF ends a line; "
+                     "convert the input with `tr '\\r' '\\n'`");
+    else
+        return false;
+    return true;
 }
 
 static void put_all(struct put_lines *put, struct line_reader *reader, struct ca_change *change)
 {
-    for (;;) {
+    for (bool has_warned = false;;) {
         struct span line;
         switch (line_reader_next(reader, &line)) {
         case LINE_READER_LINE:
-            if (reader->number == 1)
-                warn_of_utf16(line);
+            has_warned = has_warned || warn_of_format(line, reader->number == 1);
             put_line(put, change, reader->number, line);
             break;
         case LINE_READER_TOO_LONG:

@@ -93,7 +93,17 @@ def test_import_reads_utf16(sandbox):
     check(data_of(node) == [data, data], "the text is garbled")
     code, err = feed(node, '{}\n{"data":"\ud800"}'.encode("utf-16", "surrogatepass"), "import", "-")
     check(code == 2 and "line 2" in err, err)
-    check("UTF-16" in feed(node, "a\n".encode("utf-16"), "put", "--lines")[1], "put --lines does not warn")
+
+
+def test_put_lines_warns_of_input_that_it_cannot_split(sandbox):
+    node = one_node(sandbox)
+    for encoding in "utf-16", "utf-16-le", "utf-16-be", "utf-32-be":
+        for text in "a", "a\r\nb\r\n", "\nb", "上海\n北京\n":
+            said = feed(node, text.encode(encoding), "put", "--lines")[1]
+            check(said.count("looks like UTF-16") == 1, "%r in %s: %s" % (text, encoding, said))
+    for data in b"a\rb\r", b"a\rb\n":
+        check("CR" in feed(node, data, "put", "--lines")[1], "no warning for %r" % data)
+    check(feed(node, b"\xef\xbb\xbfa\0b\r\n\n\xff\xfe\r", "put", "--lines") == (0, ""), "a needless warning")
 
 
 def test_import_names_what_is_wrong_with_a_file(sandbox):
