@@ -111,7 +111,7 @@ enum err authority_names_sign(const struct signing *signing, enum certificate_ro
 {
     enum err err = ERR_NONE;
     while (err == ERR_NONE && lines.size > 0)
-        err = sign_line(signing, role, span_take_line(&lines));
+        err = sign_line(signing, role, span_take_text_line(&lines));
     if (err == ERR_NONE && signing->batch->names.count == 0)
         return authority_reject(signing->options, "%s contains no names", signing->options->file);
     if (err == ERR_NONE && role == CERTIFICATE_CLIENT)

@@ -268,7 +268,7 @@ static enum err parse_key(struct place *place, struct span text, uint8_t secret_
 {
     SCOPED(credentials) credentials = {0};
     struct span rest = text;
-    if (keys_parse(span_take_line(&rest), secret_key) == ERR_NONE)
+    if (keys_parse(span_take_text_line(&rest), secret_key) == ERR_NONE)
         return ERR_NONE;
     bool has_secret = parse(place, text, &credentials) == ERR_NONE && credentials.has_secret;
     memcpy(secret_key, credentials.secret_key, KEY_SIZE);

@@ -174,6 +174,17 @@ struct span span_take_line(struct span *rest)
     return line;
 }
 
+struct span span_take_text_line(struct span *rest)
+{
+    struct span line = SPAN(rest->data, 0);
+    while (line.size < rest->size && line.data[line.size] != '\r' && line.data[line.size] != '\n')
+        line.size++;
+    struct span end = SPAN(rest->data + line.size, rest->size - line.size);
+    size_t end_size = span_starts_with(end, SPAN_TEXT("\r\n")) ? 2 : end.size > 0;
+    *rest = SPAN(end.data + end_size, end.size - end_size);
+    return line;
+}
+
 bool string_starts_with(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0;

@@ -46,6 +46,9 @@ bool span_to_string(char *to, size_t capacity, struct span text);
  * newline. The last line does not have to end with a newline. */
 struct span span_take_line(struct span *rest);
 
+/* The same for text that a person has written, where a line ends with LF, CR LF or CR. */
+struct span span_take_text_line(struct span *rest);
+
 bool string_starts_with(const char *text, const char *prefix);
 
 /* Returns a copy, which the caller frees with bytes_free. Exits if memory runs out, so the client

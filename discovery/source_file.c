@@ -34,19 +34,12 @@ bool source_file_poll(struct source_file *file)
 
 static bool is_blank(uint8_t c)
 {
-    return c == ' ' || c == '\t' || c == '\r';
+    return c == ' ' || c == '\t';
 }
 
-/* A line ends in LF, CR LF or CR. */
 static struct span take_line(struct span *rest)
 {
-    const uint8_t *end = rest->data + rest->size;
-    struct span line = span_take_line(rest);
-    const uint8_t *cr = memchr(line.data, '\r', line.size);
-    if (cr != NULL && cr + 1 < line.data + line.size) {
-        line.size = (size_t)(cr - line.data);
-        *rest = SPAN(cr + 1, (size_t)(end - cr - 1));
-    }
+    struct span line = span_take_text_line(rest);
     while (line.size > 0 && is_blank(line.data[line.size - 1]))
         line.size--;
     while (line.size > 0 && is_blank(line.data[0]))

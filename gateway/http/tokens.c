@@ -216,9 +216,7 @@ enum err tokens_read(struct tokens *tokens, struct span text, char wrong[TOKENS_
 {
     text = utf8_without_bom(text);
     for (unsigned number = 1; text.size > 0; number++) {
-        struct span line = span_take_line(&text), words = line;
-        if (line.size > 0 && line.data[line.size - 1] == '\r')
-            words = line = SPAN(line.data, line.size - 1);
+        struct span line = span_take_text_line(&text), words = line;
         struct span first = next_word(&words);
         if (first.size > 0 && first.data[0] != '#')
             TRY(take_line(tokens, line, number, wrong));

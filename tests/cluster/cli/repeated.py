@@ -105,5 +105,7 @@ def test_signing_says_what_it_takes_away_or_ignores(sandbox):
     line = "web1 %s\r\n" % run("key", "new", "k").strip()
     write_file(os.path.join(sandbox.dir, "names"), line.encode("utf-8-sig"))
     run(*sign[:-1], "--file", "names", "--read-keys", "a/")
+    write_file(os.path.join(sandbox.dir, "names"), b"# machines\r" + line.replace("web1", "web2").encode())
+    check("this is the key of web1" in run(*sign[:-1], "--file", "names", code=2), "the line after a CR is skipped")
     write_file(os.path.join(sandbox.dir, "names"), line.encode("utf-16"))
     check("UTF-16" in run(*sign[:-1], "--file", "names", code=2), "the cause is not named")

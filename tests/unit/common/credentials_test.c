@@ -80,6 +80,20 @@ TEST(what_was_written_is_read_again)
     CHECK(stat(path, &info) == 0 && (info.st_mode & 0777) == 0600);
 }
 
+TEST(a_key_file_may_have_any_line_ending)
+{
+    static const char *const endings[] = {"\n", "\r\n", "\r"};
+    char key[KEY_TEXT_SIZE], text[128], wrong[CREDENTIALS_WRONG_MAX];
+    keys_print(made.secret_key, key);
+    for (size_t i = 0; i < COUNT_OF(endings); i++) {
+        uint8_t found[KEY_SIZE] = {0};
+        snprintf(text, sizeof text, "%s%s# a comment", key, endings[i]);
+        write_text(text);
+        CHECK(credentials_read_key(found, path, wrong) == ERR_NONE);
+        CHECK(memcmp(found, made.secret_key, KEY_SIZE) == 0);
+    }
+}
+
 TEST(an_editor_of_windows_does_no_harm)
 {
     char text[8192], changed[16384] = "\xef\xbb\xbf";
@@ -181,6 +195,7 @@ TEST(base64url_has_one_text_for_each_value)
 #define T_FILE(name) T_FIXTURE(name, set_up, tear_down)
 
 TEST_MAIN(T_FILE(what_was_written_is_read_again), T_FILE(an_editor_of_windows_does_no_harm),
+          T_FILE(a_key_file_may_have_any_line_ending),
           T_FILE(a_file_that_others_can_read_is_refused_with_the_command_that_helps),
           T_FILE(a_file_without_a_secret_may_be_read_but_not_written_by_others),
           T_FILE(a_file_that_is_cut_off_is_refused),

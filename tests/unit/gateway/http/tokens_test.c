@@ -50,6 +50,13 @@ TEST(a_file_as_people_write_it_is_read)
     tokens_close(&tokens);
 }
 
+TEST(a_line_may_end_with_cr_alone)
+{
+    CHECK(read_text("# who may\ra x y " HASH "\r") == ERR_NONE && tokens.count == 1);
+    CHECK(read_text("#\r\n#\r#\n\rwrong") == ERR_CONFIG && strstr(wrong, "line 5:") != NULL);
+    tokens_close(&tokens);
+}
+
 TEST(rights_that_changed_are_others)
 {
     CHECK(read_text("a x,y z " HASH) == ERR_NONE);
