@@ -185,6 +185,11 @@ struct span span_take_text_line(struct span *rest)
     return line;
 }
 
+const char *wait_preposition(const char *reason, const char *preposition)
+{
+    return *reason == '\0' || string_starts_with(reason, "to ") ? "" : preposition;
+}
+
 bool string_starts_with(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0;

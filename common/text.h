@@ -49,6 +49,10 @@ struct span span_take_line(struct span *rest);
 /* The same for text that a person has written, where a line ends with LF, CR LF or CR. */
 struct span span_take_text_line(struct span *rest);
 
+/* Returns the word to print between "waits " and `reason`: nothing if the reason is empty or an
+ * infinitive, such as "to be admitted", and `preposition` otherwise. */
+const char *wait_preposition(const char *reason, const char *preposition);
+
 bool string_starts_with(const char *text, const char *prefix);
 
 /* Returns a copy, which the caller frees with bytes_free. Exits if memory runs out, so the client

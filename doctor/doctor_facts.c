@@ -2,10 +2,11 @@
 
 #include "common/text.h"
 #include "doctor/doctor_disasters.h"
+#include "doctor/status_counter.h"
 
 void doctor_ask_status(struct ca *ca, struct doctor_node *node)
 {
-    node->code = ca_status(ca, 0, &node->status);
+    node->code = status_counters_ask(ca, 0, &node->status);
     if (node->code != CA_OK)
         node->error = *ca_last_error(ca);
 }

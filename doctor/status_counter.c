@@ -1,6 +1,9 @@
 #include "doctor/status_counter.h"
 
+#include "common/clock.h"
 #include "protocol/wire.h"
+
+enum { POLL_MS = 50 };
 
 struct status_counters status_counters_begin(const struct ca_status *status)
 {
@@ -59,4 +62,15 @@ uint64_t status_counter(const struct ca_status *status, const char *process, con
 {
     uint64_t value;
     return status_counter_find(status, process, name, &value) ? value : 0;
+}
+
+enum ca_code status_counters_ask(struct ca *ca, int slot, struct ca_status *status)
+{
+    for (uint64_t end_ms = clock_now_ms() + STATUS_STUCK_MS;; ca_poll(ca, POLL_MS)) {
+        enum ca_code code = ca_status(ca, slot, status);
+        if (code != CA_OK || clock_now_ms() >= end_ms ||
+            status_counter(status, "api", "storage_age_ms") <= STATUS_STUCK_MS)
+            return code;
+        ca_status_close(status);
+    }
 }

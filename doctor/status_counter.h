@@ -26,4 +26,12 @@ bool status_counter_find(const struct ca_status *status, const char *process, co
 /* Returns the value of a counter, or 0 if the node does not report it. */
 uint64_t status_counter(const struct ca_status *status, const char *process, const char *name);
 
+/* Storage is stuck if the api process has not heard from it for this long. */
+enum { STATUS_STUCK_MS = 2000 };
+
+/* Like ca_status, but asks again for up to STATUS_STUCK_MS while the counters of storage are older
+ * than that. After a short delay of storage, a node sends the counters of its previous status, so
+ * their age alone does not show how long storage has been silent. */
+enum ca_code status_counters_ask(struct ca *ca, int slot, struct ca_status *status);
+
 #endif

@@ -4,6 +4,7 @@
 #include "cmd/changeagent/erase_boundary.h"
 #include "cmd/changeagent/grid.h"
 #include "common/json_out.h"
+#include "common/text.h"
 #include "doctor/status_counter.h"
 #include "protocol/wire.h"
 
@@ -124,7 +125,8 @@ static void print_status_row(const char *endpoint, const struct ca_status *statu
     grid_format(&statuses, "%.16s", status->chain);
     grid_remark(&statuses, "%s", endpoint);
     if (status->waits_for[0] != '\0')
-        grid_remark(&statuses, "  waits for: %s", status->waits_for);
+        grid_remark(&statuses, "  waits %s%s", wait_preposition(status->waits_for, "for: "),
+                    status->waits_for);
     if (status->contact_ms > 0 && status->cluster[0] != '\0')
         grid_remark(&statuses, "  last contact with a leader: %" PRIu64 " s ago",
                     status->contact_ms / 1000);

@@ -1,6 +1,7 @@
 #include "gateway/cluster/node_probe.h"
 
 #include "delivery/format/row_header.h"
+#include "doctor/status_counter.h"
 #include "protocol/export/change_json.h"
 
 #include <stdio.h>
@@ -74,7 +75,7 @@ void node_probe_ask(struct cluster_handle *handle, bool any_node, struct node_re
         reply->error.code = CA_NOMEM;
         return;
     }
-    reply->replied = ca_status(ca, any_node ? -1 : 0, &reply->state) == CA_OK;
+    reply->replied = status_counters_ask(ca, any_node ? -1 : 0, &reply->state) == CA_OK;
     if (!reply->replied) {
         reply->error = *ca_last_error(ca);
         return;

@@ -182,7 +182,7 @@ static void show_progress(struct progress *progress, const struct ca_members *me
 {
     uint64_t least = 100;
     char what[sizeof members->waits_for + 32];
-    snprintf(what, sizeof what, "percent (waits for %s)", members->waits_for);
+    snprintf(what, sizeof what, "percent (waits %s)", members->waits_for);
     print_text_clean(what);
     for (uint32_t i = 0; i < members->count; i++)
         if (strcmp(members->at[i].role, "learner") == 0 && members->at[i].percent < least)

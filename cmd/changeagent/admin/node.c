@@ -12,6 +12,7 @@
 
 #include "common/clock.h"
 #include "common/err.h"
+#include "common/text.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -136,11 +137,26 @@ int verb_leader(const struct args *args)
 
 /* ---- node ------------------------------------------------------------------------------------ */
 
+/* Returns false if the node does not tell. */
+static bool ask_role(struct ca *ca, int slot, const char *role, bool *has_role)
+{
+    struct ca_status status;
+    bool has_status = ca_status(ca, slot, &status) == CA_OK;
+    *has_role = has_status && strcmp(status.role, role) == 0;
+    ca_status_close(&status);
+    return has_status;
+}
+
 static int drain(struct ca *ca, const struct args *args, int slot, bool on)
 {
     struct ca_node node;
+    bool is_removed;
     if (ca_drain(ca, slot, on, &node) != CA_OK)
         return args_fail(ca_last_error(ca));
+    if (ask_role(ca, slot, "removed", &is_removed) && is_removed)
+        print_stderr("%s: warning: the node at %s was removed from the cluster; to reach its "
+                     "replacement, give the endpoint of a member",
+                     args->action->name, node_list_endpoint(ca, (uint32_t)slot));
     print_node(&node, "", args->output);
     return EXIT_OK;
 }
@@ -158,8 +174,9 @@ static int is_ready(struct ca *ca, const struct args *args, int slot)
         if (!ready && status.node[0] == 0 && args->block_ms == 0)
             return args_fail(ca_last_error(ca));
         if (!ready && clock_now_ms() >= until_ms)
-            print_stderr("not ready%s%s%s", status.drained ? ": drained" : "",
-                         status.waits_for[0] != 0 ? ": it waits for " : "", status.waits_for);
+            print_stderr("not ready%s%s%s%s", status.drained ? ": drained" : "",
+                         status.waits_for[0] != 0 ? ": it waits " : "",
+                         wait_preposition(status.waits_for, "for "), status.waits_for);
         ca_status_close(&status);
     } while (!ready && clock_now_ms() < until_ms);
     return ready ? EXIT_OK : EXIT_REFUSED;
@@ -232,20 +249,11 @@ static int force_new_cluster(const struct args *args)
                                               args->assume_yes ? "yes" : NULL, NULL});
 }
 
-/* Returns false if the node does not tell. */
-static bool ask_retired(struct ca *ca, int slot, bool *is_retired)
-{
-    struct ca_status status;
-    bool has_status = ca_status(ca, slot, &status) == CA_OK;
-    *is_retired = has_status && strcmp(status.role, "retired") == 0;
-    ca_status_close(&status);
-    return has_status;
-}
-
 static int reinstate_one(struct ca *ca, int slot, const char *endpoint)
 {
     bool is_retired;
-    if (!ask_retired(ca, slot, &is_retired) || (is_retired && node_reinstate(ca, slot) != CA_OK))
+    if (!ask_role(ca, slot, "retired", &is_retired) ||
+        (is_retired && node_reinstate(ca, slot) != CA_OK))
         return args_fail(ca_last_error(ca));
     print_stderr("%s %s", endpoint, is_retired ? "is reinstated" : "is not retired");
     return EXIT_OK;
@@ -343,7 +351,7 @@ static int back_up(const struct args *args)
         code = args->keep_count > 0 ? backup_series_add(ca, args, slot, args->words[1], is_current)
                                     : node_backup(ca, args, slot, args->words[1], NULL);
     bool is_retired;
-    if (code == EXIT_OK && ask_retired(ca, slot, &is_retired) && is_retired)
+    if (code == EXIT_OK && ask_role(ca, slot, "retired", &is_retired) && is_retired)
         print_stderr("backup: warning: %s is retired, so the backup contains the old history, "
                      "which force-new-cluster has replaced",
                      node_list_endpoint(ca, (uint32_t)slot));

@@ -4,6 +4,7 @@
 #include "client/program/print_text.h"
 #include "common/clock.h"
 #include "common/progress.h"
+#include "common/text.h"
 #include "doctor/status_counter.h"
 
 enum { POLL_MS = 200 };
@@ -40,8 +41,8 @@ int node_catchup(struct ca *ca, const struct args *args, int slot)
         }
         timed_out = clock_now_ms() >= until_ms;
         if (!ready && timed_out)
-            print_stderr("not caught up yet%s%s", status.waits_for[0] != 0 ? ": it waits for " : "",
-                         status.waits_for);
+            print_stderr("not caught up yet%s%s%s", status.waits_for[0] != 0 ? ": it waits " : "",
+                         wait_preposition(status.waits_for, "for "), status.waits_for);
         else if (!ready)
             ca_poll(ca, POLL_MS);
         ca_status_close(&status);

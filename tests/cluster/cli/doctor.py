@@ -2,10 +2,12 @@
 import json
 import os
 import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 from kit.backups import restored
 from kit.clocks import HOUR, cluster_with_clocks, set_clock
-from kit.commands import CHANGEAGENT, command, execute
+from kit.commands import CHANGEAGENT, check_exit, command, command_at, execute
 from kit.consul import Consul
 from kit.credentials import Key
 from kit.disks import Filler, flip_in_first_put, node_on_small_disk, sealed_files
@@ -156,10 +158,16 @@ def plant_lost_members(nodes, leader, dead):
     dead.start()
     command(leader, "member", "remove", dead.places()["peer"])
     found += must_find(apis(nodes), [(dead.name, "was removed from the cluster")])
+    for words in ["drain"], ["drain", dead.name], ["undrain"]:
+        check_exit(dead, "node", *words, says=["warning", "removed"])
+    check("warning" not in check_exit(leader, "node", "undrain"), "a warning for a member")
     dead.kill()
     wipe(dead)
     dead.start()
-    found += must_find(apis(nodes), [(dead.name, "to be admitted")])
+    found += must_find(apis(nodes), [(dead.name, "waits to be admitted")])
+    check_exit(dead, "node", "ready", code=1, says=["it waits to be admitted"])
+    check_exit(dead, "node", "catchup", "--block", "1ms", code=1, says=["it waits to be admitted"])
+    check("waits to be admitted" in command(dead, "status"), "status has another text")
     next(node for node in left if node is not leader).kill()
     return found + must_find(apis([leader]), [("cluster", "no node knows a leader")])
 
@@ -231,3 +239,16 @@ def test_the_doctor_names_the_locks_of_a_session_without_a_ttl(sandbox: Sandbox)
             env=dict(os.environ, CONSUL_HTTP_ADDR="127.0.0.1:%d" % gateway.port))
     check(consul.put("db/leader?acquire=" + expiring), "the lock is still held")
     check(all(row["level"] == "ok" for row in doctor(apis([node]), "--timeout", "10s")[1]), "it still warns")
+
+
+def test_a_short_delay_of_storage_is_not_a_finding(sandbox):
+    node = one_node(sandbox)
+    gateway = Gateway(sandbox, [node])
+    gateway.json("GET", "/overview")
+    time.sleep(2.1)  # the node's copy of the counters of storage must be older than the limit
+    with ThreadPoolExecutor() as pool:
+        with Paused([node.processes()["storage"]]):
+            reports = [pool.submit(command_at, [node], "doctor"), pool.submit(gateway.ask, "GET", "/overview")]
+            time.sleep(0.6)
+        said = [str(report.result()) for report in reports]
+    check(not any("storage process is not responding" in text for text in said), said)

@@ -117,7 +117,7 @@ TEST(each_fault_of_a_node_is_found)
     wait_for(1, "room on the disk, which is nearly full");
     CHECK(finds(DOCTOR_BAD, "nearly full"));
     wait_for(1, "to be admitted: its directory was copied");
-    CHECK(finds(DOCTOR_BAD, "was copied"));
+    CHECK(finds(DOCTOR_BAD, "waits to be admitted: its directory was copied"));
     wait_for(1, "its clock to be set");
     CHECK(finds(DOCTOR_BAD, "its clock"));
     wait_for(1, "a leader: a majority of 3 voters must be up");

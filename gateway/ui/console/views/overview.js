@@ -16,7 +16,7 @@ function stateOf(member) {
   if (!member.replied) return member.up ? badge("good", "seen by the leader") : badge("bad", "no contact");
   if (member.drained) return badge("warn", "drained");
   if (member.ready) return badge("good", "ready");
-  return [badge("warn", "not ready"), member.waitsFor && ` waits for ${member.waitsFor}`];
+  return [badge("warn", "not ready"), member.waitsFor && ` waits ${member.waitsFor.replace(/^(?!to )/, "for ")}`];
 }
 
 function diskOf({ diskFreeBytes: free, diskTotalBytes: total }) {
