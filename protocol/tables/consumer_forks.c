@@ -11,7 +11,7 @@ static void accept_slot(const struct table_context *log, struct consumer_set *se
     if (!consumer_forks_is_before_fork(log, &row))
         return;
     row.history = log->history;
-    row.is_marked = false;
+    row.is_marked = row.is_lost = false;
     consumer_set_store(set, &row);
     consumer_set_encode_update(set, consumer_set_at(set, slot).name, updates);
 }
@@ -34,6 +34,17 @@ bool consumer_forks_needs_mark(const struct table_context *log, const struct con
     return consumer_forks_is_before_fork(log, row) && !is_proven;
 }
 
+enum err consumer_forks_lose(struct consumer_set *set, struct span name, struct bytes *updates)
+{
+    struct consumer_row row;
+    if (!consumer_set_find(set, name, &row))
+        return ERR_NOT_FOUND;
+    row.is_marked = row.is_lost = true;
+    consumer_set_store(set, &row);
+    consumer_set_encode_update(set, name, updates);
+    return ERR_NONE;
+}
+
 enum err consumer_forks_accept(const struct table_context *log, struct consumer_set *set,
                                struct span name, struct bytes *updates)
 {
@@ -46,7 +57,8 @@ enum err consumer_forks_accept(const struct table_context *log, struct consumer_
     for (uint32_t slot = 0; slot < set->count; slot++) {
         if (slot % ALIVE_ROWS == 0 && set->show_alive != NULL)
             set->show_alive();
-        accept_slot(log, set, slot, updates);
+        if (!consumer_set_at(set, slot).is_lost)
+            accept_slot(log, set, slot, updates);
     }
     return ERR_NONE;
 }

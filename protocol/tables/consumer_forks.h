@@ -4,7 +4,10 @@
  * follower may have processed discarded changes, however low its position is. When it reports in
  * the new history, its row is marked, unless it has been running and has proved that everything it
  * saw has survived. Watchers are not concerned, because they load the surviving state. Below
- * feature level 14, no position counts as being from before a fork. */
+ * feature level 14, no position counts as being from before a fork.
+ *
+ * A follower of the state that has failed this proof marks its row as lost. It is then never
+ * resumed, as if the row had been removed, but stays listed until it has loaded a new state. */
 #ifndef PROTOCOL_TABLES_CONSUMER_FORKS_H
 #define PROTOCOL_TABLES_CONSUMER_FORKS_H
 
@@ -25,9 +28,13 @@ bool consumer_forks_is_before_fork(const struct table_context *log, const struct
 bool consumer_forks_needs_mark(const struct table_context *log, const struct consumer_row *row,
                                bool has_proof);
 
+/* Marks the row as lost, and appends it to `updates`. Returns ERR_NOT_FOUND for an unknown name. */
+MUST_USE enum err consumer_forks_lose(struct consumer_set *set, struct span name,
+                                      struct bytes *updates);
+
 /* Declares the position of the named consumer to be valid in the log's history, and changes nothing
- * else in its row. Appends the changed rows to `updates`. Returns ERR_NOT_FOUND for an unknown
- * name. */
+ * else in its row. CONSUMER_FORKS_ALL skips the rows that are lost. Appends the changed rows to
+ * `updates`. Returns ERR_NOT_FOUND for an unknown name. */
 MUST_USE enum err consumer_forks_accept(const struct table_context *log, struct consumer_set *set,
                                         struct span name, struct bytes *updates);
 

@@ -21,13 +21,15 @@ static void encode_position(const struct table_context *log, const struct consum
                             uint32_t more_fields, struct bytes *out)
 {
     bool is_before_fork = consumer_forks_is_before_fork(log, row);
-    wire_pack_map(out, 4 + is_before_fork + more_fields);
+    wire_pack_map(out, 4 + is_before_fork + row->is_lost + more_fields);
     encode_text("name", row->name, out);
     wire_pack_counter(out, "position", row->position);
     wire_pack_counter(out, "acked", row->acked);
     wire_pack_counter(out, "hold_s", row->hold_s);
     if (is_before_fork)
         encode_flag("before_fork", out);
+    if (row->is_lost)
+        encode_flag("lost", out);
 }
 
 static bool is_in_unpaged(const struct consumer_row *row, struct span owner)

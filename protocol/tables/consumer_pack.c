@@ -10,7 +10,7 @@ static const uint8_t number_offsets[] = {
     AT(until_s),         AT(flags), AT(writer),   AT(writer) + 8,
 };
 
-/* The "+ 2" accounts for the members `has_prefix`, `is_marked` and `kind`. */
+/* The "+ 2" accounts for the flags and for `kind`. */
 _Static_assert(sizeof(struct consumer_row) <=
                    4 * sizeof(struct span) + (COUNT_OF(number_offsets) + 2) * sizeof(uint64_t),
                "a pack has every member of a row");
@@ -46,6 +46,7 @@ struct consumer_pack *consumer_pack_new(const struct consumer_row *row)
     pack->kind = (uint8_t)row->kind;
     pack->has_prefix = row->has_prefix;
     pack->is_marked = row->is_marked;
+    pack->is_lost = row->is_lost;
     pack->name_size = put_bytes(&to, row->name);
     pack->prefix_size = put_bytes(&to, row->prefix);
     pack->failure_size = put_bytes(&to, row->failure);
@@ -58,7 +59,8 @@ struct consumer_row consumer_pack_row(const struct consumer_pack *pack)
 {
     struct consumer_row row = {.kind = (enum consumer_kind)pack->kind,
                                .has_prefix = pack->has_prefix,
-                               .is_marked = pack->is_marked};
+                               .is_marked = pack->is_marked,
+                               .is_lost = pack->is_lost};
     const uint8_t *from = pack->data;
     row.name = take_bytes(&from, pack->name_size);
     row.prefix = take_bytes(&from, pack->prefix_size);

@@ -26,7 +26,8 @@ enum {
     FLAGS,
     DETAIL,
     PROVEN,
-    ACCEPT
+    ACCEPT,
+    LOST
 };
 
 const char consumer_reports_expiry_rule[] =
@@ -39,6 +40,7 @@ static const char sender_rule[] = "sender, until_s: are set by the node";
 static const char status_rule[] =
     "flags, detail: must be a number, and at most 200 bytes of UTF-8; they need a prefix";
 static const char accept_rule[] = "accept: must be true, and be sent with only name and history";
+static const char lost_rule[] = "lost: must be true, and be sent with only name";
 
 static const char failure_rule[] = "failure: must be 1 to 200 bytes of UTF-8; it needs a prefix, "
                                    "and failed_at and live need a failure";
@@ -138,12 +140,16 @@ static enum err check_level_7(const struct table_request *parsed, const char **d
 static enum err check(const struct table_request *parsed, const char **detail)
 {
     const struct consumer_report *report = (const void *)parsed->values;
+    uint64_t own_fields = parsed->field_count - table_given(parsed, SENDER);
     if (table_given(parsed, ACCEPT))
-        return report->accept && table_given(parsed, HISTORY) && parsed->field_count == 3
+        return report->accept && table_given(parsed, HISTORY) && own_fields == 3
                    ? ERR_NONE
                    : table_reject(ERR_BAD_REQUEST, accept_rule, detail);
     if (span_is(report->name, CONSUMER_FORKS_ALL))
         return table_reject(ERR_BAD_REQUEST, name_rule, detail);
+    if (table_given(parsed, LOST))
+        return report->lost && own_fields == 2 ? ERR_NONE
+                                               : table_reject(ERR_BAD_REQUEST, lost_rule, detail);
     if (table_only_key_given(parsed))
         return ERR_NONE;
     TRY(check_level_7(parsed, detail));
@@ -178,7 +184,7 @@ struct step {
 
 static bool is_removal(const struct consumer_report *report)
 {
-    return report->history.size == 0 && !report->starting;
+    return report->history.size == 0 && !report->starting && !report->lost;
 }
 
 /* Returns the client name under which this report counts toward a limit on consumers. For the name
@@ -331,6 +337,7 @@ static enum err store(const struct step *step)
     merge(&row, report, log);
     if (row.history == log->history)
         row.is_marked = needs_mark;
+    row.is_lost = row.is_lost && row.is_marked;
     if (!row.has_prefix && row.position + 1 < log->first_id)
         return ERR_TRUNCATED;
     if (!is_known)
@@ -376,6 +383,7 @@ void consumer_reports_encode(const struct consumer_report *report, struct bytes 
         [DETAIL] = table_optional_text(report->detail.size > 0 ? report->detail : (struct span){0}),
         [PROVEN] = {.kind = report->proven ? WIRE_BOOL : WIRE_NIL, .flag = true},
         [ACCEPT] = {.kind = report->accept ? WIRE_BOOL : WIRE_NIL, .flag = true},
+        [LOST] = {.kind = report->lost ? WIRE_BOOL : WIRE_NIL, .flag = true},
     };
     table_encode_body(&consumer_reports_table, values, is_removal(report) ? 1 : COUNT_OF(values),
                       out);
@@ -431,6 +439,8 @@ enum err consumer_reports_apply(struct consumer_set *set, struct span body,
         report->prefix.data != NULL && context->feature_level >= SETTINGS_LEVEL_FLEETS;
     if (!consumer_reports_may_send(report, step.owner))
         return deny(&step);
+    if (report->lost)
+        return consumer_forks_lose(set, report->name, updates);
     if (report->accept)
         return has_log_history(&step) ? consumer_forks_accept(context, set, report->name, updates)
                                       : ERR_HISTORY;
@@ -473,6 +483,7 @@ static const struct column columns[] = {
                 .feature_level = SETTINGS_LEVEL_FORK_MARKS},
     [ACCEPT] = {FIELD(accept, COLUMN_FLAG), accept_rule,
                 .feature_level = SETTINGS_LEVEL_FORK_MARKS},
+    [LOST] = {FIELD(lost, COLUMN_FLAG), lost_rule, .feature_level = SETTINGS_LEVEL_FORK_MARKS},
     {0},
 };
 
@@ -483,7 +494,8 @@ const struct table_def consumer_reports_table = {
                    "cluster.feature_level 5; upgrade all servers to 0.3.0 or later",
     .columns = columns,
     .body_max = 2048,
-    .rule = "body: must be a msgpack map {name, position, history, hold_s, move, prefix, failure, "
-            "failed_at, live, expire_s, starting, flags, detail, proven, accept} of a consumer",
+    .rule =
+        "body: must be a msgpack map {name, position, history, hold_s, move, prefix, failure, "
+        "failed_at, live, expire_s, starting, flags, detail, proven, accept, lost} of a consumer",
     .check = check,
 };

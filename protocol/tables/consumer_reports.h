@@ -4,7 +4,7 @@
  * a longer name, and adds the fields that a watcher (a consumer of a key prefix) sends: {prefix,
  * failure, failed_at}. Level 7 adds {live, expire_s, starting}, and {sender, until_s}, which the
  * api sets for a client with a certificate. Level 9 adds the status, {flags, detail}. Level 14 adds
- * {proven, accept}, for positions from before a fork (consumer_forks.h). */
+ * {proven, accept, lost}, for positions from before a fork (consumer_forks.h). */
 #ifndef PROTOCOL_TABLES_CONSUMER_REPORTS_H
 #define PROTOCOL_TABLES_CONSUMER_REPORTS_H
 
@@ -22,7 +22,7 @@ extern const struct table_def consumer_reports_table;
 struct consumer_report {
     struct span name;
     /* The log's history id, which changes with each restore, as 16 hex digits. If the string is
-     * empty and `starting` is false, the report removes the consumer. */
+     * empty and neither `starting` nor `lost` is true, the report removes the consumer. */
     struct span history;
     uint64_t position, hold_s; /* omitted from the body if CONSUMER_UNCHANGED */
     bool move;                 /* allows the position to move backward */
@@ -38,6 +38,7 @@ struct consumer_report {
     struct span detail;     /* omitted from the body if empty */
     bool proven;            /* the follower has crossed the last fork with a proof */
     bool accept;            /* the report only accepts the stored position */
+    bool lost;              /* the report only says that the follower has failed that proof */
     uint64_t feature_level; /* the level that the report needs; set by consumer_reports_parse() */
 };
 

@@ -15,7 +15,7 @@ struct saved_row {
     uint32_t flags, prefix_size;
 };
 
-enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2, SAVED_STATUS = 4, SAVED_MARK = 8 };
+enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2, SAVED_STATUS = 4, SAVED_MARK = 8, SAVED_LOST = 16 };
 
 /* The fields added by feature level 7. The struct is not saved if all of them are zero. */
 struct saved_extension {
@@ -66,7 +66,8 @@ static struct saved_row numbers_of(const struct consumer_row *row)
         .history = row->history,
         .failure_history = row->failure_history,
         .flags = (row->has_prefix ? SAVED_PREFIX : 0) | (is_extended ? SAVED_EXTENSION : 0) |
-                 (has_status ? SAVED_STATUS : 0) | (row->is_marked ? SAVED_MARK : 0),
+                 (has_status ? SAVED_STATUS : 0) | (row->is_marked ? SAVED_MARK : 0) |
+                 (row->is_lost ? SAVED_LOST : 0),
         .prefix_size = (uint32_t)row->prefix.size,
     };
 }
@@ -512,6 +513,7 @@ enum err consumer_set_apply_update(struct consumer_set *set, const struct consum
         .name = update->name,
         .has_prefix = (saved.flags & SAVED_PREFIX) != 0,
         .is_marked = (saved.flags & SAVED_MARK) != 0,
+        .is_lost = (saved.flags & SAVED_LOST) != 0,
         .position = saved.position,
         .acked = saved.acked,
         .hold_s = saved.hold_s,

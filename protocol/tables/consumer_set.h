@@ -33,7 +33,7 @@ enum consumer_kind {
 struct consumer_row {
     struct span name, prefix, failure; /* the failure is empty if there is none */
     bool has_prefix;                   /* the consumer is a watcher */
-    bool is_marked;                    /* from feature level 14 on; see consumer_forks.h */
+    bool is_marked, is_lost;           /* from feature level 14 on; see consumer_forks.h */
     uint64_t position, acked, hold_s;  /* as in struct consumer */
     /* The change id of the version that the consumer could not use. */
     uint64_t failed_at;

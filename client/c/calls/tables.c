@@ -473,7 +473,20 @@ enum ca_code consumer_accept_positions(struct ca *ca, const char *name)
                                            .position = CONSUMER_UNCHANGED,
                                            .hold_s = CONSUMER_UNCHANGED,
                                            .accept = true};
-    return code == CA_OK ? consumer_put_report(ca, &report, NULL) : code;
+    if (name != NULL && !consumer_reports_is_name(report.name))
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
+                           "give the exact name of a consumer, or none for all");
+    if (code == CA_OK)
+        code = consumer_put_report(ca, &report, NULL);
+    if (code != CA_OK && strcmp(ca->error.name, err_name(ERR_BAD_REQUEST)) == 0)
+        return client_fail(ca, CA_REFUSED, ERR_UNSUPPORTED,
+                           "this server does not detect positions from before a restore or "
+                           "failover; upgrade all servers to 1.3.0 or later");
+    if (code != CA_OK && name == NULL && strcmp(ca->error.name, err_name(ERR_DENIED)) == 0)
+        return client_fail(
+            ca, code, ERR_DENIED,
+            "only an operator may accept all positions; give the name of your consumer");
+    return code;
 }
 
 enum ca_code ca_consumer_remove(struct ca *ca, const char *name, struct ca_result *result)

@@ -38,6 +38,7 @@ struct ca_follow {
     /* A stored position from before a fork is no reason to clear `needs_reset`. This is cleared if
      * no state can be loaded, and the consumer then resumes at that position after all. */
     bool resets_old_position;
+    bool has_old_position; /* the cluster lists it as such, so the next reset removes it */
     /* No changes are returned to the program for now, because the named consumer's position must
      * first be read from the cluster or updated there. */
     bool is_held_back;

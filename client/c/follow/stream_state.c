@@ -129,16 +129,18 @@ static enum ca_code begin_load(struct ca_follow *follow)
                    "is too short");
     /* The cluster no longer has the log that we followed, for example after a restore. Forget the
      * highest change id seen, so that other reads do not wait for an id from the old log. */
-    if (state->cause.code == CA_REFUSED)
+    if (state->cause.code == CA_REFUSED) {
         follow->ca->seen = 0;
-    stream_place_suspend(follow, state->cause.code == CA_REFUSED);
+        follow->has_old_position = true;
+    }
+    stream_place_suspend(follow, state->cause.code == CA_REFUSED ? PLACE_LOSE : PLACE_KEEP);
     /* If the follower reads only some tags, its stored position must be removed before the reset.
      * Otherwise the program could restart during the reset, and reach another node that finds that
      * no change with those tags was trimmed. That node would accept the old position, and the
      * program would continue with a half-loaded state. */
     state->forgets_position = follow->place != NULL && state->cause.code == CA_TRUNCATED &&
                               (state->tags.count > 0 || follow->ca->reads_some);
-    state->forgets_position |= follow->resets_old_position;
+    state->forgets_position |= follow->has_old_position;
     leave_log(follow);
     state->phase = PHASE_LOAD;
     state->due_ms = state->reset_ms + PAUSE_MS;
@@ -153,8 +155,9 @@ static enum ca_code begin_load(struct ca_follow *follow)
 
 static void forget_position(struct ca_follow *follow)
 {
-    follow->state->forgets_position = follow->resets_old_position = false;
-    stream_place_suspend(follow, true);
+    follow->state->forgets_position = follow->resets_old_position = follow->has_old_position =
+        false;
+    stream_place_suspend(follow, PLACE_REMOVE);
 }
 
 /* Starts to read the log from its first change, because there is no checkpoint. CA_RESET makes the

@@ -1,6 +1,7 @@
 import type { Client } from "./client.js";
 import { FollowerCore, type Start } from "./follow.js";
 import { Handover } from "./handover.js";
+import type { Fields } from "./msgpack.js";
 import { Subscription, nowMs } from "./sockets.js";
 import type { Change } from "./types.js";
 
@@ -60,6 +61,11 @@ export class Follower implements AsyncIterableIterator<Change> {
 
   #isUnreceived(): boolean {
     return this.#hasChange && this.#handover!.isUnread;
+  }
+
+  /** @internal */
+  get storedRow(): Fields {
+    return this.#core.storedRow;
   }
 
   /** @internal */

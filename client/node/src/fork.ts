@@ -19,6 +19,8 @@ export class ForkCheck {
   /** A history that a node with a leader serves, and the slot of that node. */
   history = "";
   slot = -1;
+  /** The last change that `history` and its parent are known to share, or 0. */
+  committedId = 0;
   readonly #requests: Request[] = [];
   #isCancelled = false;
 
@@ -82,7 +84,8 @@ export class ForkCheck {
 
   async #isShared(fork: Fields, head: Cursor): Promise<boolean> {
     const at = this.position, learned = this.engine.learned.get(at.history) ?? 0;
-    if (Math.max(at.id, learned) <= (fork.fork_committed ? fork.fork_id ?? 0 : 0)) return true;
+    this.committedId = fork.fork_committed ? fork.fork_id ?? 0 : 0;
+    if (Math.max(at.id, learned) <= this.committedId) return true;
     // A node that hides hashes from this client also ignores those that the client sends.
     if (learned > at.id || at.hash.equals(NO_HASH) || head.hash.equals(NO_HASH)) return false;
     try {

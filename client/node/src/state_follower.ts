@@ -12,6 +12,7 @@ import { OLD_POSITION, type Start } from "./follow.js";
 import { Follower } from "./follower.js";
 import { Handover } from "./handover.js";
 import { encode, type Fields } from "./msgpack.js";
+import { REJECTED_FIELD } from "./place.js";
 import { nowMs } from "./sockets.js";
 import type { StateEvent } from "./types.js";
 import type { Ask } from "./watcher.js";
@@ -103,9 +104,9 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
       this.#closing.signal.throwIfAborted();
       if (resumes) this.#openLog({ ...this.#start, resetsOldPosition: true });
       for (;;) {
-        const cause = this.#follower && (yield* this.#readLog(this.#follower));
+        const follower = this.#follower, cause = follower && (yield* this.#readLog(follower));
         this.#closing.signal.throwIfAborted();
-        yield* this.#reset(cause);
+        yield* this.#reset(cause, follower?.storedRow ?? {});
         this.#closing.signal.throwIfAborted();
         if (this.#continuation) this.#openLog(this.#continuation);
       }
@@ -151,15 +152,15 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
 
   // ---- a reset ----
 
-  async *#reset(cause: ChangeagentError | undefined): Events {
+  async *#reset(cause: ChangeagentError | undefined, row: Fields): Events {
     const { engine } = this.#client, { tags } = this.#start, { signal } = this.#closing, isTrimmed = cause instanceof Truncated;
-    const mayResume = cause?.code === OLD_POSITION;
+    const isOld = cause?.code === OLD_POSITION, mayResume = isOld && !row.lost, isReplaced = cause && !isTrimmed && !isOld;
     if (isTrimmed && this.#loadedCursor && this.#cursor === this.#loadedCursor)
       engine.warn("checkpoint loaded too late:", "the log after it was trimmed in the meantime; raise every_s of the checkpointer");
-    if (cause && !isTrimmed && !mayResume) {
+    if (isReplaced) {
       // The log was replaced, so other reads must not wait for change ids that were seen in the old log.
       engine.seen = 0;
-      await this.#removePosition();
+      await this.#removePosition({ lost: true });
     }
     await sleep(Math.max(0, this.#resetMs + RESET_MS - nowMs()), undefined, { signal });
     const loader = new CheckpointLoader(engine, this.#ask, tags, signal);
@@ -175,7 +176,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
       // Remove the consumer's stored position before delivering the checkpoint. Otherwise a consumer that is
       // interrupted would restart from its old position. Another node might accept that position, if it has trimmed no
       // change with these tags. The consumer would then continue with only some of the checkpoint's rows.
-      if (mayResume || (isTrimmed && loader.selectedTags.length > 0)) await this.#removePosition();
+      if (isReplaced || row.before_fork || (isTrimmed && loader.selectedTags.length > 0)) await this.#removePosition();
       if (loaded) yield* this.#readRows(loaded);
       else yield this.#beginReset(0, "");
     } finally {
@@ -253,11 +254,13 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     return (consumers ?? []).some((row: Fields | null) => row?.name === name);
   }
 
-  async #removePosition(): Promise<void> {
+  /** With `lost`, the consumer cannot resume either, but the cluster keeps listing it if it can. Other errors are ignored:
+   * either no position was stored, or the next position write gets the same error. */
+  async #removePosition(how: { lost?: true } = {}): Promise<void> {
     const name = this.#start.consumer;
     if (!name) return;
-    await this.#askUntilAnswered("put", () => ({ txid: randomBytes(16), born: 0n, consumer: true, body: encode({ name }) }))
-      .catch(() => {}); // ignored: either no position was stored, or the next position write gets the same error
+    await this.#askUntilAnswered("put", () => ({ txid: randomBytes(16), born: 0n, consumer: true, body: encode({ name, ...how }) }))
+      .catch((error: ChangeagentError) => (how.lost && REJECTED_FIELD.includes(error.code) ? this.#removePosition() : undefined));
   }
 
   // ---- the end ----

@@ -85,11 +85,14 @@ class ForkCheck:
         else:
             self._leave_undecided()
 
+    def committed_id(self) -> int:
+        """Returns the last change that the node's history and its parent are known to share, or 0."""
+        return (self._fork.get("fork_id") or 0) if self._fork.get("fork_committed") else 0
+
     def _judge(self) -> None:
         at, learned = self.position, self._engine.learned.get(self.position.history, 0)
-        shared = (self._fork.get("fork_id") or 0) if self._fork.get("fork_committed") else 0
         is_parent = self._fork.get("parent") == at.history
-        if is_parent and max(at.id, learned) <= shared:
+        if is_parent and max(at.id, learned) <= self.committed_id():
             return
         if is_parent and learned <= at.id and at.hash != NO_HASH and self._compares_hashes:
             self._ask_page(self.history, self._on_proof)

@@ -11,6 +11,7 @@ from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print, pack
 from ._credentials import readable_tags
 from ._engine import Engine
 from ._follow import ALL_FOREIGN, NEW_CONSUMER, OLD_POSITION, Follower, Start, Stream
+from ._place import REJECTED_FIELD
 from ._request import Reply, Request
 from .errors import Error, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated
 from .types import Reset, StateEvent
@@ -43,7 +44,9 @@ class StateFollower:
         self._request: Optional[Request] = None
         self._was_trimmed = False            # whether a trim caused the reset
         self._forgets = False                # the consumer's position must be removed before anything else happens
-        self._may_resume = False             # the consumer has a stored position, but that is from before a fork
+        self._is_lost = False                # it is marked as lost instead, so that the cluster keeps listing it
+        self._has_old_position = False       # the position is from before a fork, so the next reset removes it
+        self._may_resume = False             # the consumer resumes at that position if there is no state to load
         self._slot = -1                      # the index of the node to ask for the list of checkpoints; -1 for any node
         self._due_ms = self._pause_ms = 0
         self._reset_ms = -PAUSE_MS
@@ -113,18 +116,22 @@ class StateFollower:
             self._end(cause)
             return
         loaded = cursor_parse(self._resume)
-        self._may_resume |= cause is not None and cause.name == OLD_POSITION
+        row = self.log.stored_row if self.log is not None else {}
+        self._has_old_position |= bool(row.get("before_fork"))
+        self._may_resume |= cause is not None and cause.name == OLD_POSITION and not row.get("lost")
         self._was_trimmed = isinstance(cause, Truncated)
         if self._was_trimmed and loaded and loaded.id and self.log and self.log.position.id == loaded.id:
             self._engine.log("checkpoint loaded too late:", "the log after it was trimmed in the meantime; increase "
                              "every_s of the checkpointer")
         if isinstance(cause, Refused):  # the log was replaced, so reads must not wait for ids of the old log
-            self._engine.seen, self._forgets = 0, bool(self._start.consumer)
+            self._engine.seen = 0
+            self._forgets = self._is_lost = self._has_old_position = bool(self._start.consumer)
         self._phase, self._due_ms = LIST, max(now_ms, self._reset_ms + PAUSE_MS)
         self._release()
 
     def _on_forgotten(self, _: Reply, error: Optional[Error]) -> None:
-        self._forgets = isinstance(error, PASSING)
+        if not isinstance(error, PASSING):
+            self._forgets, self._is_lost = self._is_lost and error is not None and error.name in REJECTED_FIELD, False
 
     def _pause(self) -> None:
         """Schedules another attempt after a growing pause. By then the checkpointer may have repaired a file or a
@@ -162,7 +169,8 @@ class StateFollower:
         assert position is not None
         self._pause_ms, self._reset_ms, self._resume = 0, now_ms, cursor
         self._events, self._next_event, self._after = [Reset(position.id)], 0, 0 if has_rows else None
-        self._phase, self._forgets, self._may_resume = ROWS, self._forgets or self._may_resume, False
+        self._phase, self._forgets = ROWS, self._forgets or self._has_old_position
+        self._has_old_position = self._may_resume = False
 
     def _step_load(self, now_ms: int) -> None:
         assert self._loader is not None
@@ -229,8 +237,9 @@ class StateFollower:
         if self._request is not None or self.error is not None:
             return
         if self._forgets:
-            self._ask({"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True,
-                       "body": pack({"name": self._start.consumer})}, self._on_forgotten, now_ms)
+            body = {"name": self._start.consumer, **({"lost": True} if self._is_lost else {})}
+            self._ask({"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True, "body": pack(body)},
+                      self._on_forgotten, now_ms)
         elif self._phase == LIST and now_ms >= self._due_ms:
             self._ask({"verb": "checkpoints"}, self._on_list, now_ms)
         elif self._phase == LOAD:

@@ -8,7 +8,7 @@ import pytest
 from kit.changes import write
 from kit.checkpoints import Maker
 from kit.commands import CHANGEAGENT, endpoints_of, execute
-from kit.consumers import consumer_rows, place, wait_position
+from kit.consumers import consumer_rows, place, report_many, wait_position
 from kit.files import text_of
 from kit.forks import LANGUAGES, check_next, force, open_followers, take, two_sites
 from kit.gateway import Gateway
@@ -58,6 +58,11 @@ def make_checkpoint(sandbox, node):
     return store
 
 
+def check_reset(drivers):
+    for language, reply in take(drivers, 1).items():
+        check(reply["rows"] == [{"reset": True}], "%s: %r" % (language, reply))
+
+
 def warned(sandbox):
     return {language for language in LANGUAGES if WARNING in text_of(os.path.join(sandbox.dir, language + ".log"))}
 
@@ -97,6 +102,7 @@ def test_a_consumer_that_resumes_warns_and_stays_named_until_it_is_accepted(sand
     command(node, "consumer", "set", "nobody", "--accept-positions", code=3)
     command(node, "consumer", "set", "c", "--accept-positions", "--position", "1", code=2)
     command(node, "consumer", "set", "--position", "1", code=2)
+    command(node, "consumer", "set", "n*", "--accept-positions", code=2)
 
 
 def test_accepted_positions_stay_where_they_are_even_behind_a_trim(sandbox):
@@ -116,8 +122,7 @@ def test_a_consumer_of_the_state_is_reset(sandbox, source):
     if source == "checkpoint":
         make_checkpoint(sandbox, node)
     drivers = start_consumers(sandbox, [node], checkpoint=True)
-    for language, reply in take(drivers, 1).items():
-        check(reply["rows"] == [{"reset": True}], "%s: %r" % (language, reply))
+    check_reset(drivers)
     check(not consumer_rows(node), "a crash would resume with half of the state")
     check_next(drivers, 11 if source == "log" else 2, 11)
     stop(drivers)
@@ -159,3 +164,70 @@ def test_a_running_consumer_proves_its_position_without_a_new_change(sandbox, re
     wait_for("the proofs", lambda: reported_after(last_report))
     check(not marked(new) and not named_by_doctor(new) and not warned(sandbox), repr(consumer_rows(new)))
     check_next(drivers, 1, write(new, {"data": "next"}))
+    if release:
+        check("1.3.0" in command(new, "consumer", "set", "--accept-positions", code=1).stderr, "no advice to upgrade")
+
+
+def test_a_consumer_that_knows_of_its_loss_stays_named_and_never_resumes(sandbox):
+    old, new = two_sites(sandbox)
+    for language in LANGUAGES:
+        place(old, language, 10)
+    wait_position(new, LANGUAGES[-1], 10)
+    new.stop()
+    drivers = start_consumers(sandbox, [old, new], checkpoint=True)
+    check_next(drivers, 1, write(old, {"data": "discarded"}))
+    old.kill()
+    force(new)
+    trim_with_noise(new, 10)
+    for attempt in "running", "restarted":
+        for language, reply in take(drivers, 1).items():
+            check(reply.get("name") == "E_TRUNCATED" and not warned(sandbox), "%s, %s: %r" % (attempt, language, reply))
+        command(new, "consumer", "set", "--accept-positions", code=0)
+        check(named_by_doctor(new) == set(LANGUAGES), repr(consumer_rows(new)))
+        if attempt == "restarted":
+            make_checkpoint(sandbox, new)
+        drivers = start_consumers(sandbox, [new], checkpoint=True)
+    check_reset(drivers)
+    check(not marked(new), repr(consumer_rows(new)))
+
+
+def test_a_reset_after_a_trim_ends_the_warning(sandbox):
+    node = fail_over_sleeping_consumers(sandbox, hold_s=1)
+    trim_with_noise(node, 11)
+    make_checkpoint(sandbox, node)
+    check_reset(start_consumers(sandbox, [node], checkpoint=True))
+    check(warned(sandbox) == set(LANGUAGES) and not marked(node), repr(consumer_rows(node)))
+
+
+def test_a_proof_does_not_cover_what_an_earlier_process_may_have_seen(sandbox):
+    """Each consumer restarts at the old site, which is lost while the consumer is still in its first page."""
+    old, new = two_sites(sandbox)
+    for _ in range(2):
+        write(old, *[{"data": "x"}] * 1000)
+    for language in LANGUAGES:
+        place(old, language, 1)
+    wait_position(new, LANGUAGES[-1], 1)
+    new.stop()
+    write(old, {"data": "processed before a crash, and then discarded"})
+    drivers = start_consumers(sandbox, [old, new])
+    check_next(drivers, 1, 2)
+    old.kill()
+    force(new)
+    last = write(new, {"data": "next"})
+    check_next(drivers, last - 2, last)
+    stop(drivers)
+    for language in LANGUAGES:
+        wait_position(new, language, last)
+    check(marked(new) == set(LANGUAGES), repr(consumer_rows(new)))
+
+
+def test_doctor_counts_the_consumers_that_it_cannot_name(sandbox):
+    old, new = two_sites(sandbox)
+    names = ["tenant-%04d.%s" % (number, "x" * 100) for number in range(600)]
+    report_many(old, names, position=10)
+    wait_for("the reports", lambda: len(consumer_rows(new)) == len(names))
+    new.stop()
+    old.kill()
+    force(new)
+    said = command(new, "doctor").stdout
+    check("600 may have processed" in said and names[400] in said and "do not expire" in said, said[:2000])

@@ -330,3 +330,27 @@ TEST(nothing_is_marked_below_feature_level_14)
     at_log.feature_level++;
     CHECK(!is_before_fork("a") && is_before_fork("b"));
 }
+
+TEST(a_lost_position_is_accepted_only_by_its_name)
+{
+    struct consumer_report lost = {
+        .name = SPAN_TEXT("a"), .position = NONE, .hold_s = NONE, .lost = true};
+    at_log.feature_level = SETTINGS_LEVEL_FORK_MARKS;
+    CHECK(apply(&lost) == ERR_NOT_FOUND && report("a", NULL, 20) == ERR_NONE);
+    lost.position = 20;
+    CHECK(apply(&lost) == ERR_BAD_REQUEST);
+    lost.position = NONE;
+    CHECK(apply(&lost) == ERR_NONE && report("a", NULL, 30) == ERR_NONE);
+    CHECK(accept_position(CONSUMER_FORKS_ALL) == ERR_NONE && is_before_fork("a") && row()->is_lost);
+    CHECK(accept_position("a") == ERR_NONE && !is_before_fork("a") && !row()->is_lost);
+}
+
+TEST(a_client_with_a_dot_in_its_name_accepts_its_position)
+{
+    fork_with_followers(SETTINGS_LEVEL_FORK_MARKS);
+    CHECK(report("edge.web1", NULL, 20) == ERR_NONE);
+    struct consumer_report body = report_of("edge.web1", NULL, NONE);
+    body.accept = true;
+    body.sender = body.name;
+    CHECK(apply(&body) == ERR_NONE);
+}

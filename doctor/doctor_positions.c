@@ -1,0 +1,57 @@
+#include "doctor/doctor_positions.h"
+
+#include "common/bytes.h"
+#include "common/err.h"
+
+enum { NAMES_BYTES = 480 };
+
+/* Appends the names that fit, and returns the index of the first one that does not. */
+static uint32_t take_names(const struct ca_consumer_page *consumers, uint32_t next,
+                           struct bytes *names)
+{
+    for (; next < consumers->count; next++) {
+        const struct ca_consumer_info *consumer = &consumers->at[next];
+        if (!consumer->is_before_fork)
+            continue;
+        if (names->size > 0 && names->size + strlen(consumer->name) > NAMES_BYTES)
+            break;
+        bytes_append_span(names, SPAN_TEXT(names->size > 0 ? ", " : ""));
+        bytes_append_span(names, SPAN_TEXT(consumer->name));
+    }
+    return next;
+}
+
+uint32_t doctor_judge_old_positions(const struct ca_consumer_page *consumers,
+                                    struct doctor_findings *findings)
+{
+    SCOPED(bytes) names = {0};
+    uint32_t count = 0;
+    if (consumers == NULL)
+        return 0;
+    for (uint32_t i = 0; i < consumers->count; i++)
+        count += consumers->at[i].is_before_fork;
+    uint32_t next = take_names(consumers, 0, &names);
+    if (count > 0)
+        doctor_findings_add(
+            findings, FINDING_CONSUMER_BEFORE_FORK, DOCTOR_WARN, "consumers",
+            "if nothing was lost, run `changeagent consumer set --accept-positions`; otherwise "
+            "restart each with --checkpoint, after `changeagent consumer remove NAME` if it has a "
+            "hold, or repair its data and run `changeagent consumer set NAME --accept-positions`",
+            "%u may have processed changes that a restore or failover discarded%s: %.*s", count,
+            next < consumers->count ? ", including" : "", (int)names.size,
+            (const char *)names.data);
+    return next;
+}
+
+void doctor_name_old_positions(const struct ca_consumer_page *consumers, uint32_t next,
+                               struct doctor_findings *findings)
+{
+    while (consumers != NULL && next < consumers->count) {
+        SCOPED(bytes) names = {0};
+        next = take_names(consumers, next, &names);
+        doctor_findings_add(findings, FINDING_CONSUMER_BEFORE_FORK, DOCTOR_WARN, "consumers",
+                            "`changeagent consumer list` shows all of them",
+                            "more with a position from before a restore or failover: %.*s",
+                            (int)names.size, (const char *)names.data);
+    }
+}
