@@ -1,6 +1,7 @@
 #include "outbox/database.h"
 
 #include "common/clock.h"
+#include "common/digest.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "outbox/statements.h"
@@ -11,6 +12,10 @@
 
 enum { ID_TEXT_MAX = 21, IDS_TEXT_MAX = BATCH_ROWS_MAX * ID_TEXT_MAX + 3 };
 enum { RECHECK_MS = 10000 };
+
+static const char policy_advice[] =
+    "give the relay's role BYPASSRLS, or a policy with USING (true) "
+    "on each table of the schema changeagent";
 
 static const char *const names[] = {
 #define STATEMENT_NAME(name, sql) #name,
@@ -28,13 +33,14 @@ static const char *const texts[] = {
 
 /* Logs a failure unless it repeats the previous one, closes the connection, and returns ERR_CLOSED.
  * Only the first line of `reason` is used, because libpq's messages end with a line break. */
-static enum err fail(struct database *database, const char *reason)
+static enum err fail(struct database *database, const char *reason, const char *advice)
 {
     char text[sizeof database->failure];
     snprintf(text, sizeof text, "%.*s", (int)strcspn(reason, "\n"), reason);
     if (strcmp(text, database->failure) != 0) {
         log_warn("postgres_failed", kv_text("reason", text),
-                 kv_text("advice", "the relay continues when this is corrected"));
+                 kv_text("advice",
+                         advice != NULL ? advice : "the relay continues when this is corrected"));
         memcpy(database->failure, text, sizeof text);
     }
     PQclear(database->result);
@@ -52,7 +58,16 @@ static enum err take_result(struct database *database, PGresult *result)
     if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK)
         return ERR_NONE;
     const char *reason = PQresultErrorMessage(result);
-    return fail(database, *reason != '\0' ? reason : PQerrorMessage(database->connection));
+    return fail(database, *reason != '\0' ? reason : PQerrorMessage(database->connection),
+                PQresultErrorField(result, PG_DIAG_MESSAGE_HINT));
+}
+
+enum err database_fail_without_effect(struct database *database, const char *what)
+{
+    char reason[96];
+    snprintf(reason, sizeof reason, "%s did not have its effect", what);
+    return fail(database, reason,
+                "remove the trigger, rule or policy of row-level security that prevents it");
 }
 
 static enum err run_text(struct database *database, const char *sql)
@@ -90,6 +105,11 @@ uint64_t database_number(const PGresult *result, int row, int column)
         return 0;
     memcpy(&number, PQgetvalue(result, row, column), sizeof number);
     return be64toh(number);
+}
+
+uint64_t database_rows_changed(const struct database *database)
+{
+    return strtoull(PQcmdTuples(database->result), NULL, 10);
 }
 
 static bool result_flag(const struct database *database)
@@ -131,14 +151,28 @@ static enum err detect_pooler(struct database *database)
     return ERR_NONE;
 }
 
+/* Servers are told apart by their system identifier, unless the administrator has hidden it. */
+static enum err identify(struct database *database)
+{
+    TRY(run_text(database, MAY_IDENTIFY_SERVER));
+    TRY(run_text(database,
+                 *PQgetvalue(database->result, 0, 0) == 't' ? SERVER_AND_NAME : OWN_NAME));
+    struct digest digest = digest_of(SPAN_TEXT(PQgetvalue(database->result, 0, 0)), DIGEST_SIZE);
+    hex_encode(digest.bytes, sizeof database->identity / 2, database->identity);
+    return ERR_NONE;
+}
+
 enum err database_open(struct database *database, const char *postgres)
 {
     database->connection = connect_to(postgres);
+    if (PQdb(database->connection) != NULL)
+        snprintf(database->name, sizeof database->name, "%s", PQdb(database->connection));
     if (PQstatus(database->connection) != CONNECTION_OK)
-        return fail(database, PQerrorMessage(database->connection));
+        return fail(database, PQerrorMessage(database->connection), NULL);
     PQsetNoticeProcessor(database->connection, ignore_notice, NULL);
     database->filenode = 0;
     TRY(detect_pooler(database));
+    TRY(identify(database));
     if (database->is_pooled)
         return ERR_NONE;
     TRY(run_text(database, SESSION_SETTINGS));
@@ -230,6 +264,29 @@ enum err database_begin(struct database *database)
     return recheck_passed_rows(database);
 }
 
+/* ---- row-level security ---------------------------------------------------------------------- */
+
+enum err database_read_policies(struct database *database)
+{
+    TRY(database_run(database, HIDING_TABLE, 0, NULL));
+    bool may_hide_rows = PQntuples(database->result) > 0;
+    if (may_hide_rows && !database->ledger.may_hide_rows)
+        log_error("outbox_rows_hidden", kv_text("table", PQgetvalue(database->result, 0, 0)),
+                  kv_text("advice", policy_advice));
+    database->ledger.may_hide_rows = may_hide_rows;
+    return ERR_NONE;
+}
+
+/* Fails if rows of a put that seem to be deleted may only be hidden. They would be sent again. */
+static enum err check_missing_rows(struct database *database)
+{
+    TRY(database_read_policies(database));
+    return database->ledger.may_hide_rows
+               ? fail(database, "row-level security may hide rows that are in flight",
+                      policy_advice)
+               : ERR_NONE;
+}
+
 /* ---- the note that records the put in flight ------------------------------------------------- */
 
 /* Formats numbers as a PostgreSQL array literal, such as {1,2,3}. */
@@ -277,8 +334,13 @@ static enum err write_note(struct database *database, const struct noted_put *pu
     snprintf(born, sizeof born, "%llu", (unsigned long long)put->write.born);
     snprintf(unfinished, sizeof unfinished, "%llu", (unsigned long long)put->batch.unfinished);
     print_array(put->batch.ids, put->batch.count, ids);
-    return run(database, STATEMENT_WRITE_NOTE, 4,
-               (const char *const[]){txid, born, ids, unfinished});
+    TRY(run(database, STATEMENT_WRITE_NOTE, 4, (const char *const[]){txid, born, ids, unfinished}));
+    /* The count of rows proves nothing, because a trigger may skip an update that changes none. */
+    struct noted_put stored;
+    TRY(read_note(database, &stored));
+    return memcmp(stored.write.txid, put->write.txid, sizeof put->write.txid) == 0
+               ? ERR_NONE
+               : database_fail_without_effect(database, "INSERT or UPDATE on changeagent.relay");
 }
 
 /* ---- the cursor of the last put -------------------------------------------------------------- */
@@ -318,7 +380,7 @@ static enum err write_sent(struct database *database, const char *cursor, const 
     if (ledger->has_columns)
         TRY(database_run(database, WRITE_SENT, 1, &cursor));
     snprintf(ledger->sent, sizeof ledger->sent, "%s", cursor);
-    return ledger->may_park ? database_run(database, SUPERSEDE, 1, &ids) : ERR_NONE;
+    return ledger->may_supersede ? database_run(database, SUPERSEDE, 1, &ids) : ERR_NONE;
 }
 
 /* ---- the rows ------------------------------------------------------------------------------ */
@@ -387,7 +449,14 @@ static enum err remove_rows(struct database *database, const struct noted_put *p
     print_array(put->xids, put->batch.count, xids);
     if (is_noted)
         TRY(write_sent(database, put->cursor, ids));
-    return run(database, STATEMENT_REMOVE, 2, (const char *const[]){ids, xids});
+    database->ledger.waiting[0] = '\0';
+    TRY(run(database, STATEMENT_REMOVE, 2, (const char *const[]){ids, xids}));
+    if (is_noted && database_rows_changed(database) < put->batch.count)
+        TRY(check_missing_rows(database));
+    TRY(run(database, STATEMENT_FIRST_KEPT_ROW, 2, (const char *const[]){ids, xids}));
+    return PQntuples(database->result) == 0
+               ? ERR_NONE
+               : database_fail_without_effect(database, "DELETE on changeagent.outbox");
 }
 
 static enum err read_rows(struct database *database, struct noted_put *put)
@@ -402,7 +471,7 @@ static enum err read_rows(struct database *database, struct noted_put *put)
     for (uint32_t i = 0; i < put->batch.count && row < PQntuples(database->rows); i++)
         if (database_number(database->rows, row, 0) == put->batch.ids[i])
             put->xids[i] = database_number(database->rows, row++, 1);
-    return ERR_NONE;
+    return (uint32_t)row < put->batch.count ? check_missing_rows(database) : ERR_NONE;
 }
 
 enum err database_next(struct database *database, const struct ca_write *write,

@@ -16,7 +16,8 @@
 
 /* See ledger.h. */
 struct ledger {
-    bool is_known, has_columns, may_park; /* what the schema and the grants allow */
+    bool is_known, has_columns, may_park, may_supersede; /* what the schema and the grants allow */
+    bool may_hide_rows;                                  /* through row-level security */
     char sent[CURSOR_TEXT_MAX]; /* the cursor of the last put whose rows were removed, or empty */
     /* `waiting` is a cursor of another history that is to replace `sent`. It may do so once a later
      * review has judged `sent`, which is then copied to `judged`. */
@@ -33,6 +34,9 @@ struct database {
      * shared with the application. Settings and locks then last for one transaction, and prepared
      * statements are not used. */
     bool is_pooled;
+    /* The name in the connection string, and a digest that tells this database from others of that
+     * name. The digest is empty until the first connection. */
+    char name[128], identity[9];
     /* The oid that the table changeagent.relay had when this relay began to wait for another
      * relay's advisory lock, or 0 if the relay is not waiting. */
     uint64_t awaited_oid;
@@ -88,11 +92,19 @@ MUST_USE enum err database_next(struct database *database, const struct ca_write
 
 /* For ledger.h. `database_begin` starts a transaction, with the errors above. `database_run` runs a
  * statement that is not prepared, and leaves its binary result in database->result.
- * `database_read_sent` reads the columns `sent` and `lost` into database->ledger. */
+ * `database_read_sent` reads the columns `sent` and `lost` into database->ledger, and
+ * `database_read_policies` sets its `may_hide_rows`. */
+MUST_USE enum err database_read_policies(struct database *database);
 MUST_USE enum err database_read_sent(struct database *database);
 MUST_USE enum err database_begin(struct database *database);
 MUST_USE enum err database_run(struct database *database, const char *sql, int count,
                                const char *const *values);
+
+/* Fails with ERR_CLOSED, because the statement `what` has succeeded without its effect. */
+MUST_USE enum err database_fail_without_effect(struct database *database, const char *what);
+
+/* Returns the number of rows that the last statement has changed. */
+uint64_t database_rows_changed(const struct database *database);
 
 /* Returns an 8-byte field of a binary result as a number, or 0 if the field has another size. */
 uint64_t database_number(const PGresult *result, int row, int column);

@@ -5,16 +5,20 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 // clang-format off
 #define MAY(privilege) "has_table_privilege(to_regclass('changeagent.rejected'), '" privilege "')"
 #define ROW_COLUMNS "xid, id, type, key, delete, tags, headers, ctype, data, data_bytes"
 
+/* PostgreSQL rejects every update of a published table that has no replica identity. */
 static const char read_schema[] =
     "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'changeagent.relay'::regclass "
     "AND attname = 'sent'), "
-    "(" MAY("SELECT") " AND " MAY("INSERT") " AND " MAY("UPDATE") ") IS TRUE";
+    "(" MAY("SELECT") " AND " MAY("INSERT") " AND " MAY("UPDATE") ") IS TRUE, "
+    "EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('changeagent.rejected') "
+    "AND (relreplident = 'f' OR pg_get_replica_identity_index(oid) IS NOT NULL)) "
+    "OR NOT EXISTS (SELECT FROM pg_publication_tables JOIN pg_publication USING (pubname) "
+    "WHERE pubupdate AND schemaname = 'changeagent' AND tablename = 'rejected')";
 static const char write_verdict[] =
     "UPDATE changeagent.relay SET lost = least(lost, $3::bigint), "
     "sent = CASE WHEN sent = $1 THEN nullif($2, '') ELSE sent END WHERE only_row";
@@ -23,16 +27,12 @@ static const char count_parked[] =
 static const char clear_note[] =
     "UPDATE changeagent.relay SET ids = '{}', unfinished = '0' "
     "WHERE only_row AND txid = decode($1, 'hex') AND ids <> '{}'";
+static const char count_rows[] = "SELECT count(*) FROM changeagent.outbox WHERE xid = $1::xid8";
 static const char park[] =
     "WITH moved AS (DELETE FROM changeagent.outbox WHERE xid = $1::xid8 RETURNING *) "
     "INSERT INTO changeagent.rejected (" ROW_COLUMNS ", reason) "
     "SELECT " ROW_COLUMNS ", $2 FROM moved";
 // clang-format on
-
-static uint64_t rows_changed(const struct database *database)
-{
-    return strtoull(PQcmdTuples(database->result), NULL, 10);
-}
 
 enum err ledger_read(struct database *database)
 {
@@ -40,8 +40,10 @@ enum err ledger_read(struct database *database)
     TRY(database_run(database, read_schema, 0, NULL));
     ledger->has_columns = *PQgetvalue(database->result, 0, 0) != 0;
     ledger->may_park = *PQgetvalue(database->result, 0, 1) != 0;
+    ledger->may_supersede = ledger->may_park && *PQgetvalue(database->result, 0, 2) != 0;
     ledger->is_known = true;
     TRY(database_begin(database));
+    TRY(database_read_policies(database));
     ledger->is_lost = false;
     ledger->parked = 0;
     TRY(database_read_sent(database));
@@ -63,6 +65,8 @@ enum err ledger_record_verdict(struct database *database, const char *cursor, bo
         TRY(database_run(database, write_verdict, 3,
                          (const char *const[]){ledger->sent, cursor, is_lost ? id : NULL}));
         TRY(database_read_sent(database));
+        if (is_lost && !ledger->is_lost)
+            return database_fail_without_effect(database, "UPDATE on changeagent.relay");
         TRY(database_run(database, "COMMIT", 0, NULL));
     }
     snprintf(ledger->judged, sizeof ledger->judged, "%s", cursor);
@@ -92,9 +96,12 @@ enum err ledger_park(struct database *database, const struct noted_put *put, con
     TRY(database_begin(database));
     copy_reason(database, reason, text);
     TRY(database_run(database, clear_note, 1, (const char *const[]){txid}));
-    if (rows_changed(database) == 1) {
+    if (database_rows_changed(database) == 1) {
+        TRY(database_run(database, count_rows, 1, (const char *const[]){xid}));
+        *count = database_number(database->result, 0, 0);
         TRY(database_run(database, park, 2, (const char *const[]){xid, text}));
-        *count = rows_changed(database);
+        if (database_rows_changed(database) != *count)
+            return database_fail_without_effect(database, "moving rows to changeagent.rejected");
     }
     return database_run(database, "COMMIT", 0, NULL);
 }

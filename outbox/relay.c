@@ -69,6 +69,7 @@ static void report_stuck(struct relay *relay, const struct ca_error *error)
                           "what rejects it; the relay retries every 5 s"));
     relay->stuck_id = batch->ids[0];
     review_set_stuck(&relay->review, relay->put.xids[0], error->name);
+    review_report(&relay->review, &relay->database, relay->ca);
     pause_ms(STUCK_MS);
 }
 
@@ -172,6 +173,12 @@ static bool is_behind(const struct relay *relay)
            2 * batch->transactions >= relay->transactions_max;
 }
 
+static enum err connect_if_closed(struct relay *relay)
+{
+    struct database *database = &relay->database;
+    return database_is_open(database) ? ERR_NONE : database_open(database, relay->options.postgres);
+}
+
 /* Sends the next put, if there are rows. Returns ERR_CLOSED if the database connection was lost,
  * ERR_LOCKED if another relay is active, ERR_HISTORY if a review must come first, or ERR_NOT_FOUND
  * if the relay cannot continue without the operator. */
@@ -179,6 +186,7 @@ static enum err step(struct relay *relay)
 {
     struct noted_put *put = &relay->put;
     struct ca_write write;
+    TRY(connect_if_closed(relay));
     TRY(review_run(&relay->review, &relay->database, relay->ca));
     if (put->batch.count == 0) {
         bool has_rows;
@@ -207,10 +215,10 @@ static bool may_park(struct relay *relay)
 {
     struct database *database = &relay->database;
     while (!database->ledger.is_known)
-        if ((!database_is_open(database) &&
-             database_open(database, relay->options.postgres) != ERR_NONE) ||
-            ledger_read(database) == ERR_CLOSED)
+        if (connect_if_closed(relay) != ERR_NONE || ledger_read(database) == ERR_CLOSED) {
+            review_note_step(&relay->review, database, relay->ca, ERR_CLOSED);
             pause_ms(RETRY_MS);
+        }
     if (!database->ledger.may_park)
         log_error("relay_cannot_park",
                   kv_text("advice", "run the output of --schema, and grant the relay SELECT, "
@@ -224,20 +232,14 @@ static int run(struct relay *relay)
     if (relay->options.parks && !may_park(relay))
         return EXIT_CONFIG;
     for (;;) {
-        enum err err = database_is_open(database)
-                           ? step(relay)
-                           : database_open(database, relay->options.postgres);
+        enum err err = step(relay);
         if (err == ERR_NOT_FOUND)
             return EXIT_CONFIG;
         if (err == ERR_LOCKED)
             note_wait(relay, "relay_waits", "another relay is active for this database");
-        if (err == ERR_NONE)
-            continue;
-        /* The schema may be another one, and another relay may have reported. */
-        relay->review.due_ms = 0;
-        if (err == ERR_LOCKED)
-            relay->review.renew_ms = 0;
-        pause_ms(RETRY_MS);
+        review_note_step(&relay->review, database, relay->ca, err);
+        if (err != ERR_NONE)
+            pause_ms(RETRY_MS);
     }
 }
 
@@ -254,7 +256,7 @@ static void log_line(void *owner, const char *line)
 
 static int open_client(struct relay *relay)
 {
-    const struct ca_options options = {.timeout_ms = PUT_MS, .log = log_line};
+    const struct ca_options options = {.timeout_ms = PUT_MS, .linearizable = true, .log = log_line};
     enum ca_code code = client_config_open(&relay->options.client, &options, &relay->ca);
     client_config_close(&relay->options.client);
     if (code == CA_OK) {

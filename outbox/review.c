@@ -12,7 +12,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { REVIEW_MS = 10000, RENEW_MS = 3600000 };
+enum { REVIEW_MS = 10000, CHECK_MS = 5000, RENEW_MS = 3600000, FAILURES_TO_REPORT = 3 };
+enum { NAME_SIZE = CONSUMER_LONG_NAME_MAX + 1 };
+
+static const char FAILS[] = "cannot use its database";
 
 /* ---- lost rows ------------------------------------------------------------------------------- */
 
@@ -31,9 +34,15 @@ static enum err judge_sent(struct database *database, struct ca *ca)
     cursor_print(&cursor, text);
     if (code == CA_OK)
         return ledger_record_verdict(database, text, false, 0);
-    /* A hash cannot be compared after a trim, or without the permission to read. */
-    bool is_lost = strcmp(error->name, err_name(ERR_HISTORY)) == 0 &&
-                   (cursor.id < last_id || error->first_id == 0);
+    /* Other errors, such as an expired certificate, decide nothing. But a relay that is denied
+     * although its put has arrived may write and not read, and must not wait for a verdict. */
+    bool is_verdict = strcmp(error->name, err_name(ERR_HISTORY)) == 0;
+    bool may_not_read =
+        strcmp(error->name, err_name(ERR_DENIED)) == 0 && database->ledger.waiting[0] != '\0';
+    if (!is_verdict && !may_not_read)
+        return ERR_NONE;
+    /* A hash cannot be compared after a trim. */
+    bool is_lost = is_verdict && (cursor.id < last_id || error->first_id == 0);
     uint64_t shared_id = min_u64(cursor.id, sub_or_zero(last_id, 1));
     if (is_lost)
         log_error("outbox_rows_lost", kv_u64("fork_id", shared_id), kv_u64("last_id", last_id),
@@ -45,13 +54,18 @@ static enum err judge_sent(struct database *database, struct ca *ca)
 
 /* ---- the report ------------------------------------------------------------------------------ */
 
-static void describe(const struct review *review, const struct ledger *ledger,
+/* Returns true if rows are stuck or lost. */
+static bool describe(const struct review *review, const struct ledger *ledger,
                      char text[CONSUMER_FAILURE_MAX + 1])
 {
     char stuck[96] = "", lost[64] = "", parked[40] = "";
     if (review->stuck_xid != 0)
         snprintf(stuck, sizeof stuck, "stuck at the transaction %" PRIu64 " with %s; ",
                  review->stuck_xid, review->stuck_error);
+    else if (review->failures >= FAILURES_TO_REPORT)
+        snprintf(stuck, sizeof stuck, "%s; ", FAILS);
+    else if (ledger->may_hide_rows)
+        snprintf(stuck, sizeof stuck, "row-level security may hide rows; ");
     if (ledger->is_lost)
         snprintf(lost, sizeof lost, "rows after change %" PRIu64 " may be lost; ",
                  ledger->shared_id);
@@ -59,61 +73,114 @@ static void describe(const struct review *review, const struct ledger *ledger,
         snprintf(parked, sizeof parked, "parked rows: %" PRIu64 "; ", ledger->parked);
     int size = snprintf(text, CONSUMER_FAILURE_MAX + 1, "%s%s%s", stuck, lost, parked);
     text[size > 0 ? size - 2 : 0] = '\0';
+    return *stuck != '\0' || *lost != '\0';
 }
 
-static void choose_name(const struct database *database, const struct ca *ca,
-                        char name[CONSUMER_LONG_NAME_MAX + 1])
+/* The second name is for when a consumer or another database has the first. */
+static void choose_names(const struct database *database, const struct ca *ca,
+                         char names[2][NAME_SIZE])
 {
     const char *owner = credentials_name(ca) != NULL ? credentials_name(ca) : "outbox";
-    snprintf(name, CONSUMER_LONG_NAME_MAX + 1, "%s.%s", owner, PQdb(database->connection));
-    for (char *at = name + strlen(owner) + 1; *at != '\0'; at++)
+    span_to_string(names[0], NAME_SIZE, SPAN_TEXT(owner));
+    char *at = names[0] + strlen(owner);
+    snprintf(at, NAME_SIZE - strlen(owner), ".%s", database->name);
+    for (; *at != '\0'; at++)
         if (!consumer_reports_is_name(SPAN(at, 1)))
             *at = '_';
+    snprintf(names[1], NAME_SIZE, "%.*s.%s", (int)(NAME_SIZE - 1 - sizeof database->identity),
+             names[0], database->identity);
 }
 
-static enum ca_code send_report(struct ca *ca, const char *name, const char *text, bool is_urgent,
-                                const struct cursor *head)
+/* A report names its database in its detail. One without a detail may be from any database of that
+ * name, so it is adopted only at a takeover. A consumer's report would have cleared the flag. */
+static bool is_own(const struct review *review, const struct database *database,
+                   const struct ca_consumer_info *row)
 {
-    char history[17];
-    snprintf(history, sizeof history, "%016" PRIx64, head->history);
-    const struct consumer_report report = {.name = SPAN_TEXT(name),
-                                           .history = SPAN_TEXT(history),
-                                           .position = head->id,
-                                           .hold_s = CONSUMER_UNCHANGED,
-                                           .prefix = SPAN_TEXT(RELAY_REPORTS_PREFIX),
-                                           .failure = SPAN_TEXT(text),
-                                           .flags = CA_REPORT_ONCE |
-                                                    (is_urgent ? CA_REPORT_UNHEALTHY : 0)};
-    return *text != '\0' ? consumer_put_report(ca, &report, NULL)
-                         : ca_consumer_remove(ca, name, NULL);
+    if (!relay_reports_has_prefix(row->prefix) || (row->flags & CA_REPORT_ONCE) == 0)
+        return false;
+    if (row->detail != NULL)
+        return strcmp(row->detail, database->identity) == 0;
+    return (!review->has_taken_over && review->failures < FAILURES_TO_REPORT) ||
+           (row->failure != NULL && strcmp(row->failure, review->reported) == 0);
 }
 
-/* A new history may lack the last report or its removal. */
-void review_report(struct review *review, const struct database *database, struct ca *ca)
+/* Unless the name is another's, stores the report under it and clears report->failure. If that is
+ * empty, removes the stored report instead, and any record that the cluster has rejected it. */
+static enum ca_code update_name(const struct review *review, const struct database *database,
+                                struct ca *ca, const char *name, struct consumer_report *report)
 {
-    char text[sizeof review->reported], name[CONSUMER_LONG_NAME_MAX + 1];
+    struct ca_consumer_page page;
+    enum ca_code code = ca_consumer_page(ca, &(struct ca_consumer_query){.pattern = name}, &page);
+    if (code != CA_OK)
+        return code;
+    bool is_taken = false, is_listed = false, is_current = false;
+    for (const struct ca_consumer_info *row = page.at; row < page.at + page.count; row++) {
+        is_listed |= relay_reports_has_prefix(row->prefix);
+        if (strcmp(row->name, name) != 0)
+            continue;
+        is_taken = !is_own(review, database, row);
+        is_current = clock_now_ms() < review->renew_ms && row->failure != NULL &&
+                     span_equal(SPAN_TEXT(row->failure), report->failure);
+    }
+    ca_consumer_page_close(&page);
+    if (is_taken)
+        return CA_OK;
+    if (report->failure.size == 0)
+        return is_listed ? ca_consumer_remove(ca, name, NULL) : CA_OK;
+    report->name = SPAN_TEXT(name);
+    code = is_current ? CA_OK : consumer_put_report(ca, report, NULL);
+    report->failure.size = 0;
+    return code;
+}
+
+/* A new history may lack the last report or its removal, and another relay may have removed it. */
+static void update_report(struct review *review, const struct database *database, struct ca *ca,
+                          const char *text, bool is_urgent)
+{
+    char names[2][NAME_SIZE], history[17];
     struct ca_head head;
     struct cursor cursor;
-    describe(review, &database->ledger, text);
-    if (ca_head(ca, &head) != CA_OK || cursor_parse(SPAN_TEXT(head.cursor), &cursor) != ERR_NONE ||
-        (strcmp(text, review->reported) == 0 && cursor.history == review->history &&
-         clock_now_ms() < review->renew_ms))
+    if (ca_head(ca, &head) != CA_OK || cursor_parse(SPAN_TEXT(head.cursor), &cursor) != ERR_NONE)
         return;
-    choose_name(database, ca, name);
-    enum ca_code code =
-        send_report(ca, name, text, review->stuck_xid != 0 || database->ledger.is_lost, &cursor);
-    if (code != CA_OK && error_is_temporary(ca_last_error(ca)))
+    if (cursor.history != review->history)
+        review->renew_ms = 0;
+    else if (strcmp(text, review->reported) == 0 && clock_now_ms() < review->check_ms)
         return;
-    if (code != CA_OK && *text != '\0' && !review->has_logged_refusal) {
-        log_warn("relay_cannot_report", kv_text("consumer", name),
-                 kv_text("detail", ca_last_error(ca)->detail));
-        review->has_logged_refusal = true;
+    choose_names(database, ca, names);
+    snprintf(history, sizeof history, "%016" PRIx64, cursor.history);
+    struct consumer_report report = {.history = SPAN_TEXT(history),
+                                     .position = cursor.id,
+                                     .hold_s = CONSUMER_UNCHANGED,
+                                     .prefix = SPAN_TEXT(RELAY_REPORTS_PREFIX),
+                                     .failure = SPAN_TEXT(text),
+                                     .detail = SPAN_TEXT(database->identity),
+                                     .flags =
+                                         CA_REPORT_ONCE | (is_urgent ? CA_REPORT_UNHEALTHY : 0)};
+    enum ca_code code = update_name(review, database, ca, names[0], &report);
+    if ((code == CA_OK || code == CA_NOT_FOUND) && database->identity[0] != '\0')
+        code = update_name(review, database, ca, names[1], &report);
+    if (code != CA_OK && code != CA_NOT_FOUND) {
+        if (*text != '\0' && !error_is_temporary(ca_last_error(ca)) &&
+            !review->has_logged_refusal) {
+            log_warn("relay_cannot_report", kv_text("consumer", names[0]),
+                     kv_text("detail", ca_last_error(ca)->detail));
+            review->has_logged_refusal = true;
+        }
+        return;
     }
-    if (code != CA_OK && code != CA_NOT_FOUND && *text != '\0')
-        return;
-    memcpy(review->reported, text, sizeof text);
+    snprintf(review->reported, sizeof review->reported, "%s", text);
     review->history = cursor.history;
-    review->renew_ms = *text != '\0' ? clock_now_ms() + RENEW_MS : UINT64_MAX;
+    review->has_taken_over |= review->failures < FAILURES_TO_REPORT;
+    review->check_ms = *text != '\0' ? clock_now_ms() + CHECK_MS : UINT64_MAX;
+    if (clock_now_ms() >= review->renew_ms)
+        review->renew_ms = clock_now_ms() + RENEW_MS;
+}
+
+void review_report(struct review *review, const struct database *database, struct ca *ca)
+{
+    char text[sizeof review->reported];
+    bool is_urgent = describe(review, &database->ledger, text);
+    update_report(review, database, ca, text, is_urgent);
 }
 
 enum err review_run(struct review *review, struct database *database, struct ca *ca)
@@ -121,10 +188,12 @@ enum err review_run(struct review *review, struct database *database, struct ca 
     if (clock_now_ms() < review->due_ms)
         return ERR_NONE;
     TRY(ledger_read(database));
-    if (!database->ledger.has_columns && !review->has_advised_schema) {
+    const struct ledger *ledger = &database->ledger;
+    if ((!ledger->has_columns || ledger->may_park != ledger->may_supersede) &&
+        !review->has_advised_schema) {
         log_info("relay_schema_is_older",
-                 kv_text("advice", "with the output of --schema, the relay also notices lost rows "
-                                   "after a restart, and reports them to doctor"));
+                 kv_text("advice", "run the output of --schema, so that the relay can report lost "
+                                   "rows and mark parked rows as superseded"));
         review->has_advised_schema = true;
     }
     enum err err = judge_sent(database, ca);
@@ -135,6 +204,23 @@ enum err review_run(struct review *review, struct database *database, struct ca 
         return err;
     review->due_ms = clock_now_ms() + REVIEW_MS;
     return ERR_NONE;
+}
+
+void review_note_step(struct review *review, const struct database *database, struct ca *ca,
+                      enum err err)
+{
+    /* The schema may be another one, or the report may be out of date. */
+    if (err != ERR_NONE || review->failures > 0)
+        review->due_ms = 0;
+    if (err == ERR_LOCKED) {
+        if (span_starts_with(SPAN_TEXT(review->reported), SPAN_TEXT(FAILS)))
+            update_report(review, database, ca, "", false);
+        review->has_taken_over = false;
+        review->check_ms = review->renew_ms = 0;
+    }
+    review->failures = err == ERR_CLOSED ? review->failures + 1 : 0;
+    if (review->failures >= FAILURES_TO_REPORT)
+        review_report(review, database, ca);
 }
 
 void review_set_stuck(struct review *review, uint64_t xid, const char *error)

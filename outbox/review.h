@@ -17,10 +17,13 @@ struct review {
     uint64_t stuck_xid;
     char stuck_error[40];
 
-    /* The report that the cluster has, which is empty if all is well. It is sent again at
-     * `renew_ms`; 0 means that it is not known what the cluster has. */
+    uint32_t failures; /* how often in a row the database has failed */
+
+    /* The report that the cluster has, which is empty if all is well. It is compared with the
+     * cluster's again at `check_ms`, and sent again at `renew_ms`. */
     char reported[CONSUMER_FAILURE_MAX + 1];
-    uint64_t renew_ms, history;
+    uint64_t check_ms, renew_ms, history;
+    bool has_taken_over; /* the report of the previous relay has been replaced or removed */
     bool has_advised_schema, has_logged_refusal;
 };
 
@@ -30,6 +33,11 @@ MUST_USE enum err review_run(struct review *review, struct database *database, s
 
 /* Only updates the report, and does not use the connection to the database. */
 void review_report(struct review *review, const struct database *database, struct ca *ca);
+
+/* Takes the result of each step of the relay. Reports a database that keeps failing, and withdraws
+ * that report when another relay turns out to be active. */
+void review_note_step(struct review *review, const struct database *database, struct ca *ca,
+                      enum err err);
 
 /* Sets the stuck transaction, or clears it with 0. */
 void review_set_stuck(struct review *review, uint64_t xid, const char *error);

@@ -5,6 +5,25 @@ SET client_min_messages = warning;
 BEGIN;
 CREATE SCHEMA IF NOT EXISTS changeagent;
 
+-- Inserts queue behind a request for an exclusive lock, so that request must not wait long. The first
+-- lock blocks no insert, and may wait until PostgreSQL has cancelled an autovacuum.
+DO $$
+DECLARE
+    tables text := concat_ws(', ', to_regclass('changeagent.outbox'), to_regclass('changeagent.relay'),
+                             to_regclass('changeagent.rejected'));
+BEGIN
+    IF tables <> '' THEN
+        SET LOCAL lock_timeout = '5s';
+        EXECUTE format('LOCK %s IN SHARE UPDATE EXCLUSIVE MODE', tables);
+        SET LOCAL lock_timeout = '500ms';
+        EXECUTE format('LOCK %s', tables);
+    END IF;
+EXCEPTION WHEN lock_not_available THEN
+    RAISE lock_not_available USING
+        MESSAGE = 'another transaction is using the tables of the outbox, so nothing was changed',
+        HINT = 'Run this again when that transaction has ended; pg_stat_activity shows it.';
+END $$;
+
 -- The limits of the log are in bytes of UTF-8, whatever the encoding of the database. convert_to also
 -- rejects text that has no UTF-8 form.
 CREATE OR REPLACE FUNCTION changeagent.tags_are_valid(tags text[]) RETURNS boolean
@@ -26,6 +45,7 @@ BEGIN
     END LOOP;
     RETURN true;
 END $$;
+GRANT EXECUTE ON FUNCTION changeagent.tags_are_valid TO PUBLIC;
 
 -- The relay depends on ids that are drawn one by one. Older relays also depend on the order of the
 -- first two columns: a transaction has its xid before it draws an id.
@@ -72,7 +92,10 @@ ALTER TABLE changeagent.outbox
     ADD CONSTRAINT ctype_has_128_bytes CHECK (octet_length(convert_to(ctype, 'UTF8')) <= 128) NOT VALID,
     DROP CONSTRAINT IF EXISTS data_has_1_mib,
     ADD CONSTRAINT data_has_1_mib CHECK (octet_length(convert_to(data, 'UTF8')) <= 1048576) NOT VALID;
-CREATE INDEX IF NOT EXISTS outbox_transaction ON changeagent.outbox (xid, id);
+
+-- The predicate is always true. It keeps the planner from scanning this whole index to find an id.
+DROP INDEX IF EXISTS changeagent.outbox_transaction;
+CREATE INDEX outbox_transaction ON changeagent.outbox (xid, id) WHERE xid IS NOT NULL;
 
 -- One row: the put that is under way. `unfinished` is a transaction of which some rows are sent.
 CREATE TABLE IF NOT EXISTS changeagent.relay (
@@ -96,6 +119,8 @@ CREATE TABLE IF NOT EXISTS changeagent.rejected (
     rejected_at timestamptz NOT NULL DEFAULT now(),
     superseded  boolean NOT NULL DEFAULT false
 );
+-- The table has no key, because ids can repeat. If it is published, updates need an identity.
+ALTER TABLE changeagent.rejected REPLICA IDENTITY FULL;
 CREATE INDEX IF NOT EXISTS rejected_key ON changeagent.rejected (key) WHERE NOT superseded;
 
 -- After TRUNCATE ... RESTART IDENTITY the noted ids would name new rows, and a relay that starts then
@@ -104,9 +129,13 @@ CREATE OR REPLACE FUNCTION changeagent.forget_put() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     UPDATE changeagent.relay SET ids = '{}', unfinished = '0' WHERE only_row;
+    IF NOT FOUND AND row_security_active('changeagent.relay') THEN
+        RAISE 'row-level security hides changeagent.relay from its owner; give the owner a policy';
+    END IF;
     RETURN NULL;
 END $$;
 REVOKE ALL ON FUNCTION changeagent.forget_put() FROM PUBLIC;
 DROP TRIGGER IF EXISTS forget_put ON changeagent.outbox;
 CREATE TRIGGER forget_put AFTER TRUNCATE ON changeagent.outbox EXECUTE FUNCTION changeagent.forget_put();
+ALTER TABLE changeagent.outbox ENABLE ALWAYS TRIGGER forget_put;
 COMMIT;

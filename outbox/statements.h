@@ -1,5 +1,9 @@
 /* statements.h - the SQL statements of the relay, as a table of names and SQL strings. Results are
- * returned in binary format. */
+ * returned in binary format.
+ *
+ * A queue alternates between empty and full, so its statistics mislead the planner. Each lookup
+ * therefore asks for an order that only the right index has, and SETTINGS discourage sorting. It
+ * compares with BETWEEN, because `=` would make the order on that column redundant. */
 #ifndef OUTBOX_STATEMENTS_H
 #define OUTBOX_STATEMENTS_H
 
@@ -18,14 +22,26 @@
     "+ 2 * cardinality(tags) + " UTF8_BYTES("headers::text") "+ " UTF8_BYTES("data")        \
     "+ coalesce(octet_length(data_bytes), 0))::bigint AS bytes "
 
-#define LAST_ID_OF(xid) "(SELECT max(id) FROM changeagent.outbox WHERE xid = " xid ") "
+#define OF_XID(xid) "FROM changeagent.outbox WHERE xid BETWEEN " xid " AND " xid " "
+#define LAST_ID_OF(xid) "(SELECT id " OF_XID(xid) "ORDER BY xid DESC, id DESC LIMIT 1) "
 
 /* Selects the first 1024 rows of `query` by id, with the columns of struct batch_row. */
 #define BATCH_ROWS(query)                                                                   \
-    "WITH first AS MATERIALIZED (" query " ORDER BY id LIMIT 1024), "                       \
-    "ends AS MATERIALIZED (SELECT xid, " LAST_ID_OF("each.xid") "AS last_id "               \
-    "FROM (SELECT DISTINCT xid FROM first) AS each) "                                       \
-    "SELECT id, xid, last_id, bytes FROM first JOIN ends USING (xid) ORDER BY id"
+    "SELECT id, xid, " LAST_ID_OF("first.xid") "AS last_id, bytes "                         \
+    "FROM (" query " ORDER BY id LIMIT 1024) AS first ORDER BY id"
+
+/* The rows with the ids $1, as `found`. `chosen.place` is their position in the array. */
+#define CHOSEN_ROWS                                                                         \
+    "FROM unnest($1::bigint[]) WITH ORDINALITY AS chosen (wanted, place), "                 \
+    "LATERAL (SELECT * FROM changeagent.outbox "                                            \
+    "WHERE id BETWEEN chosen.wanted AND chosen.wanted ORDER BY id LIMIT 1) AS found "
+
+/* The rows with the ids $1 and the xids $2. They are found in one pass over an index, and IS TRUE
+ * keeps the planner from turning the comparison into a join. */
+#define SENT_ROWS                                                                           \
+    "FROM changeagent.outbox WHERE id BETWEEN (SELECT min(n) FROM unnest($1::bigint[]) AS n) " \
+    "AND (SELECT max(n) FROM unnest($1::bigint[]) AS n) "                                   \
+    "AND ((id, xid) IN (SELECT * FROM unnest($1::bigint[], $2::xid8[]))) IS TRUE "
 
 #define CURRENT_XMAX "(SELECT pg_snapshot_xmax(pg_current_snapshot())) "
 
@@ -34,12 +50,13 @@
  * snapshot's xmax on, which are also invisible but not listed.
  *
  * The comparison with CURRENT_XMAX excludes rows that were restored from another server with an xid
- * that this server has not reached yet. `id + 0` keeps the planner from using the primary key. */
+ * that this server has not reached yet. `id + 0` and OFFSET keep the planner from using the primary
+ * key. */
 #define LATE_ROWS(columns)                                                                  \
-    "SELECT " columns "FROM changeagent.outbox WHERE id + 0 < $1::bigint "                  \
+    "(SELECT " columns "FROM changeagent.outbox WHERE id + 0 < $1::bigint "                 \
     "AND xid = ANY (ARRAY(SELECT pg_snapshot_xip($2::pg_snapshot))) UNION ALL "             \
     "SELECT " columns "FROM changeagent.outbox WHERE id + 0 < $1::bigint "                  \
-    "AND xid >= pg_snapshot_xmax($2::pg_snapshot) AND xid < " CURRENT_XMAX
+    "AND xid >= pg_snapshot_xmax($2::pg_snapshot) AND xid < " CURRENT_XMAX "OFFSET 0)"
 
 /* The first key of the relay's advisory locks: "chag" in ASCII. */
 #define LOCK_CLASS "1667785063"
@@ -60,14 +77,13 @@
     "pg_current_snapshot()::text "                                                          \
     "FROM (SELECT to_regclass('changeagent.relay')::oid) AS tables (relay)"
 
-/* The name and SQL of each statement. REMOVE uses subqueries and IS TRUE to force the planner to
- * look rows up by primary key. */
+/* The name and SQL of each statement. */
 #define STATEMENT_TABLE(X)                                                                  \
     X(LOCK_FOR_SESSION, TRY_LOCKS("pg_try_advisory_lock"))                                  \
     X(LOCK_FOR_TRANSACTION, TRY_LOCKS("pg_try_advisory_xact_lock_shared"))                  \
     X(HAS_ROWS,                                                                             \
-      "SELECT EXISTS (SELECT FROM changeagent.outbox WHERE id >= $1::bigint) "              \
-      "OR EXISTS (" LATE_ROWS("") ")")                                                      \
+      "SELECT (SELECT id FROM changeagent.outbox WHERE id >= $1::bigint ORDER BY id LIMIT 1) " \
+      "IS NOT NULL OR EXISTS (" LATE_ROWS("") ")")                                          \
     X(FIRST_ROWS, BATCH_ROWS(                                                               \
       "(SELECT id, xid, " ROW_BYTES "FROM changeagent.outbox "                              \
       "WHERE id >= $1::bigint ORDER BY id LIMIT 1024) UNION ALL "                           \
@@ -82,11 +98,9 @@
       "AND " LAST_ID_OF("other.xid") "< " LAST_ID_OF("$1::xid8")))                          \
     X(ROWS_OF_ONE,                                                                          \
       "SELECT id, xid, " LAST_ID_OF("$1::xid8") ", " ROW_BYTES                              \
-      "FROM changeagent.outbox WHERE xid = $1::xid8 ORDER BY id LIMIT 1024")                \
-    X(REMOVE,                                                                               \
-      "DELETE FROM changeagent.outbox WHERE id = ANY (ARRAY(SELECT (SELECT id "             \
-      "FROM changeagent.outbox WHERE id = sent.id AND (xid = sent.xid) IS TRUE) "           \
-      "FROM unnest($1::bigint[], $2::xid8[]) AS sent (id, xid)))")                          \
+      OF_XID("$1::xid8") "ORDER BY outbox.xid, outbox.id LIMIT 1024")                       \
+    X(REMOVE, "DELETE " SENT_ROWS)                                                          \
+    X(FIRST_KEPT_ROW, "SELECT id " SENT_ROWS "ORDER BY id LIMIT 1")                         \
     X(READ_NOTE, "SELECT txid, born, ids::text, unfinished FROM changeagent.relay")         \
     X(WRITE_NOTE,                                                                           \
       "INSERT INTO changeagent.relay (txid, born, ids, unfinished) "                        \
@@ -98,8 +112,7 @@
       "coalesce(data_bytes, textsend(data)), cardinality(tags)::bigint, "                   \
       "tags || ARRAY['outbox-id', id::text] || ARRAY(SELECT unnest(ARRAY[h.key, h.value]) " \
       "FROM jsonb_each_text(headers) AS h WHERE h.value IS NOT NULL) "                      \
-      "FROM unnest($1::bigint[]) WITH ORDINALITY AS chosen (id, place) "                    \
-      "JOIN changeagent.outbox USING (id) ORDER BY place")
+      CHOSEN_ROWS "ORDER BY chosen.place")
 
 enum statement {
 #define STATEMENT_ENUM(name, sql) STATEMENT_##name,
@@ -112,9 +125,30 @@ enum statement {
 #define READ_SENT "SELECT sent, lost FROM changeagent.relay WHERE only_row"
 #define WRITE_SENT "UPDATE changeagent.relay SET sent = $1 WHERE only_row"
 #define SUPERSEDE                                                                           \
-    "UPDATE changeagent.rejected SET superseded = true FROM changeagent.outbox "            \
-    "WHERE outbox.id = ANY ($1::bigint[]) AND rejected.key = outbox.key "                   \
-    "AND rejected.id < outbox.id AND NOT superseded"
+    "WITH relayed AS MATERIALIZED (SELECT id, key " CHOSEN_ROWS ") "                        \
+    "UPDATE changeagent.rejected SET superseded = true "                                    \
+    "WHERE NOT superseded AND key = ANY (ARRAY(SELECT key FROM relayed)) "                  \
+    "AND id < (SELECT max(id) FROM relayed WHERE key = rejected.key)"
+
+/* Selects a table of which row-level security may hide rows from this role. No row is hidden if a
+ * permissive policy and all restrictive ones are the constant true. A policy for another command
+ * shows in the effect of that command. */
+#define HIDING_TABLE                                                                        \
+    "SELECT relname::text FROM pg_class WHERE relnamespace = 'changeagent'::regnamespace "  \
+    "AND relname IN ('outbox', 'relay', 'rejected') AND has_table_privilege(oid, 'SELECT') " \
+    "AND row_security_active(oid) AND (SELECT bool_or(polpermissive AND qual = 'true') "    \
+    "AND bool_and(polpermissive OR qual = 'true') "                                         \
+    "FROM pg_policy, pg_get_expr(polqual, polrelid) AS qual WHERE polrelid = pg_class.oid " \
+    "AND polcmd IN ('r', '*') AND EXISTS (SELECT FROM unnest(polroles) AS role "            \
+    "WHERE role = 0 OR pg_has_role(role, 'USAGE'))) IS NOT TRUE LIMIT 1"
+
+/* These run before the search path is set. */
+#define MAY_IDENTIFY_SERVER                                                                 \
+    "SELECT pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE')"
+#define OWN_NAME "SELECT pg_catalog.current_database()"
+#define SERVER_AND_NAME                                                                     \
+    "SELECT pg_catalog.concat(system_identifier, pg_catalog.current_database()) "           \
+    "FROM pg_catalog.pg_control_system()"
 
 /* Applies the settings, skipping any that this version of PostgreSQL does not have. */
 #define SET_CONFIG(is_local, settings)                                                      \
@@ -123,17 +157,20 @@ enum statement {
 
 /* The settings for every connection.
  *
- * Sequential and bitmap scans are disabled: a queue table alternates between empty and full, so its
- * statistics mislead the planner, and every statement has an index to use. Commits are synchronous,
- * because a put must not be sent before its record in changeagent.relay would survive a failover.
+ * Sequential and bitmap scans are disabled, because every statement has an index to use. Commits
+ * are synchronous, because a put must not be sent before its record in changeagent.relay would
+ * survive a failover. A wait for a lock ends in an error, so that it is reported, but only after
+ * the session of a hanging relay would have been closed.
  *
  * For an SQL_ASCII database, the client encoding is also SQL_ASCII, so that PostgreSQL does not
  * validate the text. Invalid UTF-8 is instead rejected when it is written to the log, where the
  * relay can report the error with a row id. */
 #define SETTINGS                                                                            \
     "('search_path', 'pg_catalog'), ('enable_seqscan', 'off'), ('enable_bitmapscan', 'off'), " \
+    "('enable_indexscan', 'on'), ('enable_sort', 'off'), ('row_security', 'on'), "          \
+    "('max_parallel_workers_per_gather', '0'), "                                            \
     "('jit', 'off'), ('plan_cache_mode', 'force_generic_plan'), ('synchronous_commit', 'on'), " \
-    "('statement_timeout', '0'), ('lock_timeout', '0'), ('transaction_timeout', '0'), "     \
+    "('statement_timeout', '0'), ('lock_timeout', '20s'), ('transaction_timeout', '0'), "   \
     "('idle_in_transaction_session_timeout', '15s'), "                                      \
     "('client_encoding', CASE WHEN pg_catalog.getdatabaseencoding() = 'SQL_ASCII' "         \
     "THEN 'SQL_ASCII' ELSE 'UTF8' END)"
@@ -154,7 +191,7 @@ enum statement {
     "BEGIN ISOLATION LEVEL READ COMMITTED; " settings                                       \
     "SELECT pg_advisory_xact_lock(" LOCK_CLASS ", 2); "                                     \
     "LOCK changeagent.outbox IN ACCESS SHARE MODE; SET LOCAL lock_timeout = '500ms'; "      \
-    "LOCK changeagent.relay IN ROW EXCLUSIVE MODE; SET LOCAL lock_timeout = 0"
+    "LOCK changeagent.relay IN ROW EXCLUSIVE MODE; SET LOCAL lock_timeout = '20s'"
 
 #define BEGIN_DIRECT BEGIN_WITH("")
 #define BEGIN_POOLED BEGIN_WITH(SET_CONFIG("true", SETTINGS))

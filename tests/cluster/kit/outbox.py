@@ -1,5 +1,6 @@
 """What the tests of the outbox share: PostgreSQL, its sessions, relays, and the log as they fill it."""
 import glob
+import json
 import os
 import re
 import shutil
@@ -7,10 +8,11 @@ import subprocess
 import tempfile
 
 from kit.changes import changes_of
-from kit.commands import endpoints_of, execute
+from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.files import read_text, write_file
 from kit.harness import PATIENCE_S, ROOT, Skipped, check, tool, wait_for
-from kit.releases import PREVIOUS, older_programs
+from kit.manual import blocks
+from kit.releases import PREVIOUS, VERSION_1_2, older_programs
 
 VERSION = max((int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/[0-9][0-9]/bin/initdb")), default=0)
 PROGRAMS = "/usr/lib/postgresql/%d/bin/" % VERSION
@@ -20,6 +22,24 @@ TEMPLATE = os.path.join(ROOT, "build", "postgresql-%d-data.tar" % VERSION)
 RELAY = os.path.join(tool.BIN, "changeagent-outbox")
 ROW = "INSERT INTO changeagent.outbox (key, data) VALUES ('k', '%s');"
 ROWS = "INSERT INTO changeagent.outbox (data) SELECT '%s' || i FROM generate_series(1, %d) AS i;"
+# What administrators do to a whole database, and the relay must tolerate. The statistics are those of one row.
+IN_USE = r"""
+CREATE PUBLICATION everything FOR ALL TABLES;
+SELECT format('ALTER TABLE %s ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY, SET (autovacuum_enabled = off)', t),
+    format('CREATE POLICY everybody ON %s USING (true)', t),
+    format('CREATE TRIGGER quiet BEFORE UPDATE ON %s FOR EACH ROW'
+           ' EXECUTE FUNCTION suppress_redundant_updates_trigger()', t)
+    FROM (SELECT 'changeagent.' || tablename FROM pg_tables WHERE schemaname = 'changeagent') AS tables (t) \gexec
+SELECT format('ALTER DATABASE %I SET %s', current_database(), unnest(ARRAY['bytea_output = escape',
+    'DateStyle = German', 'TimeZone = ''Asia/Kathmandu''', 'enable_indexscan = off', 'random_page_cost = 1.1'])) \gexec
+INSERT INTO changeagent.outbox (id) OVERRIDING SYSTEM VALUE VALUES (0);
+VACUUM ANALYZE changeagent.outbox;
+DELETE FROM changeagent.outbox;
+"""
+# The role of docs/install.md, with the grant for parking.
+ROLE = """CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA changeagent TO relay;
+GRANT SELECT, DELETE ON changeagent.outbox TO relay;
+GRANT SELECT, INSERT, UPDATE ON changeagent.relay, changeagent.rejected TO relay;"""
 PGBOUNCER = "/usr/sbin/pgbouncer"
 POOLS = """
 [databases]
@@ -38,6 +58,28 @@ def older_relay():
     return os.path.join(older_programs(PREVIOUS), "changeagent-outbox")
 
 
+def relay_of_1_2():
+    return os.path.join(older_programs(VERSION_1_2), "changeagent-outbox")
+
+
+def recipe(word):
+    return next(block for block in blocks("docs/postgresql.md", "sql") if word in block)
+
+
+def relay_findings(node):
+    """What `doctor` says about relays, by the name of the report."""
+    report = wait_for("doctor", lambda: execute(CHANGEAGENT, "doctor", "-o", "json", "-e", endpoints_of([node])).stdout)
+    return {row["subject"]: row for row in map(json.loads, report.splitlines()) if "is an outbox relay" in str(row)}
+
+
+def wait_finding(node, text, level="bad", name="outbox.shop"):
+    """Waits for the finding about the relay, or with None for its end."""
+    def has_it():
+        found = relay_findings(node).get(name)
+        return found and text in str(found) and found["level"] == level if text else not found
+    wait_for("the finding %r" % text, has_it, every=0.2)
+
+
 def schema_of(program):
     return execute(program, "--schema", code=0).stdout
 
@@ -51,12 +93,12 @@ def without_network():
 class Postgres:
     """A server of this test alone, on a socket file, with the tables of the outbox in a database `shop`."""
 
-    def __init__(self, *settings, netns=None, schema=RELAY):
-        """`schema` is the program that prints the schema."""
+    def __init__(self, *settings, netns=None, schema=RELAY, is_copy=True):
+        """`schema` is the program that prints the schema. All copies have one system identifier."""
         if not os.path.exists(PROGRAMS + "initdb") or os.geteuid() != 0:
             raise Skipped("this needs PostgreSQL and root")
         self.dir = tempfile.mkdtemp(prefix="ca-pg.")
-        self.settings, self.schema = settings, schema
+        self.settings, self.schema, self.is_copy = settings, schema, is_copy
         self.prefix = (["ip", "netns", "exec", netns] if netns else without_network()) + AS_POSTGRES
         shutil.chown(self.dir, "postgres", "postgres")
 
@@ -79,7 +121,7 @@ class Postgres:
 
     def initialize(self):
         """Creates the data directory. initdb takes seconds, so its result is kept for the following tests."""
-        if os.path.exists(TEMPLATE):
+        if self.is_copy and os.path.exists(TEMPLATE):
             subprocess.run(["tar", "-C", self.dir, "-xf", TEMPLATE], check=True)
             return
         self.control("initdb", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync", "-U", "postgres")
@@ -98,9 +140,10 @@ class Postgres:
         words = "-k %s -h '' -c max_connections=120 %s" % (self.dir, " ".join("-c " + one for one in self.settings))
         self.control("pg_ctl", "start", "-w", "-l", self.dir + "/log.txt", "-o", words)
 
-    def create(self, database, encoding, schema=RELAY):
+    def create(self, database, encoding, schema=RELAY, in_use=IN_USE):
+        """Earlier releases do not tolerate IN_USE, so a database with their schema gets none of it."""
         self.sql("CREATE DATABASE %s ENCODING '%s' TEMPLATE template0" % (database, encoding), "postgres")
-        self.sql(schema_of(schema), database)
+        self.sql(schema_of(schema) + in_use * (schema == RELAY), database)
 
     def place(self, database="shop"):
         return "host=%s user=postgres dbname=%s client_encoding=UTF8" % (self.dir, database)

@@ -120,7 +120,7 @@ def test_outbox_is_upgraded_beside_an_older_relay(sandbox):
         shop.sql("INSERT INTO changeagent.outbox (headers) VALUES ('{\"outbox-id\": \"1\"}');" + ROW % "waiting")
         shop.sql(schema_of(RELAY) * 2)
         check(shop.waiting() == 2, "%d rows are waiting" % shop.waiting())
-        shop.create("fresh", "UTF8")
+        shop.create("fresh", "UTF8", in_use="")
         upgraded, fresh = ([line for line in subprocess.check_output(
             [PROGRAMS + "pg_dump", "--schema-only", shop.place(name)], text=True).splitlines()
             if not line.startswith("\\")] for name in ("shop", "fresh"))

@@ -140,7 +140,7 @@ def test_outbox_examples_keep_the_log_equal_to_the_table(sandbox):
                 "BEGIN; TRUNCATE price; INSERT INTO price VALUES (9, 1), (10, 2); COMMIT",
                 "SET search_path = ''; COPY public.price FROM STDIN;\n11\t3\n\\.\n"
                 "DELETE FROM public.price WHERE id = 11",
-                "ALTER TABLE price DROP CONSTRAINT price_pkey, ADD PRIMARY KEY (id) DEFERRABLE;"
+                "ALTER TABLE price DROP CONSTRAINT price_pkey, ADD PRIMARY KEY (id) DEFERRABLE, REPLICA IDENTITY FULL;"
                 "UPDATE price SET id = id + 1",
                 "TRUNCATE price"):
             shop.sql(statements)
