@@ -56,7 +56,7 @@ VALUES_OF = {"put --write": "%032x.1" % 7, "put --outstanding": "1", "dump --fil
              "bench --rate": "4", "bench --pids": "1", "bench --warm": "1"}
 # These need more than a node. Their own tests show what they do.
 ELSEWHERE = ("member --block", "member --wait", "node backup --wait", "delete --key",
-             "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
+             "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest", "list --oldest",
              "delete --prefix", "delete --dry-run", "delete --yes", "delete --in-parts", "checkpoint", "authority",
              "node backup --keep", "validator", "watch", "history", "diff", "rollback", "lock", "sync",
              "publish", "rollout", "release", "machines", "enroll",
