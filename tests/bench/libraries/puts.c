@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { DEADLINE_MS = 2000, PUTS_MAX = 1 << 22, DATA_BYTES_MAX = 1 << 20 };
+enum { DEADLINE_MS = 2000, PUTS_MAX = 1 << 22, DATA_BYTES_MAX = 1 << 20, ENDPOINTS_MAX = 8 };
 
 static struct put {
     uint64_t id, begun_us, took_us;
@@ -52,8 +52,13 @@ int main(int argc, char **argv)
 {
     static char bytes[DATA_BYTES_MAX];
     struct ca *ca;
-    if (argc != 7 || strtoul(argv[5], NULL, 10) > sizeof bytes ||
-        ca_open((const char *[]){argv[1]}, 1, NULL, &ca) != CA_OK)
+    const char *endpoints[ENDPOINTS_MAX];
+    size_t endpoint_count = 0;
+    if (argc != 7 || strtoul(argv[5], NULL, 10) > sizeof bytes)
+        return 2;
+    while (argv[1] != NULL && endpoint_count < ENDPOINTS_MAX)
+        endpoints[endpoint_count++] = strsep(&argv[1], ",");
+    if (ca_open(endpoints, endpoint_count, NULL, &ca) != CA_OK)
         return 2;
     const struct ca_bytes data = {memset(bytes, 'x', sizeof bytes), strtoul(argv[5], NULL, 10)};
     size_t count = 0, outstanding = strtoul(argv[4], NULL, 10);

@@ -1,7 +1,7 @@
 // Writes keys with the Node library, as ../rivals/libraries.py describes. The first argument is the library's file.
 const DEADLINE_MS = 2000;
-const [library, endpoint, terms, prefix, outstanding, size, seconds] = process.argv.slice(2);
-const client = new (await import(library)).Client(endpoint);
+const [library, endpoints, terms, prefix, outstanding, size, seconds] = process.argv.slice(2);
+const client = new (await import(library)).Client(endpoints.split(","));
 const puts = [], data = Buffer.alloc(Number(size), "x"), end = performance.now() + seconds * 1000;
 
 async function write() {

@@ -8,7 +8,7 @@ import changeagent
 DEADLINE_S = 2
 
 
-async def main(endpoint, terms, prefix, outstanding, size, seconds):
+async def main(endpoints, terms, prefix, outstanding, size, seconds):
     puts, data = [], b"x" * int(size)
 
     async def write():
@@ -22,7 +22,7 @@ async def main(endpoint, terms, prefix, outstanding, size, seconds):
             except changeagent.Error:
                 pass
             puts[number] = "%d %d" % (id, (time.monotonic() - begun) * 1e6)
-    async with changeagent.AsyncClient(endpoint) as client:
+    async with changeagent.AsyncClient(*endpoints.split(",")) as client:
         end = time.monotonic() + int(seconds)
         await asyncio.gather(*(write() for _ in range(int(outstanding))))
     print("\n".join(puts))

@@ -1,8 +1,8 @@
 """Runs the programs in tests/bench/libraries/, which write keys with the client libraries of a checkout.
 
-Each program takes the arguments ENDPOINT TERMS PREFIX OUTSTANDING BYTES SECONDS. It writes new keys under the prefix,
-with the terms `plain`, `deadline` or `condition`. At the end, it prints a line for each put, in the order in which they
-were started: the id, or 0 if the put failed, and the microseconds that it took.
+Each program takes the arguments ENDPOINTS TERMS PREFIX OUTSTANDING BYTES SECONDS. It writes new keys under the
+prefix, with the terms `plain`, `deadline` or `condition`. At the end, it prints a line for each put, in the order in
+which they were started: the id, or 0 if the put failed, and the microseconds that it took.
 """
 import contextlib
 import http.server

@@ -3,10 +3,17 @@ import itertools
 import os
 import signal
 import subprocess
+import sys
 
-from kit.harness import (PATIENCE_S, Failed, check, dump, has_figures, has_long_form, longest_gap, now_us, put,
-                         put_until_done, status, tool, wait_for, wait_leader, wait_up)
-from kit.nodes import kill_process
+from kit.commands import endpoints_of, output_of
+from kit.distant import voters_apart
+from kit.harness import (PATIENCE_S, ROOT, Failed, check, dump, has_figures, has_long_form, long_only, longest_gap,
+                         now_us, put, put_until_done, status, tool, wait_for, wait_leader, wait_up)
+from kit.node_library import NODE_LIBRARY, need_library
+from kit.nodes import counter, kill_process, wait_caught_up
+from kit.python_library import LIBRARY
+
+IN_FLIGHT = 4096
 
 
 @has_long_form
@@ -68,6 +75,51 @@ def test_the_gap_after_the_leaders_node_is_killed(sandbox):
     sandbox.figure("pause of writes after a kill of the leader, median", gaps[len(gaps) // 2], "ms", 500)
     sandbox.figure("pause of writes after a kill of the leader, longest", gaps[-1], "ms", 2000)
     sandbox.judge(cluster, history, least=100)
+
+
+def putting_programs(sandbox):
+    """The programs of tests/bench/libraries/, by their language."""
+    need_library()
+    folder, in_c = os.path.join(ROOT, "tests", "bench", "libraries"), os.path.join(sandbox.dir, "puts")
+    library = os.path.join(ROOT, "build", "library")
+    output_of("make", "-s", "-C", ROOT, "library")
+    output_of("cc", "-O2", "-I", ROOT, os.path.join(folder, "puts.c"), "-L", library, "-l:libchangeagent.so.1",
+              "-Wl,-rpath," + library, "-o", in_c)
+    return {"C": [in_c],
+            "Python": ["env", "PYTHONPATH=" + LIBRARY, sys.executable, "-B", os.path.join(folder, "puts.py")],
+            "Node": ["node", os.path.join(folder, "puts.mjs"), NODE_LIBRARY]}
+
+
+def kill_the_writers_node(sandbox, cluster, argv):
+    """Returns the id and the microseconds of each put of the program. The id of a failed put is 0."""
+    wait_leader(cluster.nodes)
+    before = {node: counter(node, "api", "puts") for node in cluster.nodes}
+    writer = sandbox.run(argv, stdout=subprocess.PIPE, text=True)
+
+    def find_busy_node():
+        return next((node for node in cluster.nodes if counter(node, "api", "puts") >= before[node] + IN_FLIGHT), None)
+    victim = wait_for("the puts", find_busy_node, every=0.05)
+    victim.kill()
+    output = writer.communicate()[0]
+    check(writer.returncode == 0, "the writer exited with %d" % writer.returncode)
+    check(any(counter(node, "api", "puts") > before[node] for node in cluster.nodes if node is not victim),
+          "the writer had finished before its node was killed")
+    victim.start()
+    wait_caught_up(cluster.nodes)
+    return [tuple(map(int, line.split())) for line in output.splitlines()]
+
+
+@long_only
+@has_figures
+def test_the_gap_after_a_busy_writers_node_is_killed(sandbox):
+    programs = putting_programs(sandbox)
+    cluster, _ = voters_apart(sandbox, 20)
+    for language, program in programs.items():
+        puts = kill_the_writers_node(sandbox, cluster, [
+            *program, endpoints_of(cluster.nodes), "plain", language + "/", str(IN_FLIGHT), "100", "5"])
+        what = "%s, %d puts in flight, servers 20 ms apart, the writer's node killed" % (language, IN_FLIGHT)
+        sandbox.figure(what + ", failed", sum(id == 0 for id, _ in puts), "puts", 0)
+        sandbox.figure(what + ", slowest put", max(took for _, took in puts) / 1e6, "s", 5)
 
 
 def test_lines_stay_in_order_when_their_node_is_killed(sandbox):

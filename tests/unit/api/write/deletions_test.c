@@ -305,6 +305,26 @@ TEST(resent_deletions_take_one_commit)
     CHECK_NUMBER(commits_for_retries(PUT, DELETE_WITH_TAG, false), 1);
 }
 
+TEST(a_missed_deadline_lets_no_retry_overtake_a_stale_one)
+{
+    struct world world = {.count = 3, .keys = 3};
+    world_open(&world);
+    for (uint8_t i = 0; i < world.count; i++) {
+        world.writes[i] = (struct write){.key = i, .is_retry = true, .has_deadline = i == 1};
+        send_write(&world);
+    }
+    end_turn(&world);
+    advance_lookup(&world);
+    advance_lookup(&world);
+    end_turn(&world);
+    write_elsewhere(&world, &(struct write){.kind = PUT_PRIVATE}, world.other_txid);
+    for (uint32_t i = 0; i < world.count; i++) {
+        CHECK(apply_proposal(&world, true));
+        CHECK_NUMBER(world.log.effect.err, i == 1 ? ERR_ABORTED : EFFECT_STALE);
+    }
+    world_close(&world);
+}
+
 static struct write draw_write(struct world *world)
 {
     struct write write = {.kind = (enum kind)draw(world, KIND_COUNT)};
@@ -327,7 +347,7 @@ static void take_step(struct world *world)
     } else if (choice < 11) {
         advance_lookup(world);
     } else if (choice < 16) {
-        (void)apply_proposal(world, draw(world, 3) == 0);
+        (void)apply_proposal(world, draw(world, 2) == 0);
     } else {
         report_effects(world);
     }
@@ -345,7 +365,7 @@ static void play(uint64_t seed)
         world.writes[i].is_retry = draw(&world, 5) < retries;
         world.writes[i].has_deadline = draw(&world, 5) < deadlines;
     }
-    for (uint32_t n = draw(&world, 6); n > 0; n--)
+    for (uint32_t n = seed % 2 == 0 ? draw(&world, 8) : 0; n > 0; n--)
         apply_first_attempt(&world, draw(&world, world.count));
     report_effects(&world);
     for (uint32_t step = 0; world.sent < world.count || world.api->pending_writes.table.count > 0;
@@ -362,7 +382,7 @@ TEST(writes_keep_their_order_and_their_private_marks)
 {
     const char *only = getenv("SEED"), *seeds = getenv("SEEDS");
     uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
-    uint64_t count = only != NULL ? 1 : seeds != NULL ? strtoull(seeds, NULL, 10) : 1000;
+    uint64_t count = only != NULL ? 1 : seeds != NULL ? strtoull(seeds, NULL, 10) : 2000;
     for (uint64_t seed = first; seed < first + count; seed++)
         play(seed);
 }
