@@ -43,7 +43,7 @@ WORDS_WITH = {
     "put --ttl": ["x", "--key", "k"], "get --at": ["k1"],
     "rule set --prefix": ["--changes-per-second", "1000"], "rule remove --prefix": [],
     "get --key": [], "list --limit": [], "list --last": [], "scan --limit": [], "follow --count": [],
-    "consumer set --position": ["c", "--for", "1h"], "load --file": [],
+    "consumer set --position": ["c", "--for", "1h"], "consumer set --accept-positions": ["c"], "load --file": [],
     "archive --for": ["NEW", "--hold", "h"], "holder set --from": ["h"], "rule set --keep": ["r"],
     "client set --public-key": ["c"], "node force-new-cluster --data": [],
 }
