@@ -269,11 +269,15 @@ enum err database_begin(struct database *database)
 enum err database_read_policies(struct database *database)
 {
     TRY(database_run(database, HIDING_TABLE, 0, NULL));
-    bool may_hide_rows = PQntuples(database->result) > 0;
-    if (may_hide_rows && !database->ledger.may_hide_rows)
+    bool was_hiding = database->ledger.may_hide_rows;
+    database->ledger.may_hide_rows = PQntuples(database->result) > 0;
+    if (database->ledger.may_hide_rows && !was_hiding)
         log_error("outbox_rows_hidden", kv_text("table", PQgetvalue(database->result, 0, 0)),
                   kv_text("advice", policy_advice));
-    database->ledger.may_hide_rows = may_hide_rows;
+    /* Prepared statements keep their policies after the role has been given BYPASSRLS, and the scan
+     * position may have passed hidden rows. A new connection has neither. */
+    if (was_hiding && !database->ledger.may_hide_rows)
+        return fail(database, "row-level security has changed", "none; the relay reconnects");
     return ERR_NONE;
 }
 
