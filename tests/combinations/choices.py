@@ -129,6 +129,8 @@ EVENTS = {
     "restore": events.restore,
     "lossless failover": events.lossless_failover,
     "failover": events.failover,
+    "rejoined server": events.rejoined_server,
+    "two forks": events.two_forks,
     "renewed certificate": events.renewed_certificate,
     "new key": events.new_key,
     "killed node": events.killed_node,
@@ -149,12 +151,14 @@ EVENTS = {
     "forgotten deletions": key_events.forgotten_deletions,
     "lagging node": key_events.lagging_node,
 }
+FAILOVERS = {"lossless failover", "failover", "rejoined server"}
+FORKS = FAILOVERS | {"restore", "two forks"}
 
 # A scenario has one choice of each of these, and several different events. A choice is (dimension, name).
 DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "credentials": CREDENTIALS, "writer": WRITERS,
               "validator": VALIDATORS, "log": LOGS, "nodes": NODES, "watcher": WATCHERS}
 # All others have the weight 1. Choices that need more processes are drawn less often.
-WEIGHTS = {("nodes", "one and a replica"): 0.4, ("event", "lossless failover"): 5, ("event", "failover"): 5,
+WEIGHTS = {("nodes", "one and a replica"): 0.5, **{("event", name): 5 for name in FAILOVERS},
            ("nodes", "three"): 0.15, ("writer", "protocol"): 3, ("writer", "command line"): 0.7,
            ("writer", "command line, named"): 0.7, ("validator", "none"): 3, ("event", "gateway killed in flight"): 1.5,
            ("event", "trim"): 2, ("event", "killed consumer"): 2, ("watcher", "none"): 6,
@@ -178,9 +182,9 @@ CONFLICTS = [
     ("without credentials there is no certificate", "credentials", "event",
      lambda credentials, event: credentials == "none" and event in ("renewed certificate", "new key")),
     ("a failover needs a replica, and a restore is played without one", "nodes", "event",
-     lambda nodes, event: event == "restore" if "replica" in nodes else "failover" in event),
-    ("a scenario has only one new history", "event", "event",
-     lambda one, other: one != other and "failover" in one and ("failover" in other or other == "restore")),
+     lambda nodes, event: event == "restore" if "replica" in nodes else event in FAILOVERS),
+    ("only one event of a scenario begins new histories", "event", "event",
+     lambda one, other: one != other and {one, other} <= FORKS),
     ("only a write with a name can be sent again", "writer", "event",
      lambda writer, event: event == "reused name" and writer != "protocol" and "named" not in writer),
     ("the writer uses no gateway", "writer", "event",
@@ -195,7 +199,7 @@ CONFLICTS = [
 def is_missing(product, choice):
     """Whether an older checkout lacks this choice."""
     dimension, name = choice
-    if "failover" in name:
+    if name in FORKS - {"restore"}:
         return not product.has_crossings
     if dimension == "start":
         return "oldest" in name and "--oldest" not in product.follow_help

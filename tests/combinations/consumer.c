@@ -158,22 +158,29 @@ static enum ca_code run(struct ca *ca, const struct arguments *given)
     return code == CA_OK ? print_all(follow) : code;
 }
 
+static void print_log(void *owner, const char *line)
+{
+    fprintf(owner, "%s\n", line);
+}
+
 int main(int count, char **words)
 {
     struct arguments given = {0};
+    const struct ca_options options = {.log = print_log, .log_owner = stderr};
     struct ca *ca;
     if (count < 2 || signal(SIGTERM, on_signal) == SIG_ERR)
         return 2;
     parse(&given, words + 1);
     enum ca_code code = given.credentials == NULL
-                            ? ca_open(given.endpoints, given.endpoint_count, NULL, &ca)
+                            ? ca_open(given.endpoints, given.endpoint_count, &options, &ca)
                             : ca_open_credentials(given.endpoints, given.endpoint_count,
-                                                  given.credentials, NULL, &ca);
+                                                  given.credentials, &options, &ca);
     if (code != CA_OK)
         return 2;
     code = run(ca, &given);
     if (code != CA_OK)
-        fprintf(stderr, "%s: %s\n", ca_last_error(ca)->name, ca_last_error(ca)->detail);
+        fprintf(stderr, "%s: %s fork_id=%" PRIu64 "\n", ca_last_error(ca)->name,
+                ca_last_error(ca)->detail, ca_last_error(ca)->fork_id);
     ca_close(ca);
     return code == CA_OK ? 0 : 1;
 }

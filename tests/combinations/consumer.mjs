@@ -4,7 +4,7 @@ import { writeSync } from "node:fs";
 const IDLE_MS = 250;
 const { Client, ChangeagentError } = await import(process.argv[2]);
 const options = JSON.parse(process.argv[3]);
-const client = new Client(options.endpoints, { credentials: options.credentials ?? undefined });
+const client = new Client(options.endpoints, { credentials: options.credentials ?? undefined, log: console.error });
 const abort = new AbortController();
 process.on("SIGTERM", () => abort.abort());
 const follower = client.follow({ ...options.follow, signal: abort.signal });
@@ -31,7 +31,7 @@ try {
   }
 } catch (error) {
   if (!(error instanceof ChangeagentError)) throw error;
-  console.error(error.code, error.message);
+  console.error(error.code, error.message, `fork_id=${error.forkId}`);
   process.exitCode = 1;
 } finally {
   clearTimeout(timer);

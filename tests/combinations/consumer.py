@@ -60,7 +60,7 @@ def main(kind, options):
         else:
             follow_blocking(options)
     except changeagent.Error as error:
-        sys.exit(str(error))
+        sys.exit("%s fork_id=%d" % (error, error.fork_id))
     except (KeyboardInterrupt, asyncio.CancelledError):
         pass
 

@@ -115,45 +115,129 @@ def checkpoint(play):
     play.world.checkpoint(scopes)
 
 
-def replace_log(play, keep, begin, loses):
-    """`keep()` saves the log and returns its head, and `begin(head)` continues from there."""
-    if play.oracle.is_oldest and play.reader.process:  # it must be known in which log it looked for the oldest change
-        play.write(1, matching=True)
+# ---- new histories ----
+
+
+def follow_to_the_end(play):
+    play.write(1, matching=True)
+    play.reader.catch_up()
+
+
+def maybe_kill(play):
+    if play.random.random() < 0.6 and play.reader.process:
         play.reader.catch_up()
+        if play.random.random() < 0.5:
+            play.note("it is killed")
+            play.reader.end(signal.SIGKILL)
+
+
+def fall_asleep(play):
+    """Pausing the gateway's consumer would leave its follower running, in the gateway."""
+    play.reader.catch_up()
+    if play.random.random() < 0.6 or play.world.gateway_port:
+        play.note("it is killed")
+        play.reader.end(signal.SIGKILL)
+    else:
+        play.note("it is paused")
+        play.reader.process.send_signal(signal.SIGSTOP)
+
+
+def settle_start(play):
+    reader = play.reader
+    if play.oracle.is_oldest and reader.process:  # it must be known in which log it looked for the oldest change
+        follow_to_the_end(play)
+    if reader.name and reader.process and play.random.random() < 0.6:  # the survivor then knows its name
+        reader.catch_up()
+        reader.wait_stored(0, "position not stored")
+
+
+def replace_log(play, keep, begin, loses, prepare=maybe_kill):
+    """`keep()` saves the log and returns its head, and `begin(head)` continues from there. `prepare(play)` decides in
+    which condition the consumer meets the fork; with None, it is left alone."""
+    reader = play.reader
+    if prepare:
+        settle_start(play)
     fork_id = keep()
     play.note("the log is saved at %d" % fork_id)
     if loses:
         writes(play)
         play.write(1, matching=True)
-    if play.random.random() < 0.6 and play.reader.process:
-        play.reader.catch_up()
-        if play.random.random() < 0.4:
-            play.note("it is killed")
-            play.reader.end(signal.SIGKILL)
+    if prepare:
+        prepare(play)
     play.note("a new history begins")
     begin(fork_id)
     play.oracle.newest_log = play.world.log
     play.writing.forget_writes()
-    writes(play)
+    if reader.named:
+        reader.named.on_fork()
 
 
 def restore(play):
     replace_log(play, play.world.back_up, play.world.restore, play.random.random() < 0.8)
+    writes(play)
 
 
-def failover(play, is_lossless=False):
-    is_killed = not is_lossless and play.random.random() < 0.6
-    replace_log(play, lambda: play.world.stop_replica(is_killed), play.world.fail_over,
-                not is_lossless and play.random.random() < 0.8)
-    play.world.log.is_lossless, play.world.log.may_fork_earlier = is_lossless, is_killed
+def force_replica(play, loses, is_killed, prepare=maybe_kill):
+    replace_log(play, lambda: play.world.stop_replica(is_killed), play.world.fail_over, loses, prepare)
+
+
+def maybe_start_old_site(play):
     if play.random.random() < 0.5:
         play.note("the old site returns")
         play.world.start_old_site()
         writes(play)
 
 
+def failover(play):
+    force_replica(play, play.random.random() < 0.8, play.random.random() < 0.6)
+    writes(play)
+    maybe_start_old_site(play)
+
+
 def lossless_failover(play):
-    failover(play, is_lossless=True)
+    """A running named consumer must report its proof even if no change follows."""
+    reader = play.reader
+    force_replica(play, loses=False, is_killed=False)
+    play.world.log.is_lossless = True
+    if reader.named and play.random.random() < 0.6:
+        if reader.process:
+            reader.catch_up()
+        elif play.world.product.accepts_positions:
+            play.note("the operator accepts all positions")
+            reader.named.accept()
+    writes(play)
+    maybe_start_old_site(play)
+
+
+def rejoined_server(play):
+    """The consumer and the watcher know only the old server. When it returns, it replays a log that has passed the
+    consumer's position, and the consumer's subscription is connected again by itself."""
+    world = play.world
+    follow_to_the_end(play)
+    force_replica(play, play.random.random() < 0.9, play.random.random() < 0.6, lambda play: play.reader.catch_up())
+    writes(play)
+    while world.log.head < world.log.parent.head + 2:
+        play.write(play.random.randint(1, 4), matching=True)
+    if play.random.random() < 0.3:
+        play.note("the old site returns")
+        world.start_old_site()
+    play.note("the old server joins again, empty")
+    world.rejoin_old_server()
+    writes(play)
+
+
+def two_forks(play):
+    """The consumer sleeps through a loss, and then through a restore whose fork is after its position."""
+    world = play.world
+    follow_to_the_end(play)
+    if world.replicas:
+        force_replica(play, True, play.random.random() < 0.6, fall_asleep)
+    else:
+        replace_log(play, world.back_up, world.restore, True, fall_asleep)
+    while world.log.head <= world.log.parent.head:
+        writes(play)
+    replace_log(play, world.back_up, world.restore, play.random.random() < 0.3, prepare=None)
+    writes(play)
 
 
 # ---- credentials and nodes ----

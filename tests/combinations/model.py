@@ -87,6 +87,14 @@ class Log:
     def first_id(self):
         return self.trims[-1] if self.trims else 1
 
+    def lineage(self):
+        """This log and all that it has replaced, the newest first."""
+        return [self, *(self.parent.lineage() if self.parent else ())]
+
+    def shared_id(self, earlier):
+        """The last id that this log has in common with one of its lineage."""
+        return self.head if earlier is self else min(self.fork_id, self.parent.shared_id(earlier))
+
     def append(self, drafts):
         """Adds one put. A deletion without tags gets the tags of the newest change of its key."""
         self.put_starts.append(self.head + 1)

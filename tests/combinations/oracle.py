@@ -110,25 +110,26 @@ class Oracle:
             self.check_state_is_complete("another reset")
         if position > self.newest_log.head:
             raise Fault("wrong state after a reset", "reset to %d, after the end of the log" % position)
-        if position > self.newest_log.fork_id:
+        if position > self.shared_id():
             self.log = self.newest_log
         self.first_log = self.log
         self.low = self.high = self.done = self.last_id = position
         self.state, self.missing_rows = {}, self.newest_log.state(self.matches, position)
         self.may_reset, self.must_reset, self.follows_reset = False, False, True
 
-    def on_error(self, name, text):
-        """Returns if the error is justified."""
+    def on_error(self, name, text, is_fresh, may_await_reset):
+        """Returns if the error is justified. `is_fresh`: the consumer started without a stored position."""
         if self.missing_rows:
             self.check_state_is_complete(name)
         if name == "E_HISTORY" and self.may_have_lost() and self.scopes is None:
             return
-        if name == "E_DENIED" and self.scopes == [] and not self.follows_reset:
+        if name == "E_DENIED" and self.scopes == [] and not self.follows_reset and (
+                is_fresh or may_await_reset or self.low + 1 < self.newest_log.first_id or self.may_have_lost()):
             return
         if name != "E_TRUNCATED":
             raise Fault("unjustified %s" % name, "at position %d: %s" % (self.low, text))
         log = self.newest_log
-        position = 0 if self.scopes is not None and self.is_replaced() else self.low
+        position = 0 if self.scopes is not None and (self.is_replaced() or may_await_reset) else self.low
         if self.is_by_key and position + 1 < max(log.first_id, self.log.first_id):
             return
         missed = log.first_match(self.matches, position, log.first_id - 1)
@@ -138,7 +139,27 @@ class Oracle:
         if missed and self.scopes is not None:
             self.check_no_reset_was_possible(missed, text)
 
+    def check_fork_id(self, fork_id):
+        """For E_HISTORY. Only the parent of the newest history is known to share anything with it."""
+        log = self.newest_log
+        wanted = log.fork_id if self.log is log.parent else 0
+        if fork_id > wanted or fork_id < wanted and not log.may_fork_earlier:
+            raise Fault("wrong fork_id", "it is %d instead of %d; the changes up to %d have survived" % (
+                fork_id, wanted, self.shared_id()))
+
     # ---- questions ----
+
+    def shared_id(self):
+        return self.newest_log.shared_id(self.log)
+
+    def has_lost_change(self):
+        return self.last_id > self.shared_id()
+
+    def has_usable_state(self):
+        """Whether a reset is certainly possible. The model does not know the checkpoints of an earlier history."""
+        log = self.newest_log
+        return bool(self.scopes) and (log.first_id == 1 or any(
+            checkpoint.scope in self.scopes and checkpoint.id + 1 >= log.first_id for checkpoint in log.checkpoints))
 
     def is_replaced(self):
         return self.log is not self.newest_log
@@ -151,9 +172,9 @@ class Oracle:
         log = self.newest_log
         if self.missing_rows or self.must_reset:
             return "incomplete state", "the rest of the state"
-        if self.is_replaced() and self.last_id > log.fork_id:
+        if self.has_lost_change():
             return "restore not reported", "E_HISTORY or a reset"
-        change = log.first_match(self.matches, min(self.high, log.fork_id) if self.is_replaced() else self.high)
+        change = log.first_match(self.matches, min(self.high, self.shared_id()))
         return change and ("missed deletion" if change.delete else "missed change", brief(change))
 
     def check_final_state(self):
@@ -178,11 +199,11 @@ class Oracle:
         log = self.newest_log
         if not cursor or not self.is_replaced() or parse_cursor(cursor)[0] != log.history:
             return
-        if self.last_id > log.fork_id:
+        if self.has_lost_change():
             raise Fault("restore not reported", "it continues in the new log, although it has the lost change %d" %
                         self.last_id)
+        self.low, self.high, self.done = (min(value, self.shared_id()) for value in (self.low, self.high, self.done))
         self.log = log
-        self.low, self.high, self.done = (min(value, log.fork_id) for value in (self.low, self.high, self.done))
 
     def check_state_is_complete(self, what):
         if self.missing_rows or self.must_reset:

@@ -147,10 +147,13 @@ class Play:
             self.oracle.check_final_state()
         if self.reader.name:
             self.reader.wait_stored(self.world.log.head, "position not stored")
+            self.reader.named.finish()
 
     def run(self, product, sandbox, patience_s):
         chosen = self.scenario.choices
         self.world = World(product, sandbox, choices.NODES[chosen["nodes"]], self.credentials.client, patience_s)
+        if any(event == "rejoined server" for event, _ in self.scenario.steps):
+            self.world.hide_replica()
         self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes(), self.filter.is_by_key)
         self.writing = Writing(self.world, choices.WRITERS[chosen["writer"]](self.world), self.note)
         if choices.VALIDATORS[chosen["validator"]]:

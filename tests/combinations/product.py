@@ -1,4 +1,4 @@
-"""The built checkout that is tested, and what all seeds of a run share: the C consumer and the certificates."""
+"""The built checkouts that are tested, and what all seeds of a run share: the C consumer and the certificates."""
 import glob
 import importlib
 import logging
@@ -8,25 +8,36 @@ import subprocess
 import sys
 
 from kit.harness import ROOT, check, tool
+from kit.releases import level_of
 from model import KEY_PREFIX
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 PYTHON = "/usr/bin/python3"
 LIBRARIES = "-lczmq -lzmq -lsodium -lsqlite3 -lcurl -ljansson -lm".split()
 KEY_CLIENT = "keys"
+LEVEL_CROSSINGS, LEVEL_MARKS = 12, 14
 
 
-def run(*argv, **more):
+def run(*argv, codes=(0,), **more):
     done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=300, **more)
-    check(done.returncode == 0, "%s exited with code %d: %s" % (" ".join(argv), done.returncode, done.stderr[-600:]))
+    check(done.returncode in codes,
+          "%s exited with code %d: %s" % (" ".join(argv), done.returncode, done.stderr[-600:]))
     return done.stdout
 
 
 class Product:
-    def __init__(self, checkout, directory):
-        self.root, self.dir = os.path.abspath(checkout or ROOT), directory
-        tool.BIN = os.path.join(self.root, "build", "bin")
-        self.command = self.program("changeagent")
+    def __init__(self, checkout, nodes, libraries, directory):
+        """`nodes` replaces the checkout for the servers and the operator's commands, and `libraries` for all clients.
+        An earlier release in one of these two places is excused from what it does not promise."""
+        self.root, self.dir = os.path.abspath(libraries or checkout or ROOT), directory
+        nodes_root = os.path.abspath(nodes or checkout or ROOT)
+        tool.BIN = os.path.join(nodes_root, "build", "bin")
+        self.command, self.operator_command = self.program("changeagent"), os.path.join(tool.BIN, "changeagent")
+        self.level = level_of(nodes_root)
+        self.accepts_positions = self.level >= LEVEL_MARKS
+        self.marks_positions = not nodes or self.level >= LEVEL_MARKS
+        self.tells_fork_id = not libraries or level_of(self.root) >= LEVEL_MARKS
+        self.proves_positions = self.marks_positions and self.tells_fork_id
         self.c_consumer = os.path.join(directory, "consumer")
         self.authority = os.path.join(directory, "ca")
         # Python would otherwise compile the library at each start.
@@ -36,7 +47,7 @@ class Product:
                                 PYTHONPYCACHEPREFIX=os.path.join(directory, "bytecode"))
         self.follow_help = run(self.command, "follow", "--help")
         self.has_keys = os.path.exists(os.path.join(self.root, "protocol", "log", "watch_position.h"))  # watches, TTLs
-        self.has_crossings = os.path.exists(os.path.join(self.root, "client", "c", "follow", "fork_check.h"))
+        self.has_crossings = min(self.level, level_of(self.root)) >= LEVEL_CROSSINGS
         self.has_copies = os.path.exists(os.path.join(self.root, "docs", "sync.md"))  # and mirrors
         sys.path.insert(0, self.environment["PYTHONPATH"])
         logging.getLogger("changeagent").addHandler(logging.NullHandler())
@@ -47,7 +58,7 @@ class Product:
         return importlib.import_module("changeagent")
 
     def program(self, name):
-        return os.path.join(tool.BIN, name)
+        return os.path.join(self.root, "build", "bin", name)
 
     def prepare(self, clients):
         """`clients`: name -> the arguments of `authority sign` after the folder."""

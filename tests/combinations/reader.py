@@ -10,9 +10,12 @@ import time
 from kit.files import read_text
 from kit.harness import Failed, wait_for
 from model import Change
+from named import Named
 from oracle import Fault, parse_cursor
 
 CLOSE_S = 1  # a library waits this long for its last position to be stored
+# The drivers of the libraries print the first form, the gateway the second, and the command line only the text.
+FORK_ID = re.compile(r'(?:fork_id=|"forkId": ?|lost the changes after )(\d+)')
 
 
 class CannotContinue(Exception):
@@ -30,6 +33,9 @@ class Reader:
         self.is_slow = False
         self.received = []  # ids, since the last start or reset
         self.has_position = False  # it has printed one since the last start
+        self.first_head = 0  # the head of the log when the first position was read
+        self.is_fresh = True  # no position was stored at the last start
+        self.named = Named(self) if self.name else None
 
     # ---- starting ----
 
@@ -43,14 +49,14 @@ class Reader:
         log = self.world.log
         if "cursor" in self.start:
             history, position = parse_cursor(self.start["cursor"])
-            return position, log if history == log.history else log.parent
+            return position, next(each for each in log.lineage() if each.history == history)
         if "now" in self.start:
             return log.head, log
         return log.first_id - 1 if "oldest" in self.start else self.start.get("since", 0), log
 
     def rewind_after_restore(self):
         """An id or a name does not show a restore, so the operator takes the application back to the backup."""
-        oracle, fork_id = self.oracle, self.world.log.fork_id
+        oracle, fork_id = self.oracle, self.oracle.shared_id()
         if not oracle.is_replaced():
             return
         if self.error == "E_HISTORY" and not self.name or "since" in self.start and not self.name:
@@ -68,6 +74,7 @@ class Reader:
             self.oracle.assume(log.first_id - 1)
             if self.name:
                 self.world.move_position(self.name, log.first_id - 1)
+                self.named.on_move()
             else:
                 self.remember(since=log.first_id - 1)
         elif self.error == "E_HISTORY" and self.name and self.world.stored_position(self.name) is None:
@@ -95,6 +102,9 @@ class Reader:
         self.follow_advice()
         self.world.wait_applied()
         stored = self.expect_start()
+        self.is_fresh = stored is None
+        if self.named:
+            self.named.before_start(stored)
         shown = {name: parse_cursor(value)[1] if name == "cursor" else value for name, value in self.start.items()}
         self.play.note("the consumer starts with %s%s" % (shown, "; stored position %s" % stored if self.name else ""))
         argv = self.play.consumer.command(self.world, self.start | self.filter_options)
@@ -104,6 +114,8 @@ class Reader:
         self.buffer, self.error, self.received, self.has_position = b"", None, [], False
         if "now" in self.start and stored is None:
             self.wait_for_now()
+        if self.named:
+            self.named.after_start()
 
     def wait_for_now(self):
         """Only what is written after the consumer has asked for the head is promised to it."""
@@ -138,13 +150,16 @@ class Reader:
             oracle.on_reset(line["reset"])
             self.received = []
             self.remember()
+            if self.named:
+                self.named.on_reset()
         elif "id" in line:
             is_row = bool(oracle.missing_rows)
             oracle.on_change(Change.of_line(line), cursor)
             self.received += [] if is_row else [line["id"]]
         else:
             oracle.on_position(line["live"] if "live" in line else parse_cursor(cursor)[1], cursor)
-        self.has_position = True
+        if not self.has_position:
+            self.has_position, self.first_head = True, self.world.log.head
         if cursor and not self.name:
             self.remember(**{"since": parse_cursor(cursor)[1]} if self.keeps_id else {"cursor": cursor})
 
@@ -162,17 +177,28 @@ class Reader:
             self.on_exit(is_ending)
         return True
 
+    def said(self):
+        return read_text(self.world.path("consumer.log")).strip()
+
+    def on_error(self, name, text):
+        self.error = name
+        may_await_reset = bool(self.named) and self.named.may_await_reset()
+        self.oracle.on_error(name, " ".join(text[-300:].split()), self.is_fresh, may_await_reset)
+        if name == "E_HISTORY" and self.world.product.tells_fork_id:
+            self.oracle.check_fork_id(int(("0", *FORK_ID.findall(text))[-1]))
+
     def on_exit(self, is_expected):
         code = self.process.wait()
         self.process.stdout.close()
         self.process, self.is_slow = None, False
-        text = read_text(self.world.path("consumer.log")).strip()
+        text = self.said()
         names = re.findall(r"\bE_[A-Z_]+", text)
-        if is_expected and (code <= 0 or not names):
-            return
-        self.error = "E_TRUNCATED" if code == 7 else names[-1] if names else "exit"
-        self.play.note("it exits with code %d, %s" % (code, self.error))
-        self.oracle.on_error(self.error, " ".join(text[-300:].split()))
+        if not is_expected or code > 0 and names:
+            name = "E_TRUNCATED" if code == 7 else names[-1] if names else "exit"
+            self.play.note("it exits with code %d, %s" % (code, name))
+            self.on_error(name, text)
+        if self.named:
+            self.named.on_exit()
 
     def drain(self):
         while not self.is_slow and self.read(0):
@@ -214,6 +240,8 @@ class Reader:
         for _ in range(4):
             self.resume()
             self.read_until(self.oracle.awaited)
+            if self.named:
+                self.named.wait_for_proof()
             if self.process:
                 self.play.note("it has caught up with change %d" % self.world.log.head)
                 return

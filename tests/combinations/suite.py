@@ -52,12 +52,15 @@ class Combinations(Suite):
     @staticmethod
     def add_options(parser: argparse.ArgumentParser) -> None:
         parser.add_argument("--checkout", help="test another built checkout")
+        parser.add_argument("--nodes", help="take only the servers from another built checkout")
+        parser.add_argument("--libraries", help="take only the clients from another built checkout")
         parser.add_argument("--patience", type=float, default=60, help="seconds to wait for the consumer")
 
     @contextlib.contextmanager
     def prepare(self, seeds: list[int]) -> Iterator[list[int]]:
         with tempfile.TemporaryDirectory(prefix="ca-combinations.", dir=os.environ["TEST_TMP"]) as shared:
-            self.product = product = Product(self.options.checkout, shared)
+            options = self.options
+            self.product = product = Product(options.checkout, options.nodes, options.libraries, shared)
             product.prepare({entry.client: entry.sign for name, entry in choices.CREDENTIALS.items()
                              if entry.client and not choices.is_missing(product, ("credentials", name))})
             playable = [seed for seed in seeds if choices.is_playable(product, choices.draw(seed))]

@@ -21,7 +21,7 @@ class WatchOracle:
         return bool(change.key) and change.key.startswith(self.prefix)
 
     def logs(self):
-        return list(filter(None, (self.newest_log(), self.newest_log().parent)))
+        return self.newest_log().lineage()
 
     def started(self):
         self.copy, self.must_reset, self.is_between = dict(self.stored), self.cursor is None, False
@@ -37,7 +37,7 @@ class WatchOracle:
         if self.log is newest:
             return False
         may_be_further = self.is_between or self.position + 1 < self.log.first_id  # a page of a scan can be empty
-        return (newest.may_fork_earlier or self.position > newest.fork_id or
+        return (self.log is not newest.parent or newest.may_fork_earlier or self.position > newest.fork_id or
                 may_be_further and self.log.head > newest.fork_id)
 
     def on_reset(self):
@@ -64,7 +64,8 @@ class WatchOracle:
         self.check_has_reset("synced %d" % position)
         history, cursor_id = parse_cursor(cursor)
         log = next((log for log in self.logs() if log.history == history), None)
-        if log is None or cursor_id != position or position > log.head or self.cursor and log is self.log.parent:
+        is_earlier = self.cursor and log in self.log.lineage()[1:]
+        if log is None or cursor_id != position or position > log.head or is_earlier:
             raise Fault("watch: wrong cursor", "synced %d came with %s" % (position, cursor))
         if self.cursor and position < self.position:
             raise Fault("watch: synced went back", "from %d to %d" % (self.position, position))

@@ -38,8 +38,8 @@ class Watching:
             self.oracle.started()
             self.play.note("the watcher of %r starts %s" % (
                 self.oracle.prefix, "after %d" % self.oracle.position if self.oracle.cursor else "without a cursor"))
-            self.watcher = self.open_watcher(self.world, self.world.key_access(first_node), self.oracle.prefix,
-                                             self.oracle.cursor)
+            access = self.world.key_access(first_node, self.world.endpoints)
+            self.watcher = self.open_watcher(self.world, access, self.oracle.prefix, self.oracle.cursor)
         self.watcher.resume()
         self.is_paused = False
 

@@ -1,4 +1,5 @@
 """The cluster of one seed, and what can be done to it. Each operation also updates the model."""
+import json
 import os
 import re
 import shutil
@@ -25,7 +26,8 @@ class World:
         self.cluster = sandbox.cluster(node_count, start=False)
         self.nodes = list(self.cluster.nodes)  # those that run
         self.api = {node: node.places()["api"] for node in self.nodes}
-        self.endpoints = [self.configure(node) for node in self.nodes]  # for the consumer
+        self.all_endpoints = [self.configure(node) for node in self.nodes]
+        self.endpoints = self.all_endpoints  # for the consumer and the watcher
         self.replicas = []  # they are not in `nodes`
         self.credentials, self.key, self.renewal = None, 0, 0
         self.gateway_port = self.validator = None
@@ -34,8 +36,8 @@ class World:
         for node in self.nodes:
             node.launch()
         self.wait_ready()
-        level = 12 if product.has_crossings else 4 if product.has_keys else 2
-        self.wait("the feature level", lambda: self.ask("settings")["settings"]["cluster.feature_level"] >= level)
+        self.wait("the feature level",
+                  lambda: self.ask("settings")["settings"]["cluster.feature_level"] == product.level)
         if node_count == 2:
             self.command("member", "set", self.nodes[1].places()["node"], "role=replica")
             self.replicas = [self.nodes.pop()]
@@ -67,8 +69,11 @@ class World:
         return self.ask("put", txid=os.urandom(16), born=self.born, body=msgpack.packb(body), **fields)
 
     def command(self, *words, **more):
-        return run(self.product.command, *words, "--timeout", "120000",
+        return run(self.product.operator_command, *words, "--timeout", "120000",
                    "--endpoints", ",".join(self.api[node] for node in self.nodes), env=self.product.environment, **more)
+
+    def findings(self):
+        return [json.loads(line) for line in self.command("doctor", "-o", "ndjson", codes=(0, 1)).splitlines()]
 
     def head_cursor(self):
         return self.ask("head", min_id=self.log.head)["cursor"]
@@ -102,6 +107,9 @@ class World:
             settings["api"] = {"keyed_listen": listen, "keyed_stream": stream}
         self.cluster.write_config(node, self.cluster.members(), settings)
         return listen if self.client else self.api[node]
+
+    def hide_replica(self):
+        self.endpoints = self.all_endpoints[:1]
 
     def wait_all(self, what, condition):
         for node in self.nodes + self.replicas:
@@ -174,18 +182,22 @@ class World:
 
     def back_up(self):
         self.wait_applied()
+        shutil.rmtree(self.path("backup"), ignore_errors=True)
         self.command("node", "backup", self.path("backup"))
         return self.log.head
 
+    def empty(self, node):
+        """Removes the data of a stopped node, and the initial members from its configuration."""
+        shutil.rmtree(node.data)
+        write_file(node.config, re.sub(r" +(member|expect) = .*\n", "", read_text(node.config)))
+
     def restore(self, fork_id):
-        """The first node continues alone, at its old addresses."""
-        first = self.cluster.nodes[0]
+        """The first node that runs continues alone, at its old addresses."""
+        first = min(self.nodes, key=self.cluster.nodes.index)
         for node in list(self.nodes):
             self.kill_node(node)
-        shutil.rmtree(first.data)
-        settings = re.sub(r" +(member|expect) = .*\n", "", read_text(first.config))
-        write_file(first.config, settings)
-        self.sandbox.run([self.product.program("changeagentd"), "--config", first.config, "--restore",
+        self.empty(first)
+        self.sandbox.run([os.path.join(tool.BIN, "changeagentd"), "--config", first.config, "--restore",
                           self.path("backup")], stdin=subprocess.DEVNULL, stdout=first.log, stderr=first.log,
                          process_group=0)
         self.nodes = [first]
@@ -197,6 +209,7 @@ class World:
         self.wait_applied()
         replica = self.replicas.pop()
         self.kept_hash = ask(self.api[replica], "head")["hash"]
+        self.is_replica_killed = is_killed
         replica.kill() if is_killed else replica.stop()
         return self.log.head
 
@@ -204,15 +217,28 @@ class World:
         """The hash shows that the new log is the old one up to `head`."""
         old, replica = self.cluster.nodes
         self.kill_node(old)
-        run(self.product.command, "node", "force-new-cluster", "--data", replica.data, "--yes")
+        run(self.product.operator_command, "node", "force-new-cluster", "--data", replica.data, "--yes")
         self.start_node(replica)
         check(self.ask("head")["hash"] == self.kept_hash, "the survivor has another log")
         self.log = self.log.restored(self.ask("hello")["history"], head)
+        self.log.may_fork_earlier = self.is_replica_killed
 
     def start_old_site(self):
         old = self.cluster.nodes[0]
         old.launch()
         self.wait("its retirement", lambda: probe_status(old).get("role") == "retired")
+
+    def rejoin_old_server(self):
+        """It joins empty at its old addresses, as failover.md says, and then becomes the replica."""
+        old, survivor = self.cluster.nodes
+        old.stop()
+        self.empty(old)
+        join = '    join = "%s"\n' % self.all_endpoints[1]
+        write_file(old.config, read_text(old.config).replace("node\n", "node\n" + join, 1))
+        old.launch()
+        self.replicas = [old]
+        self.wait_ready()
+        self.command("member", "set", old.name, "role=replica")
 
     # ---- other programs ----
 
@@ -238,11 +264,12 @@ class World:
 
     # ---- certificates ----
 
-    def key_access(self, first_node=None):
+    def key_access(self, first_node=None, known=None):
         """For the watcher, and for reads and writes by key. If the consumer has a certificate, they have one too, which
-        grants only model.KEY_PREFIX."""
+        grants only model.KEY_PREFIX. `known` limits the endpoints."""
         first = self.cluster.nodes.index(first_node or self.nodes[0])
-        return Access(self.endpoints[first:] + self.endpoints[:first],
+        endpoints = self.all_endpoints[first:] + self.all_endpoints[:first]
+        return Access([endpoint for endpoint in endpoints if endpoint in (known or endpoints)],
                       self.product.certificate(KEY_CLIENT, 0, 0) if self.client else None)
 
     def install_certificate(self):

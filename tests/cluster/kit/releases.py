@@ -1,4 +1,5 @@
 """The programs of the earlier releases, which ../build-older builds."""
+import glob
 import os
 import re
 import signal
@@ -18,9 +19,17 @@ VERSION_1_0 = os.path.join(ROOT, "build", "version1.0")
 VERSION_1_1 = os.path.join(ROOT, "build", "version1.1")
 VERSION_1_2 = os.path.join(ROOT, "build", "version1.2")
 LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7, LEVEL10: 10, VERSION_1_0: 10, VERSION_1_1: 11, VERSION_1_2: 13}
-LEVEL = int(re.search(r"#define SETTINGS_FEATURE_LEVEL (\d+)", read_text(ROOT, "protocol/tables/settings.h"))[1])
 IN_CI = OLDER, VERSION_1_2
 other_release = pytest.mark.other_release  # for a test that needs the programs of a release that is not in IN_CI
+
+
+def level_of(checkout):
+    """The newest feature level that this source tree knows."""
+    header, = glob.glob("protocol/**/settings.h", root_dir=checkout, recursive=True)
+    return int(re.search(r"#define SETTINGS_FEATURE_LEVEL (\d+)", read_text(checkout, header))[1])
+
+
+LEVEL = level_of(ROOT)
 
 
 def each_release(oldest=OLDER):

@@ -1,0 +1,128 @@
+"""The rule for a named consumer after a fork: it is exact, it is reset, or it warns and `doctor` names it."""
+import enum
+import json
+
+from oracle import Fault
+
+FINDING = "consumer_before_fork"
+WARNING = "its position was stored before a restore or failover"
+
+
+class Doubt(enum.Enum):
+    """Whether the stored position counts as one from before a fork."""
+    NONE = enum.auto()
+    POSSIBLE = enum.auto()  # the consumer ran during the fork, and may have reported a proof
+    CERTAIN = enum.auto()
+
+
+class Named:
+    """Derives the doubt from what the test has done and seen, and never from what the cluster lists."""
+
+    def __init__(self, reader):
+        self.reader, self.world, self.oracle, self.product = reader, reader.world, reader.oracle, reader.world.product
+        self.doubt = Doubt.NONE
+        self.is_crossing = False  # unless the current process fails its check, it must report a proof
+        self.may_have_failed = False  # it ran with checkpoints during the fork
+        self.may_warn = False  # the current process may have started from a doubtful position
+        self.start_log = None  # the newest log when the current process started
+
+    # ---- what happens to the consumer ----
+
+    def on_fork(self):
+        """A proof must also cover all changes that an earlier process of this name can have seen."""
+        reader, log = self.reader, self.world.log
+        had_started = bool(reader.process) and reader.has_position
+        proven_id = max(self.oracle.low, 0 if log.may_fork_earlier else log.fork_id)
+        self.is_crossing = had_started and self.product.proves_positions and proven_id >= reader.first_head
+        self.may_have_failed = bool(reader.process) and reader.uses_checkpoints
+        if self.world.stored_position(reader.name) is None:
+            self.doubt = Doubt.NONE
+        else:
+            self.doubt = Doubt.POSSIBLE if reader.process else Doubt.CERTAIN
+        if reader.process and not had_started:
+            self.may_warn = self.oracle.may_reset = True
+
+    def on_exit(self):
+        """The application still has what the consumer delivered."""
+        has_failed_check = self.reader.error == "E_HISTORY" or self.oracle.has_lost_change()
+        if self.doubt is Doubt.POSSIBLE and has_failed_check:
+            self.doubt = Doubt.CERTAIN
+        self.is_crossing = False
+        if self.has_warned() and not self.may_warn:
+            raise Fault("unjustified warning", self.reader.said())
+
+    def on_reset(self):
+        if self.start_log is self.world.log and self.doubt is not Doubt.NONE:
+            self.doubt = Doubt.NONE if self.product.proves_positions else Doubt.POSSIBLE
+
+    def on_move(self):
+        self.doubt = Doubt.NONE
+
+    def accept(self):
+        """The operator knows that nothing was lost."""
+        before = self.world.stored_position(self.reader.name)
+        self.world.command("consumer", "set", "--accept-positions")
+        if (after := self.world.stored_position(self.reader.name)) != before:
+            raise Fault("acceptance moves a position", "from %s to %s" % (before, after))
+        self.doubt = Doubt.NONE
+        self.check_finding()
+
+    # ---- a start ----
+
+    def before_start(self, stored):
+        self.start_log = self.world.log
+        if stored is None:
+            self.doubt = Doubt.NONE
+        self.may_warn = self.doubt is not Doubt.NONE
+        if self.may_warn and self.product.proves_positions:
+            self.oracle.may_reset = True
+        if self.doubt is Doubt.CERTAIN:
+            self.check_finding()
+
+    def after_start(self):
+        """Waits for the consumer's decision, so that no later event changes whether a state is available."""
+        reader = self.reader
+        if self.doubt is not Doubt.CERTAIN or not self.product.proves_positions:
+            return
+        reader.play.write(1, matching=True)
+        reader.read_until(lambda: None if reader.has_position else ("no start", "its first output"))
+        if self.doubt is Doubt.NONE or not reader.process:
+            return
+        if self.oracle.has_usable_state():
+            raise Fault("no reset after a fork", "it resumes at a position from an earlier history")
+        if not self.has_warned():
+            raise Fault("no warning after a fork", "it has only said %r" % reader.said())
+
+    # ---- checks ----
+
+    def may_await_reset(self):
+        """A consumer with checkpoints that has failed its check never resumes, even if no state is available."""
+        return self.may_have_failed and self.doubt is not Doubt.NONE
+
+    def has_warned(self):
+        return WARNING in self.reader.said()
+
+    def is_named(self):
+        findings = [finding for finding in self.world.findings() if finding.get("kind") == FINDING]
+        return self.reader.name in json.dumps(findings)
+
+    def check_finding(self):
+        if not self.product.marks_positions or not self.world.log.parent or self.doubt is Doubt.POSSIBLE:
+            return
+        if self.is_named() != (self.doubt is Doubt.CERTAIN):
+            kind = "doctor does not name the consumer" if self.doubt is Doubt.CERTAIN else "unjustified finding"
+            raise Fault(kind, "the findings are %r" % self.world.findings())
+
+    def wait_for_proof(self):
+        """For a consumer that runs at full speed. Unless it exits, it crosses the fork or is reset, and reports."""
+        if not self.is_crossing or self.doubt is not Doubt.POSSIBLE:
+            return
+        self.reader.read_until(lambda: ("no proof after a fork", "the end of the finding") if self.is_named() else None,
+                               every=0.3)
+        if self.reader.process:
+            self.doubt = Doubt.NONE
+
+    def finish(self):
+        self.check_finding()
+        if self.has_warned() and not self.may_warn:
+            raise Fault("unjustified warning", self.reader.said())
