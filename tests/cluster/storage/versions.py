@@ -16,7 +16,8 @@ from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
 from kit.harness import (PATIENCE_S, ask_until, check, dump, has_long_form, log_of, put_until_done, status, tool,
                          wait_for, wait_leader)
 from kit.members import empty_cluster, make_node, members
-from kit.nodes import counter
+from kit.nodes import counter, wait_level
+from kit.releases import LEVEL
 from kit.stored_state import check_contains, read_fork, read_past, read_state
 
 
@@ -57,6 +58,16 @@ def test_the_files_of_every_release_open(sandbox):
         node.start()
         wait_leader([node])
         wait_for("the new change in %s" % archive, lambda: status(node)["last_id"] == wanted["last_id"] + 1)
+
+
+def test_a_position_that_a_release_stored_before_its_fork_is_listed_as_such(sandbox):
+    for archive in [archive for archive in fixtures() if "fork" in record_of(archive)]:
+        _, node = unpack(sandbox, archive)
+        start_at_its_time(node, record_of(archive))
+        wait_level(wait_leader([node]), LEVEL)
+        rows = ask_until(node.places()["api"], "consumer_page", "consumer_page_is")["consumers"]
+        check([row["name"] for row in rows if row.get("before_fork")] == ["asleep"], "%s: %r" % (archive, rows))
+        node.stop()
 
 
 def test_the_backup_of_every_release_is_restored(sandbox):
