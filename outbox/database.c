@@ -269,14 +269,17 @@ enum err database_begin(struct database *database)
 enum err database_read_policies(struct database *database)
 {
     TRY(database_run(database, HIDING_TABLE, 0, NULL));
-    bool was_hiding = database->ledger.may_hide_rows;
-    database->ledger.may_hide_rows = PQntuples(database->result) > 0;
-    if (database->ledger.may_hide_rows && !was_hiding)
+    struct ledger *ledger = &database->ledger;
+    bool was_hiding = ledger->may_hide_rows, was_hiding_outbox = ledger->may_hide_outbox;
+    ledger->may_hide_rows = PQntuples(database->result) > 0;
+    ledger->may_hide_outbox = ledger->may_hide_rows && *PQgetvalue(database->result, 0, 1) != 0;
+    ledger->hides_outbox = ledger->may_hide_outbox && *PQgetvalue(database->result, 0, 2) != 0;
+    if (ledger->may_hide_rows && !was_hiding)
         log_error("outbox_rows_hidden", kv_text("table", PQgetvalue(database->result, 0, 0)),
                   kv_text("advice", policy_advice));
     /* Prepared statements keep their policies after the role has been given BYPASSRLS, and the scan
      * position may have passed hidden rows. A new connection has neither. */
-    if (was_hiding && !database->ledger.may_hide_rows)
+    if ((was_hiding && !ledger->may_hide_rows) || (was_hiding_outbox && !ledger->may_hide_outbox))
         return fail(database, "row-level security has changed", "none; the relay reconnects");
     return ERR_NONE;
 }
@@ -285,7 +288,7 @@ enum err database_read_policies(struct database *database)
 static enum err check_missing_rows(struct database *database)
 {
     TRY(database_read_policies(database));
-    return database->ledger.may_hide_rows
+    return database->ledger.may_hide_outbox
                ? fail(database, "row-level security may hide rows that are in flight",
                       policy_advice)
                : ERR_NONE;
@@ -445,8 +448,10 @@ static enum err choose(struct database *database, uint32_t transactions_max, str
     return ERR_NONE;
 }
 
-/* `is_noted` is false if another relay has removed the rows already. */
-static enum err remove_rows(struct database *database, const struct noted_put *put, bool is_noted)
+/* `is_noted` is false if another relay has removed the rows already. `is_truncated` means that
+ * TRUNCATE has removed them. */
+static enum err remove_rows(struct database *database, const struct noted_put *put, bool is_noted,
+                            bool is_truncated)
 {
     char ids[IDS_TEXT_MAX], xids[IDS_TEXT_MAX];
     print_array(put->batch.ids, put->batch.count, ids);
@@ -455,7 +460,7 @@ static enum err remove_rows(struct database *database, const struct noted_put *p
         TRY(write_sent(database, put->cursor, ids));
     database->ledger.waiting[0] = '\0';
     TRY(run(database, STATEMENT_REMOVE, 2, (const char *const[]){ids, xids}));
-    if (is_noted && database_rows_changed(database) < put->batch.count)
+    if (is_noted && !is_truncated && database_rows_changed(database) < put->batch.count)
         TRY(check_missing_rows(database));
     TRY(run(database, STATEMENT_FIRST_KEPT_ROW, 2, (const char *const[]){ids, xids}));
     return PQntuples(database->result) == 0
@@ -486,7 +491,7 @@ enum err database_next(struct database *database, const struct ca_write *write,
     TRY(read_note(database, &next));
     bool is_noted = memcmp(next.write.txid, put->write.txid, sizeof write->txid) == 0;
     if (put->cursor[0] != '\0')
-        TRY(remove_rows(database, put, is_noted));
+        TRY(remove_rows(database, put, is_noted, next.batch.count == 0));
     if (next.batch.count == 0 || is_noted) {
         next.write = *write;
         TRY(choose(database, transactions_max, &next.batch));

@@ -17,7 +17,9 @@
 /* See ledger.h. */
 struct ledger {
     bool is_known, has_columns, may_park, may_supersede; /* what the schema and the grants allow */
-    bool may_hide_rows;                                  /* through row-level security */
+    /* Row-level security may hide rows of any table, may hide rows of the outbox, or certainly
+     * hides all rows of the outbox. */
+    bool may_hide_rows, may_hide_outbox, hides_outbox;
     char sent[CURSOR_TEXT_MAX]; /* the cursor of the last put whose rows were removed, or empty */
     /* `waiting` is a cursor of another history that is to replace `sent`. It may do so once a later
      * review has judged `sent`, which is then copied to `judged`. */
@@ -93,7 +95,7 @@ MUST_USE enum err database_next(struct database *database, const struct ca_write
 /* For ledger.h. `database_begin` starts a transaction, with the errors above. `database_run` runs a
  * statement that is not prepared, and leaves its binary result in database->result.
  * `database_read_sent` reads the columns `sent` and `lost` into database->ledger, and
- * `database_read_policies` sets its `may_hide_rows`. */
+ * `database_read_policies` sets what row-level security hides. */
 MUST_USE enum err database_read_policies(struct database *database);
 MUST_USE enum err database_read_sent(struct database *database);
 MUST_USE enum err database_begin(struct database *database);

@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 enum { REVIEW_MS = 10000, CHECK_MS = 5000, RENEW_MS = 3600000, FAILURES_TO_REPORT = 3 };
+enum { HEALTHY_CHECK_MS = 30000 }; /* a waiting relay may have left the report of its own failure */
 enum { NAME_SIZE = CONSUMER_LONG_NAME_MAX + 1 };
 
 static const char FAILS[] = "cannot use its database";
@@ -54,7 +55,7 @@ static enum err judge_sent(struct database *database, struct ca *ca)
 
 /* ---- the report ------------------------------------------------------------------------------ */
 
-/* Returns true if rows are stuck or lost. */
+/* Returns true if rows are known to be stuck or lost. */
 static bool describe(const struct review *review, const struct ledger *ledger,
                      char text[CONSUMER_FAILURE_MAX + 1])
 {
@@ -73,7 +74,8 @@ static bool describe(const struct review *review, const struct ledger *ledger,
         snprintf(parked, sizeof parked, "parked rows: %" PRIu64 "; ", ledger->parked);
     int size = snprintf(text, CONSUMER_FAILURE_MAX + 1, "%s%s%s", stuck, lost, parked);
     text[size > 0 ? size - 2 : 0] = '\0';
-    return *stuck != '\0' || *lost != '\0';
+    return review->stuck_xid != 0 || review->failures >= FAILURES_TO_REPORT ||
+           ledger->hides_outbox || ledger->is_lost;
 }
 
 /* The second name is for when a consumer or another database has the first. */
@@ -99,7 +101,8 @@ static bool is_own(const struct review *review, const struct database *database,
     if (!relay_reports_has_prefix(row->prefix) || (row->flags & CA_REPORT_ONCE) == 0)
         return false;
     if (row->detail != NULL)
-        return strcmp(row->detail, database->identity) == 0;
+        return strcmp(row->detail, database->identity) == 0 ||
+               strcmp(row->detail, review->identity) == 0;
     return (!review->has_taken_over && review->failures < FAILURES_TO_REPORT) ||
            (row->failure != NULL && strcmp(row->failure, review->reported) == 0);
 }
@@ -142,7 +145,7 @@ static void update_report(struct review *review, const struct database *database
     struct cursor cursor;
     if (ca_head(ca, &head) != CA_OK || cursor_parse(SPAN_TEXT(head.cursor), &cursor) != ERR_NONE)
         return;
-    if (cursor.history != review->history)
+    if (cursor.history != review->history || strcmp(review->identity, database->identity) != 0)
         review->renew_ms = 0;
     else if (strcmp(text, review->reported) == 0 && clock_now_ms() < review->check_ms)
         return;
@@ -169,9 +172,10 @@ static void update_report(struct review *review, const struct database *database
         return;
     }
     snprintf(review->reported, sizeof review->reported, "%s", text);
+    memcpy(review->identity, database->identity, sizeof review->identity);
     review->history = cursor.history;
     review->has_taken_over |= review->failures < FAILURES_TO_REPORT;
-    review->check_ms = *text != '\0' ? clock_now_ms() + CHECK_MS : UINT64_MAX;
+    review->check_ms = clock_now_ms() + (*text != '\0' ? CHECK_MS : HEALTHY_CHECK_MS);
     if (clock_now_ms() >= review->renew_ms)
         review->renew_ms = clock_now_ms() + RENEW_MS;
 }

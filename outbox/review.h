@@ -23,6 +23,8 @@ struct review {
      * cluster's again at `check_ms`, and sent again at `renew_ms`. */
     char reported[CONSUMER_FAILURE_MAX + 1];
     uint64_t check_ms, renew_ms, history;
+    /* That of the database at the last report. It changes with pg_upgrade, for example. */
+    char identity[sizeof((struct database *)0)->identity];
     bool has_taken_over; /* the report of the previous relay has been replaced or removed */
     bool has_advised_schema, has_logged_refusal;
 };

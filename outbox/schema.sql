@@ -94,8 +94,13 @@ ALTER TABLE changeagent.outbox
     ADD CONSTRAINT data_has_1_mib CHECK (octet_length(convert_to(data, 'UTF8')) <= 1048576) NOT VALID;
 
 -- The predicate is always true. It keeps the planner from scanning this whole index to find an id.
-DROP INDEX IF EXISTS changeagent.outbox_transaction;
-CREATE INDEX outbox_transaction ON changeagent.outbox (xid, id) WHERE xid IS NOT NULL;
+DO $$
+BEGIN
+    IF (SELECT indpred IS NULL FROM pg_index WHERE indexrelid = to_regclass('changeagent.outbox_transaction')) THEN
+        DROP INDEX changeagent.outbox_transaction;
+    END IF;
+END $$;
+CREATE INDEX IF NOT EXISTS outbox_transaction ON changeagent.outbox (xid, id) WHERE xid IS NOT NULL;
 
 -- One row: the put that is under way. `unfinished` is a transaction of which some rows are sent.
 CREATE TABLE IF NOT EXISTS changeagent.relay (
@@ -120,7 +125,12 @@ CREATE TABLE IF NOT EXISTS changeagent.rejected (
     superseded  boolean NOT NULL DEFAULT false
 );
 -- The table has no key, because ids can repeat. If it is published, updates need an identity.
-ALTER TABLE changeagent.rejected REPLICA IDENTITY FULL;
+DO $$
+BEGIN
+    IF pg_get_replica_identity_index('changeagent.rejected') IS NULL THEN
+        ALTER TABLE changeagent.rejected REPLICA IDENTITY FULL;
+    END IF;
+END $$;
 CREATE INDEX IF NOT EXISTS rejected_key ON changeagent.rejected (key) WHERE NOT superseded;
 
 -- After TRUNCATE ... RESTART IDENTITY the noted ids would name new rows, and a relay that starts then

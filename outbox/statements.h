@@ -130,17 +130,21 @@ enum statement {
     "WHERE NOT superseded AND key = ANY (ARRAY(SELECT key FROM relayed)) "                  \
     "AND id < (SELECT max(id) FROM relayed WHERE key = rejected.key)"
 
-/* Selects a table of which row-level security may hide rows from this role. No row is hidden if a
- * permissive policy and all restrictive ones are the constant true. A policy for another command
- * shows in the effect of that command. */
+/* Selects a table of which row-level security may hide rows from this role, whether that is the
+ * outbox, and whether it certainly hides all rows. No row is hidden if a permissive policy and all
+ * restrictive ones are the constant true. A policy for another command shows in the effect of that
+ * command. */
 #define HIDING_TABLE                                                                        \
-    "SELECT relname::text FROM pg_class WHERE relnamespace = 'changeagent'::regnamespace "  \
-    "AND relname IN ('outbox', 'relay', 'rejected') AND has_table_privilege(oid, 'SELECT') " \
-    "AND row_security_active(oid) AND (SELECT bool_or(polpermissive AND qual = 'true') "    \
-    "AND bool_and(polpermissive OR qual = 'true') "                                         \
+    "SELECT relname::text, relname = 'outbox', has_policy IS NOT TRUE FROM pg_class, "      \
+    "LATERAL (SELECT bool_or(polpermissive) AS has_policy, "                                \
+    "bool_or(polpermissive AND qual = 'true') "                                             \
+    "AND bool_and(polpermissive OR qual = 'true') AS shows_all "                            \
     "FROM pg_policy, pg_get_expr(polqual, polrelid) AS qual WHERE polrelid = pg_class.oid " \
     "AND polcmd IN ('r', '*') AND EXISTS (SELECT FROM unnest(polroles) AS role "            \
-    "WHERE role = 0 OR pg_has_role(role, 'USAGE'))) IS NOT TRUE LIMIT 1"
+    "WHERE role = 0 OR pg_has_role(role, 'USAGE'))) AS policies "                           \
+    "WHERE relnamespace = 'changeagent'::regnamespace "                                     \
+    "AND relname IN ('outbox', 'relay', 'rejected') AND has_table_privilege(oid, 'SELECT') " \
+    "AND row_security_active(oid) AND shows_all IS NOT TRUE ORDER BY 2 DESC LIMIT 1"
 
 /* These run before the search path is set. */
 #define MAY_IDENTIFY_SERVER                                                                 \

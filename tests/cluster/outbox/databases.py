@@ -1,4 +1,6 @@
 """In a database that others administer, the relay works, or it says why not and `doctor` fails."""
+import os
+
 import pytest
 from kit.commands import command
 from kit.harness import check, long_only, wait_for
@@ -25,7 +27,7 @@ OBSTACLES = {
 }
 MORE_OBSTACLES = {
     "policy for some rows": (POLICY % ("outbox", "SELECT", "key <> 'k'"), "ALTER ROLE relay BYPASSRLS", "BYPASSRLS",
-                             HIDDEN),
+                             HIDDEN, "warn"),
     "forced on the owner": ("ALTER TABLE changeagent.outbox OWNER TO relay;"
                             "DROP POLICY everybody ON changeagent.outbox",
                             "ALTER TABLE changeagent.outbox NO FORCE ROW LEVEL SECURITY", "BYPASSRLS", HIDDEN),
@@ -56,13 +58,13 @@ def rejecting_node(sandbox):
     return node, validator
 
 
-def check_obstacle(sandbox, create, remove, logged, finding):
+def check_obstacle(sandbox, create, remove, logged, finding, level="bad"):
     node = wait_level(one_node(sandbox))
     with Postgres() as shop:
         place = as_role(shop)
         shop.sql(ROW % "a" + create)
         relay = Relay(sandbox, shop, [node], place=place)
-        wait_finding(node, finding)
+        wait_finding(node, finding, level)
         check(logged in relay.said(), relay.said())
         shop.sql(remove + ";" + ROW % "b")
         wait_finding(node, None)
@@ -102,14 +104,55 @@ def test_rows_that_are_hidden_while_they_are_in_flight_arrive_once(sandbox, rest
 
 
 def test_a_policy_that_may_hide_rows_does_not_stop_the_relay(sandbox):
-    node = wait_level(one_node(sandbox))
+    node, validator = rejecting_node(sandbox)
+    validator.status = 204
+    validator.gate.clear()
     with Postgres() as shop:
         place = as_role(shop)
-        shop.sql("ALTER POLICY everybody ON changeagent.outbox USING (current_user = 'relay');" + ROW % "a")
+        shop.sql("ALTER POLICY everybody ON changeagent.outbox USING (current_user = 'relay');"
+                 "INSERT INTO changeagent.outbox (key, data) VALUES ('bad', 'a')")
         Relay(sandbox, shop, [node], place=place)
+        wait_for("the put", lambda: validator.asked)
+        shop.sql("TRUNCATE changeagent.outbox;" + ROW % "b")
+        validator.gate.set()
         shop.wait_empty()
-        check_arrived(node, ["a"])
-        wait_finding(node, HIDDEN)
+        check_arrived(node, ["a", "b"])
+        wait_finding(node, HIDDEN, "warn")
+
+
+def test_an_ordinary_owner_keeps_the_relayed_rows(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Postgres() as shop:
+        shop.sql(recipe("CREATE TABLE relayed") + """CREATE ROLE owner; GRANT USAGE ON SCHEMA changeagent TO owner;
+            ALTER TABLE changeagent.relay OWNER TO owner; ALTER TABLE relayed OWNER TO owner;
+            ALTER FUNCTION keep_relayed OWNER TO owner;""" + ROW % "a")
+        relay = Relay(sandbox, shop, [node])
+        wait_for("a copy", lambda: shop.sql("SELECT count(*) FROM relayed") == "1" or "postgres_failed" in relay.said())
+        relay.check_no_trouble()
+
+
+def test_the_schema_keeps_a_replica_identity_and_its_own_index(sandbox):
+    facts = """SELECT relreplident, 'changeagent.outbox_transaction'::regclass::oid FROM pg_class
+        WHERE oid = 'changeagent.rejected'::regclass"""
+    with Postgres() as shop:
+        shop.sql("ALTER TABLE changeagent.rejected ADD PRIMARY KEY (id), REPLICA IDENTITY DEFAULT")
+        before = shop.sql(facts)
+        shop.sql(schema_of(RELAY))
+        check(shop.sql(facts) == before, "%s was %s" % (shop.sql(facts), before))
+
+
+def test_a_report_ends_when_another_server_replaces_the_database(sandbox):
+    """pg_upgrade gives the server another system identifier."""
+    node = wait_level(one_node(sandbox))
+    with Postgres() as first, Postgres(is_copy=False) as second:
+        link = os.path.join(sandbox.dir, "server")
+        os.symlink(first.dir, link)
+        Relay(sandbox, first, [node], place=first.place().replace(first.dir, link)).wait_for("relay_works")
+        first.control("pg_ctl", "stop", "-m", "immediate")
+        wait_finding(node, FAILS)
+        os.remove(link)
+        os.symlink(second.dir, link)
+        wait_finding(node, None)
 
 
 @pytest.mark.parametrize("obstacle", [("INSERT", "rejected"), ("DELETE", "outbox")], ids=lambda pair: pair[0])
@@ -139,14 +182,16 @@ def test_a_row_that_stays_locked_is_reported(sandbox):
 
 
 @long_only
-def test_a_relay_that_waits_withdraws_the_report_of_its_failure(sandbox):
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_the_report_of_a_waiting_relay_ends_with_its_failure(sandbox, is_stopped):
     node = wait_level(one_node(sandbox))
     with Postgres() as shop:
         place = as_role(shop)
         Relay(sandbox, shop, [node]).wait_for("relay_works")
         shop.sql("REVOKE USAGE ON SCHEMA changeagent FROM relay")
-        Relay(sandbox, shop, [node], "second", place=place)
+        second = Relay(sandbox, shop, [node], "second", place=place)
         wait_finding(node, FAILS)
+        is_stopped and second.kill()
         shop.sql("GRANT USAGE ON SCHEMA changeagent TO relay")
         wait_finding(node, None)
 
