@@ -105,6 +105,7 @@ def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
         check(run_tool(node, "member", *words_to_add(newcomer), "--block", "40000")[0] == 0, "it is not added")
         check(consumer_rows(newcomer) == rows, "the rows differ after a snapshot")
     new = restored(sandbox, cluster, directory)
+    rows = [row if "prefix" in row else dict(row, before_fork=True) for row in rows]
     check(consumer_rows(new) == rows, "the rows differ after a restore")
     check(consumer_rows(new, **query)[0]["state"] == "behind", "it may be using changes that were lost")
     report(new, "edge.7", prefix="a/", position=1)
