@@ -62,8 +62,8 @@ def relay_of_1_2():
     return os.path.join(older_programs(VERSION_1_2), "changeagent-outbox")
 
 
-def recipe(word):
-    return next(block for block in blocks("docs/postgresql.md", "sql") if word in block)
+def recipe(page, word):
+    return next(block for block in blocks(page, "sql") if word in block)
 
 
 def relay_findings(node):

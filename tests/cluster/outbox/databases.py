@@ -9,6 +9,7 @@ from kit.outbox import (IN_USE, RELAY, ROLE, ROW, ROWS, Postgres, Relay, Session
                         relay_findings, relay_of_1_2, schema_of, start_pgbouncer, wait_finding)
 from kit.validators import StatusValidator, set_validator
 
+PAGE = "docs/postgresql.md"
 PARK = RELAY, "--on-rejection", "park"
 FAILS, HIDDEN = "cannot use its database", "row-level security may hide rows"
 SKIP = "CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"
@@ -123,7 +124,8 @@ def test_a_policy_that_may_hide_rows_does_not_stop_the_relay(sandbox):
 def test_an_ordinary_owner_keeps_the_relayed_rows(sandbox):
     node = wait_level(one_node(sandbox))
     with Postgres() as shop:
-        shop.sql(recipe("CREATE TABLE relayed") + """CREATE ROLE owner; GRANT USAGE ON SCHEMA changeagent TO owner;
+        shop.sql(recipe(PAGE, "CREATE TABLE relayed") + """
+            CREATE ROLE owner; GRANT USAGE ON SCHEMA changeagent TO owner;
             ALTER TABLE changeagent.relay OWNER TO owner; ALTER TABLE relayed OWNER TO owner;
             ALTER FUNCTION keep_relayed OWNER TO owner;""" + ROW % "a")
         relay = Relay(sandbox, shop, [node])
@@ -233,7 +235,8 @@ def test_published_tables_can_be_updated_with_either_schema(sandbox):
     node, _ = rejecting_node(sandbox)
     with Postgres(schema=relay_of_1_2()) as shop:
         shop.sql(IN_USE + "INSERT INTO changeagent.rejected (xid, id, type, key, delete, tags, headers, reason)"
-                 "VALUES ('1', 0, 0, 'k', false, '{}', '{}', '');" + recipe("CREATE TABLE relayed") + ROW % "a")
+                 "VALUES ('1', 0, 0, 'k', false, '{}', '{}', '');")
+        shop.sql(recipe(PAGE, "CREATE TABLE relayed") + ROW % "a")
         relay = Relay(sandbox, shop, [node], argv=PARK).wait_for("relay_schema_is_older")
         shop.sql("INSERT INTO changeagent.outbox (key) VALUES ('bad');" + ROW % "b")
         shop.wait_empty()
