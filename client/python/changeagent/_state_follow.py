@@ -237,7 +237,9 @@ class StateFollower:
         if self._request is not None or self.error is not None:
             return
         if self._forgets:
-            body = {"name": self._start.consumer, **({"lost": True} if self._is_lost else {})}
+            body: Reply = {"name": self._start.consumer}
+            if self._is_lost:
+                body["lost"] = True
             self._ask({"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True, "body": pack(body)},
                       self._on_forgotten, now_ms)
         elif self._phase == LIST and now_ms >= self._due_ms:

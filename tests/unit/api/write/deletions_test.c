@@ -309,8 +309,9 @@ TEST(a_missed_deadline_lets_no_retry_overtake_a_stale_one)
 {
     struct world world = {.count = 3, .keys = 3};
     world_open(&world);
-    for (uint8_t i = 0; i < world.count; i++) {
-        world.writes[i] = (struct write){.key = i, .is_retry = true, .has_deadline = i == 1};
+    for (uint32_t i = 0; i < world.count; i++) {
+        world.writes[i] =
+            (struct write){.key = (uint8_t)i, .is_retry = true, .has_deadline = i == 1};
         send_write(&world);
     }
     end_turn(&world);
