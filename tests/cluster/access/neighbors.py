@@ -6,12 +6,13 @@ from kit.busy_tenant import AT_GATEWAY, AT_NODE
 from kit.changes import write
 from kit.commands import cli
 from kit.credentials import Client, Node, Pipeline, check_limited, tenant
-from kit.harness import ask, check, has_long_form, status, wait_for
+from kit.harness import alone_when_long, ask, check, has_long_form, status, wait_for
 from kit.neighbors import QuietTenant, Tenants
 from kit.nodes import one_node
 
 
 @has_long_form
+@alone_when_long
 def test_a_busy_tenant_makes_no_request_of_another_fail(sandbox):
     tenants = Tenants(sandbox)
     quiet = QuietTenant(tenants)

@@ -9,7 +9,7 @@ from kit.changes import must_put
 from kit.checkpoints import Consumer, Maker, listed, wait_listed
 from kit.commands import check_exit
 from kit.files import directory_in, read_text
-from kit.harness import ask, check, long_only, put_map, status, wait_for
+from kit.harness import alone_when_long, ask, check, long_only, put_map, status, wait_for
 from kit.members import make_node
 from kit.nodes import cluster_and_leader
 from kit.retention import cut_log, wait_first_id
@@ -129,6 +129,7 @@ def stop_at_work(node, makers):
 
 
 @long_only
+@alone_when_long
 def test_stopped_checkpointers_leave_writes_as_fast_as_before(sandbox):
     cluster, node = begin(sandbox, 3)
     write(node.places()["api"], 200)

@@ -16,8 +16,8 @@ from kit.checkpoints import begin_record, end_record
 from kit.commands import CHANGEAGENT, execute
 from kit.files import read_text, write_file
 from kit.gateway import JSON, Gateway, Stream, new_token, wait_nodes
-from kit.harness import (PATIENCE_S, ROOT, Skipped, check, has_long_form, long_only, put, status, tool, wait_for,
-                         wait_leader)
+from kit.harness import (PATIENCE_S, ROOT, Skipped, alone_when_long, check, has_long_form, long_only, put, status, tool,
+                         wait_for, wait_leader)
 from kit.machine import need_program
 from kit.nodes import cluster_and_leader, level_2
 from kit.releases import older_programs, start_with
@@ -204,6 +204,7 @@ def leading(cluster):
 
 
 @has_long_form
+@alone_when_long
 def test_gateway_streams_are_exact_while_gateways_and_nodes_die(sandbox):
     cluster = sandbox.cluster(3)
     gateways = [Gateway(sandbox, cluster.nodes, "--connections", "4000", name="g%d" % turn) for turn in range(2)]

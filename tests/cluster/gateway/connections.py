@@ -8,7 +8,7 @@ from kit.changes import write
 from kit.files import read_text
 from kit.gateway import (EVENTS, WRK_CONNECTIONS, Gateway, gauge, ids_until_live, last_event_id, node_and_gateway,
                          read_until, send, wait_consumers, wait_until_unused, wrk)
-from kit.harness import check, long_only, wait_for
+from kit.harness import alone_when_long, check, long_only, wait_for
 from kit.machine import need_program
 
 
@@ -41,6 +41,7 @@ def test_gateway_serves_a_full_batch_of_connections(sandbox):
 
 
 @long_only
+@alone_when_long
 def test_gateway_does_not_stall_under_wrk(sandbox):
     need_program("wrk")
     gateway = Gateway(sandbox, sandbox.cluster(1).nodes)

@@ -9,7 +9,7 @@ from kit.changes import write
 from kit.checkpoints import begin_record, end_record
 from kit.consumers import report
 from kit.gateway import Gateway, call, new_token, node_and_gateway, put_keys, send, token_flags, wait_nodes
-from kit.harness import check, has_figures, long_only, status, wait_for
+from kit.harness import alone_when_long, check, has_figures, long_only, status, wait_for
 from kit.nodes import cluster_and_leader, wait_level
 from kit.releases import PREVIOUS, older_node, other_release
 from kit.retention import trim_with_noise
@@ -311,6 +311,7 @@ def test_gateway_console_routes_work_with_older_nodes_or_say_why_not(sandbox):
 
 
 @long_only
+@alone_when_long
 def test_gateway_tree_and_search_work_with_a_million_keys(sandbox):
     node, gateway = node_and_gateway(sandbox)
     for part in range(1000):

@@ -11,7 +11,7 @@ from kit.commands import execute
 from kit.consumers import NamedWatch, check_states, consumer_rows, report, report_many, try_report
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.disks import verify
-from kit.harness import check, has_long_form, run_tool, tool, wait_for, wait_leader
+from kit.harness import alone_when_long, check, has_long_form, run_tool, tool, wait_for, wait_leader
 from kit.keys import Model, expect, request, rows_of_keys, set_settings, trim, try_put
 from kit.members import add_node, words_to_add
 from kit.nodes import feature_level, one_node, wait_level
@@ -70,6 +70,7 @@ def test_a_forgotten_deletion_leaves_a_watcher_behind(sandbox):
 
 
 @has_long_form
+@alone_when_long
 def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
     cluster, model, count = sandbox.cluster(1), Model(), 30000 if sandbox.long else 1200
     node = wait_level(wait_leader(cluster.nodes))

@@ -3,7 +3,7 @@ import os
 
 from kit.backups import backup, restored
 from kit.commands import command
-from kit.harness import check, long_only, must_stay, status, wait_for, wait_leader
+from kit.harness import alone_when_long, check, long_only, must_stay, status, wait_for, wait_leader
 from kit.keys import Model, expect, history, request, rows_of_keys, set_settings, try_put
 from kit.nodes import one_node, wait_level
 from kit.releases import PREVIOUS, older_programs, other_release, start_with
@@ -101,6 +101,7 @@ def test_a_condition_on_a_prefix_sees_stored_and_recent_keys(sandbox):
 
 
 @long_only
+@alone_when_long
 def test_the_second_million_expired_keys_need_no_more_space(sandbox):
     node, sizes = one_node(sandbox), []
     set_settings(node, min_records=1, deleted_s=1)

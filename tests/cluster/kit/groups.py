@@ -6,10 +6,11 @@ import re
 from kit.files import read_text
 from kit.harness import TESTS, check
 
-GROUPS = {"idle": "waits for a machine to fall silent or for a slow link, and uses little processor time",
+# A test that is in several groups belongs to the first.
+GROUPS = {"alone": "loads the whole machine, so no other test runs beside it",
+          "idle": "waits for a machine to fall silent or for a slow link, and uses little processor time",
           "heavy": "moves much data, or has short timeouts",
-          "timed": "expects a number of requests within a time, or measures a delay",
-          "alone": "loads the whole machine, so no other test runs beside it"}
+          "timed": "expects a number of requests within a time, or measures a delay"}
 MARKS = {"quick": "the sample that quick.txt lists", "figures": "prints a measurement beside its target",
          "other_release": "needs the programs of a release that CI does not build", **GROUPS}
 # Most files are in no group, and run first. The heavy and the timed ones follow in this order: the longest tests first,

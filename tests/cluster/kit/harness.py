@@ -61,6 +61,12 @@ def has_long_form(test):
     return test
 
 
+def alone_when_long(test):
+    """Marks a test whose long form loads the whole machine, so that `pytest --long` runs no other test beside it."""
+    test.is_alone_when_long = True
+    return test
+
+
 def has_figures(test):
     """Marks a test that calls `sandbox.figure`. Its long form is a row of `make bench-targets`."""
     test.has_figures = True

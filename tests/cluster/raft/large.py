@@ -4,7 +4,8 @@ import subprocess
 import threading
 
 from kit.commands import CHANGEAGENT as CLI, bench
-from kit.harness import ask_until, check, has_figures, log_of, long_only, probe_status, status, wait_leader
+from kit.harness import (alone_when_long, ask_until, check, has_figures, log_of, long_only, probe_status, status,
+                         wait_leader)
 from kit.members import add_node, id_of, rows_of, without_failures, words_to_add
 from kit.nodes import counter, wait_caught_up as wait_level
 
@@ -121,6 +122,7 @@ def empty_node_comes(sandbox, size, megabytes):
 
 @long_only
 @has_figures
+@alone_when_long
 def test_an_empty_node_gets_a_large_snapshot_under_load(sandbox):
     members, empty, watch = empty_node_comes(sandbox, 8192, 2150)
     check(sum(counter(node, "consensus", "catchups") for node in members) == 1, "more than one snapshot was sent")

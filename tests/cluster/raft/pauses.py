@@ -10,8 +10,9 @@ import time
 import msgpack
 from kit.commands import command_at as command
 from kit.disks import mount_disk
-from kit.harness import (Skipped, ask, ask_until, check, dump, has_figures, has_long_form, leads, log_of, percentile,
-                         probe_status, put_until_done, run_tool, status, tool, wait_for, wait_leader)
+from kit.harness import (Skipped, alone_when_long, ask, ask_until, check, dump, has_figures, has_long_form, leads,
+                         log_of, percentile, probe_status, put_until_done, run_tool, status, tool, wait_for,
+                         wait_leader)
 from kit.nodes import PAUSE_S, Paused, has_written as is_written
 
 
@@ -141,6 +142,7 @@ def test_api_discovery_and_supervisor_paused_cause_no_election(sandbox):
 
 
 @has_figures
+@alone_when_long
 def test_a_slow_heartbeat_does_not_slow_writes(sandbox):
     cluster = sandbox.cluster(extra={"consensus": {
         "heartbeat_ms": 2000, "election_min_ms": 4000, "election_max_ms": 5000}}, start=False)

@@ -5,7 +5,7 @@ import os
 import msgpack
 from kit.changes import write
 from kit.disks import sealed_files
-from kit.harness import ask, ask_until, check, has_long_form, log_of, put_map, wait_for, wait_leader
+from kit.harness import alone_when_long, ask, ask_until, check, has_long_form, log_of, put_map, wait_for, wait_leader
 from kit.keys import expect
 from kit.nodes import one_node
 from kit.stalls import Disturbed, repeated_if_disturbed
@@ -35,6 +35,7 @@ def check_reads_during_draft(node, event):
 
 @has_long_form
 @repeated_if_disturbed
+@alone_when_long
 def test_reads_continue_while_an_index_is_written_and_rebuilt(sandbox):
     node = one_node(sandbox)
     write(node, {"key": "small", "data": "x"})
