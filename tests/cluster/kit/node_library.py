@@ -11,10 +11,15 @@ import subprocess
 from kit.commands import CHANGEAGENT, execute
 from kit.credentials import Node
 from kit.harness import PATIENCE_MS, ROOT, TESTS, Skipped, check
-from kit.machine import need_program
+from kit.machine import need_program, outer_network
 from kit.nodes import one_node
 
 NODE_LIBRARY = os.environ.get("CHANGEAGENT_NODE", os.path.join(ROOT, "build", "node", "index.js"))
+
+
+def make(target):
+    with outer_network():
+        subprocess.run(["make", "-s", "-C", ROOT, target], check=True)
 
 
 def need_library():
@@ -25,7 +30,7 @@ def need_library():
     with open(__file__, encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # tests run in parallel
         if not os.path.exists(built) or os.path.getmtime(built) < max(map(os.path.getmtime, sources)):
-            subprocess.run(["make", "-s", "-C", ROOT, "node-library"], check=True)
+            make("node-library")
 
 
 def need_node_tools():
@@ -33,7 +38,7 @@ def need_node_tools():
     need_program("node")
     with open(__file__, encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        subprocess.run(["make", "-s", "-C", ROOT, "node-tools"], check=True)
+        make("node-tools")
 
 
 def plain_node(sandbox):
@@ -70,7 +75,7 @@ def need_sqlite():
         raise Skipped("checkpoints need Node 20")
     with open(__file__, encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # tests run in parallel
-        subprocess.run(["make", "-s", "-C", ROOT, "node-sqlite"], check=True)
+        make("node-sqlite")
 
 
 def run_short_program(*words):

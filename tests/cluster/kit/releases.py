@@ -9,6 +9,7 @@ import pytest
 from kit.commands import execute
 from kit.files import read_text
 from kit.harness import ROOT, TESTS, Skipped, check, tool, wait_leader
+from kit.machine import outer_network
 
 OLDER = os.path.join(ROOT, "build", "older")
 PREVIOUS = os.path.join(ROOT, "build", "previous")
@@ -45,7 +46,8 @@ def older_programs(release=OLDER):
           "CI does not build %s; mark the test with @other_release" % release)
     if not os.path.exists(os.path.join(release, "done")):
         left_s = signal.alarm(0)
-        subprocess.run([os.path.join(TESTS, "build-older"), os.path.basename(release)], check=True)
+        with outer_network():
+            subprocess.run([os.path.join(TESTS, "build-older"), os.path.basename(release)], check=True)
         signal.alarm(left_s)
     if not os.path.exists(os.path.join(release, "done")):
         raise Skipped("the release of feature level %d is not built; tests/cluster/build-older needs its commit, "
