@@ -53,7 +53,7 @@ struct machine_list {
     uint64_t counts[MACHINE_STATES];
     struct machine_group *groups; /* sorted by prefix */
     uint32_t group_count;
-    uint64_t now_ns;
+    uint64_t now_ns, relays_silent;
     struct presence_map presence;
     /* `consumers.list.all` also includes consumers that are not machines. */
     struct consumer_states consumers;
@@ -65,6 +65,11 @@ struct machine_list {
  * linearizable reads. Returns the errors of ca_head and ca_consumer_page. */
 enum ca_code machine_list_read(struct machine_list *list, struct ca *ca);
 void machine_list_close(struct machine_list *list);
+
+/* Returns MACHINE_SILENT or MACHINE_UNKNOWN if this consumer of the list is an outbox relay whose
+ * heartbeats have stopped, and otherwise MACHINE_OK. */
+enum machine_state machine_list_relay_state(const struct machine_list *list,
+                                            const struct ca_consumer_info *info);
 
 /* Helpers for a caller that has already read the consumers. machine_list_survey asks the cluster
  * members which machines they have heard from, unless no consumer is a machine. The result of

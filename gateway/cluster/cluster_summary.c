@@ -56,7 +56,7 @@ void cluster_summary_add_consumers(struct cluster_summary *summary,
     for (uint32_t i = 0; i < page->count; i++) {
         const struct ca_consumer_info *consumer = &page->at[i];
         bool is_relay = relay_reports_has_prefix(consumer->prefix);
-        summary->relays_failed += is_relay;
+        summary->relays_failed += is_relay && consumer->failure != NULL;
         summary->signers_warning +=
             internal_keys_is_signer(consumer->prefix) && consumer->detail != NULL;
         if (is_relay || release_plan_is_watched(consumer->prefix))

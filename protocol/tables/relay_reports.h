@@ -1,8 +1,7 @@
 /* relay_reports.h - how the relay of an outbox tells operators that it needs them.
  *
- * It stores a failure as a named consumer of a prefix that no machine follows, and removes that
- * consumer when all is well. The flag CA_REPORT_UNHEALTHY means that rows are stuck or lost, and
- * not only parked. */
+ * It is a named consumer of a prefix that no machine follows, and sends heartbeats. With a failure,
+ * the flag CA_REPORT_UNHEALTHY means that rows are stuck or lost, and not only parked or late. */
 #ifndef PROTOCOL_TABLES_RELAY_REPORTS_H
 #define PROTOCOL_TABLES_RELAY_REPORTS_H
 
@@ -11,10 +10,15 @@
 
 #define RELAY_REPORTS_PREFIX ".outbox/"
 
+/* Older gateways count every consumer of the prefix above as a failed relay. This one has the form
+ * of a release plan's key, whose watchers no older program counts as machines. */
+#define RELAY_REPORTS_HEALTHY_PREFIX ".release/.outbox//plan"
+
 /* `prefix` is that of a consumer, or NULL. */
 static inline bool relay_reports_has_prefix(const char *prefix)
 {
-    return prefix != NULL && strcmp(prefix, RELAY_REPORTS_PREFIX) == 0;
+    return prefix != NULL && (strcmp(prefix, RELAY_REPORTS_PREFIX) == 0 ||
+                              strcmp(prefix, RELAY_REPORTS_HEALTHY_PREFIX) == 0);
 }
 
 #endif
